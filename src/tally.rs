@@ -166,7 +166,7 @@ impl Tally {
     pub fn of(summary: &Summary, connection: ConnectionId, captured: &[u8], tape: &Tape, memory: &Memory) -> Tally {
         let Summary { id, direction, nature, api, request, partner, .. } = *summary;
         let response = summary.body.filter(|_| direction == Direction::Response);
-        let view = |message: &Message| View::new(tape.events(), captured, message.id);
+        let view = |message: &Message| View::new(tape.body(), captured, message.id);
         let error = response.and_then(|message| view(message).int(schema::error_code(message)?)?.try_into().ok());
         let is_fenced = response.and_then(|message| view(message).boolean(message.top_level("IsFenced")?));
         Tally {

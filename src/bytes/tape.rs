@@ -126,6 +126,8 @@ pub struct Stop {
 #[derive(Debug)]
 pub struct Tape {
     events: Vec<Event>,
+    /// The index of the first event of the body.
+    body: usize,
     notes: usize,
     stop: Option<Stop>,
     /// Buffers with decompressed bytes. Those from index `filled` on are empty and can be reused.
@@ -167,15 +169,23 @@ pub struct Mark(usize);
 impl Tape {
     /// An empty tape.
     pub const fn new() -> Tape {
-        Tape { events: Vec::new(), notes: 0, stop: None, buffers: Vec::new(), filled: 0, parts: 0, room: MAX_EVENTS }
+        Tape {
+            events: Vec::new(),
+            body: 0,
+            notes: 0,
+            stop: None,
+            buffers: Vec::new(),
+            filled: 0,
+            parts: 0,
+            room: MAX_EVENTS,
+        }
     }
 
     /// Removes all events but keeps the allocated memory, unless it is much.
     pub fn clear(&mut self) {
         self.events.clear();
         self.events.shrink_to(EVENTS_KEPT);
-        self.notes = 0;
-        self.stop = None;
+        (self.body, self.notes, self.stop) = (0, 0, None);
         self.buffers.truncate(MAX_BUFFERS_KEPT);
         for buffer in self.buffers.iter_mut().take(self.filled) {
             buffer.clear();
@@ -239,6 +249,16 @@ impl Tape {
     /// The events so far.
     pub fn events(&self) -> &[Event] {
         &self.events
+    }
+
+    /// Marks the start of the body of a message: what was appended before is its size prefix and its header.
+    pub fn begin_body(&mut self) {
+        self.body = self.events.len();
+    }
+
+    /// The events of the body, and all events after it.
+    pub fn body(&self) -> &[Event] {
+        self.events.get(self.body..).unwrap_or_default()
     }
 
     /// The notes. Most messages have none.

@@ -58,8 +58,9 @@ type Partition = (ConnectionId, u64, i64);
 #[derive(Debug, Default)]
 pub struct Offsets {
     asked: HashMap<Partition, i64>,
-    /// How long the server may wait for new records before it answers, in milliseconds. Clients do not change this.
-    waits: HashMap<ConnectionId, i64>,
+    /// For each connection up to the last one with Fetch requests: how long the server may wait for new records before it answers, in
+    /// milliseconds. Clients do not change this.
+    waits: Vec<i32>,
     /// For each response with known partitions, where they start in `lags`.
     firsts: Vec<(PduId, usize)>,
     /// The place of the high watermark in the response, and the lag.
@@ -70,9 +71,9 @@ impl Offsets {
     /// Reads a message in the first pass. Most are not Fetch messages.
     pub fn read<'a>(&mut self, message: &Message, connection: ConnectionId, id: PduId, view: impl Fn() -> View<'a>) {
         if let Some(wait) = WAITS.iter().find(|wait| wait.message == message.id) {
-            if let Some(ms) = view().int(wait.ord) {
-                self.waits.insert(connection, ms);
-            }
+            let (ms, place) = (view().int(wait.ord).and_then(|ms| i32::try_from(ms).ok()), connection.0 as usize);
+            self.waits.resize(self.waits.len().max(place + 1), 0);
+            self.waits[place] = ms.unwrap_or(self.waits[place]);
         }
         if message.id == FETCH_REQUEST.id {
             ASKED.read(&view(), self.asked.hasher().clone(), |topic, partition, _, offset| {
@@ -98,8 +99,8 @@ impl Offsets {
     /// How long the server may wait before it answers a Fetch request, in nanoseconds. 0 for other APIs.
     pub fn wait_ns(&self, connection: ConnectionId, key: i16) -> i64 {
         let may_wait = WAITS.iter().any(|wait| schema::api(key).is_some_and(|api| api.request.id == wait.message));
-        let ms = self.waits.get(&connection).copied().filter(|ms| may_wait && *ms > 0);
-        ms.unwrap_or(0).saturating_mul(1_000_000)
+        let ms = self.waits.get(connection.0 as usize).copied().filter(|ms| may_wait && *ms > 0);
+        i64::from(ms.unwrap_or(0)) * 1_000_000
     }
 
     /// The lag of the partition whose high watermark is at this place of a response.

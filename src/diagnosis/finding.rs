@@ -128,19 +128,24 @@ impl Findings {
         newest.for_each(|finding| finding.who = Some(who));
     }
 
-    /// The findings about a PDU. The newest one usually has none, and then nothing is searched.
-    #[inline]
+    /// The findings about a PDU.
     pub fn of(&self, pdu: PduId) -> FindingsOfPdu {
+        let mut all = FindingsOfPdu::new();
+        self.copy_of(pdu, &mut all);
+        all
+    }
+
+    /// Adds the findings about a PDU to others. The newest one usually has none, and then nothing is searched.
+    #[inline]
+    pub fn copy_of(&self, pdu: PduId, to: &mut impl Extend<Finding>) {
         match self.newest.first() {
-            Some(newest) if newest.pdu >= pdu => self.search(pdu),
-            _ => FindingsOfPdu::new(),
+            Some(newest) if newest.pdu == pdu => to.extend(self.newest.iter().copied()),
+            Some(newest) if newest.pdu > pdu => self.search(pdu, to),
+            _ => {}
         }
     }
 
-    fn search(&self, pdu: PduId) -> FindingsOfPdu {
-        if self.newest.first().is_some_and(|newest| newest.pdu == pdu) {
-            return self.newest.clone();
-        }
+    fn search(&self, pdu: PduId, to: &mut impl Extend<Finding>) {
         let start = self.place.partition_point(&self.all, |known| known.pdu < pdu);
         let occurrences = self.all[start..].iter().take_while(|known| known.pdu == pdu);
         let finding = |known: &Occurrence| Finding {
@@ -149,7 +154,7 @@ impl Findings {
             who: self.people.get(known.who as usize).copied(),
             ..self.different[known.number as usize]
         };
-        occurrences.map(finding).collect()
+        to.extend(occurrences.map(finding));
     }
 }
 

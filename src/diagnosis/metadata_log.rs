@@ -31,6 +31,9 @@ const MAX_ENTRIES: usize = 100_000;
 /// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
 pub fn entries(tape: &Tape, captured: &[u8], register: &Register) -> Vec<Entry> {
     let mut found = Vec::new();
+    if !tape.body().iter().any(|event| matches!(event, Event::Open { field, .. } if may_tell(*field))) {
+        return found;
+    }
     let mut sources = vec![captured];
     let (mut epoch, mut offset, mut time_ms, mut end) = (-1, -1, -1, None);
     for (i, event) in tape.events().iter().enumerate() {
@@ -60,14 +63,18 @@ pub fn entries(tape: &Tape, captured: &[u8], register: &Register) -> Vec<Entry> 
     found
 }
 
+/// Whether a node is a record of the metadata log, or one about its quorum.
+fn may_tell(field: FieldId) -> bool {
+    field == records::METADATA_RECORD || (field.ord == 0 && (field.message == ELECTED.id || field.message == VOTERS.id))
+}
+
 /// What the node at the start of `events` tells, if it is a record.
 fn content(field: FieldId, events: &[Event], source: &[u8], register: &Register) -> Option<LogRecord> {
     if field == records::METADATA_RECORD {
         let (message, view) = record(events, source)?;
         return log_record(message, &view, register);
     }
-    let is_of_quorum = field.ord == 0 && (field.message == ELECTED.id || field.message == VOTERS.id);
-    is_of_quorum.then(|| of_quorum(field.message, &View::new(node(events), source, field.message)))?
+    may_tell(field).then(|| of_quorum(field.message, &View::new(node(events), source, field.message)))?
 }
 
 /// The record at the start of `events`.

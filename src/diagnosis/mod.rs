@@ -110,48 +110,60 @@ pub fn rules() -> impl Iterator<Item = &'static Rule> {
         .chain(tls::RULES)
 }
 
-/// The rules for a message.
-pub fn of(message: u16) -> impl Iterator<Item = &'static Rules> {
-    let mut left = PLACES.get(usize::from(message)).copied().unwrap_or(0);
-    std::iter::from_fn(move || {
-        let place = left.trailing_zeros();
-        left &= left.wrapping_sub(1);
-        RULES.get(place as usize).copied()
-    })
+/// The rules for a message. Those for responses that refuse something are the last ones.
+pub fn of(message: u16) -> &'static [&'static Rules] {
+    let (place, (sorted, starts)) = (usize::from(message), &BY_MESSAGE);
+    match starts.get(place..=place + 1) {
+        Some(&[start, end]) => &sorted[start..end],
+        _ => &[],
+    }
 }
 
 /// Whether there are rules for a message, apart from those for responses that refuse something.
 pub fn is_about(message: u16) -> bool {
-    PLACES.get(usize::from(message)).is_some_and(|places| places & !OF_REFUSALS != 0)
+    of(message).first().is_some_and(|rules| !rules.of_refusals)
 }
 
 /// Whether there are rules for what a message refuses to a client.
 pub fn may_refuse(message: u16) -> bool {
-    PLACES.get(usize::from(message)).is_some_and(|places| places & OF_REFUSALS != 0)
+    of(message).last().is_some_and(|rules| rules.of_refusals)
 }
 
-/// For each message, a bit for each entry of [`RULES`] that applies to it. This table is fast, and it is used for every PDU.
-static PLACES: [u128; MESSAGES.len()] = {
-    let (mut places, mut rules) = ([0; MESSAGES.len()], 0);
-    while rules < RULES.len() {
-        let (messages, mut i) = (RULES[rules].messages, 0);
-        while i < messages.len() {
-            places[messages[i] as usize] |= 1 << rules;
-            i += 1;
-        }
-        rules += 1;
-    }
-    places
-};
-
-/// A bit for each entry of [`RULES`] that is only for refusals.
-const OF_REFUSALS: u128 = {
-    let (mut all, mut rules) = (0, 0);
-    while rules < RULES.len() {
-        all |= (RULES[rules].of_refusals as u128) << rules;
-        rules += 1;
+/// The number of entries in [`BY_MESSAGE`].
+const ENTRIES: usize = {
+    let (mut all, mut i) = (0, 0);
+    while i < RULES.len() {
+        all += RULES[i].messages.len();
+        i += 1;
     }
     all
 };
 
-const _: () = assert!(RULES.len() <= u128::BITS as usize);
+/// The entries of [`RULES`] for the first message, those for the second one, and so on; and for each message, where its entries start. This
+/// table is fast, and it is used for every PDU.
+static BY_MESSAGE: ([&Rules; ENTRIES], [usize; MESSAGES.len() + 1]) = {
+    let (mut sorted, mut starts) = ([RULES[0]; ENTRIES], [0; MESSAGES.len() + 1]);
+    let (mut next, mut message) = (0, 0);
+    while message < MESSAGES.len() {
+        let mut i = 0;
+        while i < 2 * RULES.len() {
+            let (rules, of_refusals) = (RULES[i % RULES.len()], i >= RULES.len());
+            if rules.of_refusals == of_refusals && contains(rules.messages, message as u16) {
+                sorted[next] = rules;
+                next += 1;
+            }
+            i += 1;
+        }
+        message += 1;
+        starts[message] = next;
+    }
+    (sorted, starts)
+};
+
+const fn contains(messages: &[u16], message: u16) -> bool {
+    let mut i = 0;
+    while i < messages.len() && messages[i] != message {
+        i += 1;
+    }
+    i < messages.len()
+}

@@ -77,7 +77,7 @@ impl Summary {
             out.push_str(", its request was not captured");
         }
         if let Some(body) = self.body {
-            let view = View::new(tape.events(), pdu, body.id);
+            let view = View::new(tape.body(), pdu, body.id);
             summary::write_line(body, &view, out);
             summary::write_throttle(body, &view, out);
         }

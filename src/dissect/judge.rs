@@ -33,7 +33,7 @@ pub fn judge(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
         judge_stray(summary, pdu, memory);
     }
     let (Some(message), Some(id)) = (summary.body, summary.id) else { return };
-    let view = View::new(tape.events(), pdu.captured, message.id);
+    let view = View::new(tape.body(), pdu.captured, message.id);
     let log = match message.id {
         id if id == FETCH_RESPONSE.id || id == FETCH_SNAPSHOT_RESPONSE.id => {
             metadata_log::entries(tape, pdu.captured, &memory.register)
@@ -164,7 +164,7 @@ fn judge_one(
     };
     // First apply all rules, then update the register. Otherwise, a rule would compare the message with itself.
     let suspicions = look(&facts, register, transport, refused, reported);
-    for learn in diagnosis::of(message.id).filter_map(|rules| rules.learn) {
+    for learn in diagnosis::of(message.id).iter().filter_map(|rules| rules.learn) {
         learn(&facts, register, &suspicions);
     }
     if !log.is_empty() {
@@ -182,7 +182,8 @@ fn look(
 ) -> Suspicions {
     let mut report = Report::new((facts.id, facts.kind.key), findings, wordings, series);
     let mut broker = None;
-    for rules in diagnosis::of(facts.kind.id).filter(|rules| !rules.of_refusals || !facts.refusals.is_empty()) {
+    let has_refusals = !facts.refusals.is_empty();
+    for rules in diagnosis::of(facts.kind.id).iter().filter(|rules| !rules.of_refusals || has_refusals) {
         if !rules.checks.is_empty() && rules.gate.is_none_or(|gate| gate(facts, register)) {
             let subject = rules.subject.and_then(|subject| subject(facts, register));
             broker = broker.or(subject);

@@ -33,7 +33,7 @@ pub fn dissect(pdu: &Pdu, look: Pass, memory: &mut Memory, tape: &mut Tape) -> S
 /// Learns from the body of a message what concerns the conversation: offsets, sizes, and whether the request gets a response.
 fn learn(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
     let (Some(message), Some(id)) = (summary.body, summary.id) else { return };
-    let view = || View::new(tape.events(), pdu.captured, message.id);
+    let view = || View::new(tape.body(), pdu.captured, message.id);
     memory.offsets.read(message, pdu.connection, id, view);
     if Batches::may_matter(message.id, pdu.length) {
         memory.conversations.batches.read(pdu.connection, id, &view());

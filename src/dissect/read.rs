@@ -125,6 +125,7 @@ fn body(
     pdu: &Pdu,
     tape: &mut Tape,
 ) -> (Option<&'static Message>, i16) {
+    tape.begin_body();
     let (direction, version) = (summary.direction, summary.api.map_or(-1, |(_, version)| version));
     let message = api.message(direction);
     let known = message.versions.has(version);

@@ -346,9 +346,10 @@ extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
         }
         None => {}
     }
-    let id = summary.as_ref().and_then(|summary| summary.id);
     state.findings.clear();
-    state.findings.extend(id.map(|id| state.memory.findings_of(id)).unwrap_or_default());
+    if let Some(id) = summary.as_ref().and_then(|summary| summary.id) {
+        state.memory.findings.copy_of(id, &mut state.findings);
+    }
     state.summary = summary;
 }
 

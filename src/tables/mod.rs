@@ -124,7 +124,7 @@ pub struct Seen {
 impl Seen {
     /// The PDU that was dissected last; `None` if it has no id.
     pub fn of(summary: &Summary, pdu: &Pdu, tape: &Tape, memory: &Memory, since_start_ns: i64) -> Option<Seen> {
-        let view = |message: &Message| View::new(tape.events(), pdu.captured, message.id);
+        let view = |message: &Message| View::new(tape.body(), pdu.captured, message.id);
         let cargo = summary.body.map(|message| Cargo::of(message, &view(message), &memory.register));
         let is_request = summary.direction == Direction::Request;
         Some(Seen {

@@ -387,7 +387,7 @@ fn rules() -> Vec<&'static Rule> {
         Group::Undecoded,
         "A bug of this dissector: please report it with the capture",
     );
-    let of_messages = schema::MESSAGES.iter().flat_map(|message| kraft::diagnosis::of(message.id));
+    let of_messages = schema::MESSAGES.iter().flat_map(|message| kraft::diagnosis::of(message.id).iter());
     let of_messages = of_messages.flat_map(|rules| rules.checks).map(|check| &check.rule);
     let of_connections =
         transport::RULES.iter().chain(&protocol::RULES).chain(&tls::RULES).chain(&client::connections::RULES).copied();
