@@ -53,11 +53,19 @@ def all_runs(tshark, folder):
         subprocess.run(["editcap", "-s", str(length), capture, folder / name], check=True)
         yield [*TREES, f"@/{name}"]
     for capture, limit in itertools.product(SOME, TREE_LIMITS):
-        yield ["-o", f"gui.max_tree_items:{limit}", *TREES, capture.as_posix()]
+        yield with_tree_limit(tshark, capture, limit)
     listed = subprocess.run([*tshark, "-z", "help"], capture_output=True, text=True)
     tables = re.findall(r"^\s*(kraft,\S+)", listed.stdout + listed.stderr, re.MULTILINE)
     for capture in SOME:
         yield ["-n", "-q", *itertools.chain(*(("-z", table) for table in tables)), "-r", capture.as_posix()]
+
+
+def with_tree_limit(tshark, capture, least):
+    """A run with this limit or a slightly higher one. Wireshark 4.6 ends if the limit hits the last item of its own frame dissector."""
+    for limit in itertools.count(least):
+        run = ["-o", f"gui.max_tree_items:{limit}", *TREES, capture.as_posix()]
+        if b'Unhandled exception ("Adding frame.' not in subprocess.run([*tshark, *run], capture_output=True).stderr:
+            return run
 
 
 def write(tshark, run, folder, number):
