@@ -129,8 +129,8 @@ bootstrap() {
     rm -rf -- "$root"
     if [[ $suite == noble ]]; then
         # Ubuntu. An older debootstrap does not know this release, but all are made in the same way.
-        from=http://archive.ubuntu.com/ubuntu
-        unshare --mount -- debootstrap "${options[@]}" "$suite" "$root" "$from" gutsy &&
+        unshare --mount -- debootstrap "${options[@]}" "$suite" "$root" "" gutsy &&
+            read -r _ from _ <"$root/etc/apt/sources.list" &&
             printf "deb $from %s main universe\n" noble noble-updates >"$root/etc/apt/sources.list"
     else
         unshare --mount -- debootstrap "${options[@]}" "$suite" "$root" ${from:+"$from"}

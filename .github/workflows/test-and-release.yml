@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
-      - run: .ci/run
+      - run: .ci/run 4.2
         env: {KRAFT_CHROOTS: target/chroots}
       - uses: actions/upload-artifact@v4
         with: {name: texts, path: target/chroots/texts}
