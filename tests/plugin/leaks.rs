@@ -15,6 +15,10 @@ use kraft::bytes::tape::{Event, Value};
 use kraft::schema;
 use kraft::schema::values::Names;
 
+/// Only leaks are read of its report, so it need not follow undefined values.
+const VALGRIND: &[&str] =
+    &["valgrind", "--leak-check=full", "--undef-value-errors=no", "--keep-debuginfo=yes", "--num-callers=50"];
+
 /// Items that a tree may have. It must be enough for [`BELOW`] and [`MOST`].
 const LIMIT: usize = 200;
 /// Items of a message that fail, at most.
@@ -32,8 +36,7 @@ fn nothing_is_lost_whichever_item_fails() {
     let exchanges = exchanges();
     let file = tshark().write("leaks.pcap", &swept(&exchanges));
     let limit = format!("gui.max_tree_items:{LIMIT}");
-    let valgrind =
-        ["valgrind", "--leak-check=full", "--show-leak-kinds=definite", "--keep-debuginfo=yes", "--num-callers=50"];
+    let valgrind = [VALGRIND, &["--show-leak-kinds=definite"]].concat();
     let arguments = ["-n", "-o", &limit, "-o", "kraft.tcp.port:9093", "-O", "kraft", "-r", &file];
     // Tables call epan, too.
     let tables = statistics();
@@ -181,8 +184,7 @@ fn a_closed_capture_leaves_nothing_behind() {
 
 /// The bytes that this dissector has allocated and tshark's end has not freed, as valgrind counts them.
 fn left_behind(arguments: &[&str]) -> u64 {
-    let valgrind =
-        ["valgrind", "--leak-check=full", "--show-leak-kinds=all", "--keep-debuginfo=yes", "--num-callers=40"];
+    let valgrind = [VALGRIND, &["--show-leak-kinds=all"]].concat();
     let (_, said) = tshark().output_under(&valgrind, arguments);
     let lines: Vec<&str> = said.lines().map(|line| line.rsplit("== ").next().unwrap_or_default()).collect();
     let records = lines.split(|line| line.trim().is_empty() || line.starts_with("=="));
