@@ -9,7 +9,8 @@ controllers' ports (or on those that the scenario defines), and stops all proces
   NAME.dump.txt              the metadata log of one node, printed by Kafka's own tool (only for some scenarios)
 
 Requirements: a JDK (tested with 17 and 25), Maven or an unpacked Kafka of the right version (--kafka-home), and dumpcap
-or tcpdump with permission to capture. Scenarios with TLS also need editcap.
+or tcpdump with permission to capture. Scenarios with TLS also need editcap, and those that run a program of clients/
+need its library (see README.md).
 """
 
 import argparse
@@ -84,6 +85,7 @@ POM_DEPENDENCY = "<dependency><groupId>{}</groupId><artifactId>{}</artifactId><v
 
 
 JAVA = Path(__file__).resolve().parent / "java"
+APPLICATIONS = JAVA.with_name("clients")
 
 
 class Trouble(Exception):
@@ -463,6 +465,24 @@ class Run:
         (folder := self.folder / f"client-{self.starts}").mkdir()
         self.starts += 1
         run(java(version, self.releases.programs(version), folder, "Client", *self.words(words)), f"Client {words}")
+
+    def application(self, words, pattern):
+        """Run a program of clients/ to its end, and show the line in which it says what it must say."""
+        name, *arguments = self.words(words)
+        if name.endswith(".java"):
+            runner = java(*self.releases.get(self.scenario.kafka), self.folder)
+        else:
+            runner = [tool("node", "install Node.js") if name.endswith(".js") else sys.executable]
+        try:
+            said = subprocess.run(
+                [*runner, APPLICATIONS / name, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                text=True, errors="replace", timeout=TOOL_SECONDS,
+            ).stdout
+        except subprocess.TimeoutExpired as late:
+            raise Trouble(f"{words} took too long") from late
+        if (found := re.search(f".*{pattern}.*", said)) is None:
+            raise Trouble(f"{words} did not say {pattern!r}, but:\n{said[-3000:]}")
+        say(f"    {found.group()}")
 
     def words(self, text):
         """The words of a command. It may name any directory id by the node's name."""

@@ -815,7 +815,64 @@ def of_client(about, trouble, **more):
     )
 
 
+OUTSIDE = FIRST_BROKER + 10_000  # the second listener of broker 1: applications use it, tools and other brokers do not
+ORDERS = topics("--create --topic orders --replica-assignment 1")
+FIRST_15 = '{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 15}]}'
+SHORT_LOCKS = {
+    "group.share.record.lock.duration.ms": "4000", "group.share.min.record.lock.duration.ms": "1000",
+    "share.coordinator.state.topic.num.partitions": "1", "share.coordinator.state.topic.replication.factor": "1",
+    "share.coordinator.state.topic.min.isr": "1",
+}
+
+
+def application(program, says, topic="orders"):
+    return "application", f"{program} 127.0.0.1:{OUTSIDE} {topic}", says
+
+
+def of_application(about, *steps, config=None):
+    """Only what the programs of clients/ and broker 1 say to each other is captured."""
+    nodes = cluster({"broker-1": Node(1, port=FIRST_BROKER, config=REACHABLE), "broker-2": with_config(REACHABLE)})
+    return Scenario(
+        about, "4.2.0", nodes, FIRST_STARTS + steps, SMALL_TOPICS | (config or {}), only_ports=True, ports=(OUTSIDE,),
+    )
+
+
 CLIENTS = {
+    "clients-deleted-offset": of_application(
+        "records are deleted before a group has read them (librdkafka)",
+        ORDERS, produce("orders", batches=1), application("with_librdkafka.py read", "read offset 4"),
+        produce("orders", batches=3), ("file", "delete.json", FIRST_15),
+        ("tool", "DeleteRecordsCommand --bootstrap-server {server} --offset-json-file {folder}/delete.json"),
+        application("with_librdkafka.py read", "Offset out of range"),
+    ),
+    "clients-producer-per-record": of_application(
+        "an application makes a new producer for each record (kafka-python)",
+        ORDERS, application("with_kafka_python.py", "wrote offset 24"),
+    ),
+    "clients-late-acknowledgement": of_application(
+        "a member of a share group acknowledges records after its lock has ended",
+        ORDERS, configs("groups packers", "--add-config share.auto.offset.reset=earliest"), produce("orders", batches=1),
+        application("SlowShare.java", "InvalidRecordStateException"), config=SHORT_LOCKS,
+    ),
+    "clients-record-without-key": of_application(
+        "a compacted topic refuses a record without a key (KafkaJS)",
+        topics("--create --topic prices --config cleanup.policy=compact"),
+        application("with_kafkajs.js keyless", "KafkaJSProtocolError", "prices"),
+    ),
+    "clients-too-few-replicas": of_application(
+        "a topic needs two replicas in sync, and broker 2 has stopped (librdkafka)",
+        ("start", "broker-2"), topics("--create --topic orders --replica-assignment 1:2 --config min.insync.replicas=2"),
+        produce("orders", batches=1), ("stop", "broker-2"), application("with_librdkafka.py write", "NOT_ENOUGH_REPLICAS"),
+    ),
+    "clients-frozen-consumer": of_application(
+        "one of two consumers is stopped (SIGSTOP) for longer than its session (KafkaJS)",
+        topics("--create --topic orders --partitions 2"), produce("orders"), consume("orders", 10),
+        application("with_kafkajs.js freeze", "not aware of this member"),
+    ),
+    "clients-late-poll-librdkafka": of_application(
+        "a consumer works on a record for longer than max.poll.interval.ms (librdkafka)",
+        ORDERS, produce("orders"), application("with_librdkafka.py dawdle", "maximum poll interval"),
+    ),
     "clients-broker-hangs": of_client("broker 2 hangs (SIGSTOP): its client gets no answer", ("pause", "broker-2")),
     "clients-broker-cut-off": of_client(
         "a firewall drops all packets to broker 2, but the client reaches broker 1", ("cut_off", "broker-2"),

@@ -14,12 +14,14 @@ use crate::conversation::transport::{Event, TcpFrame, Transport, Trouble};
 use crate::diagnosis::client;
 use crate::diagnosis::client::connections::ConnectionCase;
 use crate::diagnosis::finding::{Finding, Findings, FindingsOfPdu};
+use crate::diagnosis::refused::Refused;
 use crate::diagnosis::register::Register;
 use crate::diagnosis::series::AllSeries;
 use crate::diagnosis::tls::look as look_at_tls;
 use crate::diagnosis::transport::{self, ConnectionFinding};
-use crate::diagnosis::who::{self, Refused};
+use crate::diagnosis::who;
 use crate::diagnosis::wording::{Wording, Wordings};
+use crate::schema::messages::API_VERSIONS_REQUEST;
 
 /// The state of a capture file, which the first pass fills.
 #[derive(Debug, Default)]
@@ -71,17 +73,21 @@ impl Memory {
     pub fn see(&mut self, sight: &TcpFrame, connection: Option<ConnectionId>) {
         self.register.now_ns = sight.sighting.time_ns;
         let login = connection.and_then(|connection| self.register.session(connection)?.login);
-        let Memory { transport, register, conversations, wordings, connection_findings, .. } = self;
-        let case = ConnectionCase { sight, connection, conversations, register };
-        let (event, series) =
-            transport.see(&TcpFrame { login, ..*sight }, |event| client::connections::trouble(event, &case));
+        let client = sight.client.or_else(|| self.conversations.client(connection?));
+        let waiting = connection.and_then(|connection| self.conversations.waiting(connection));
+        let asks_versions = waiting.is_some_and(|waiting| waiting.api.0 == API_VERSIONS_REQUEST.key);
+        let sight = &TcpFrame { login, client, asks_versions, ..*sight };
+        let Memory { transport, register, conversations, offsets, wordings, connection_findings, .. } = self;
+        let case = ConnectionCase { sight, connection, conversations, offsets, register };
+        let (event, series) = transport.see(sight, |event| client::connections::trouble(event, &case));
         let of_client = series
             .filter(|id| transport.series(*id).is_some_and(|series| matches!(series.trouble, Trouble::OfClient(_))));
         if let Some(series) = of_client {
             client::connections::look(transport, series, &case, wordings, connection_findings);
         }
-        let is_refused = of_client.is_some() && matches!(event, Some(Event::Refused | Event::Asked { .. }));
-        register.advertised.is_refused |= is_refused;
+        if let Some(event) = event {
+            client::connections::learn(event, sight, connection, conversations, register);
+        }
         if let Some(connection) = connection {
             let seen = [Side::A, Side::B].into_iter().zip(sight.sent).filter(|(_, sent)| sent.is_some());
             seen.for_each(|(side, _)| self.conversations.see(connection, side));
@@ -145,6 +151,12 @@ impl Memory {
     /// Whether the trouble in a finding lasts until the end of the capture.
     pub fn lasts(&self, finding: &Finding) -> bool {
         who::lasts(finding, &self.register, &self.refused)
+    }
+
+    /// The same for a finding about a connection.
+    pub fn connection_lasts(&self, finding: &ConnectionFinding) -> bool {
+        finding.lasts(&self.transport, self.register.now_ns)
+            && !client::connections::has_arrived(finding, &self.conversations)
     }
 
     /// The frame of a PDU.

@@ -44,7 +44,7 @@ pub enum Evidence {
 /// When a trouble is over. Until then, the story names it first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Until {
-    /// The same request of the same sender has succeeded.
+    /// The same request of the same sender has succeeded, for the same topic or partition if the finding is about one.
     Succeeds,
     /// The broker is unfenced.
     Unfenced,
@@ -52,8 +52,14 @@ pub enum Until {
     Led,
     /// The node gets on in the metadata log.
     Reads,
+    /// The node that reads the metadata log tries to register.
+    Registers,
+    /// The topic exists and has leaders, whoever learns it.
+    Usable,
     /// The consumer is in its group for good.
     Settled,
+    /// The group reads the partition as fast as others write it.
+    CatchesUp,
     /// It lasts as long as the capture.
     Never,
 }
@@ -82,6 +88,11 @@ impl Rule {
     pub const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> Rule {
         let until = if matches!(group, Group::Response) { Until::Succeeds } else { Until::Never };
         Rule { name, severity, group, summary, evidence: Evidence::Cause, repeats_error: false, until }
+    }
+
+    /// Whether it is a trouble if it is not over at the end of the capture. Some notes are normal, but only for a while.
+    pub fn is_trouble(&self) -> bool {
+        self.severity > Severity::Note || matches!(self.until, Until::Registers | Until::CatchesUp)
     }
 
     /// Sets when it is over.

@@ -90,6 +90,17 @@ pub struct Waiting {
     pub silence_ns: i64,
 }
 
+/// What a client does on a connection, apart from finding the brokers.
+#[derive(Clone, Copy, Debug)]
+pub struct Work {
+    /// The number of requests, up to 255.
+    pub requests: u8,
+    /// API key and version of the last one.
+    pub api: (i16, i16),
+    /// When that was sent.
+    pub asked_ns: i64,
+}
+
 /// The maximum number of brokers that are distinguished.
 const MAX_NAMED: usize = 1000;
 /// The number of waiting requests among which the first one is searched. Clients send up to five at a time.
@@ -143,10 +154,12 @@ struct Connection {
     closed_by: Option<Side>,
     /// The last request that was answered.
     answered: Option<PduId>,
+    /// The correlation id of the last response.
+    answered_id: Option<i32>,
     /// Whether the server has answered anything other than ApiVersions.
     is_served: bool,
-    /// Whether the client has sent any request that is not in [`SEARCHES`].
-    is_at_work: bool,
+    /// The number of requests that are not in [`SEARCHES`], and the last one.
+    work: (u8, Option<PduId>),
     /// Whether the server is in `servers`.
     is_server_known: bool,
     /// Whether TCP has seen any segment from each side.
@@ -282,12 +295,21 @@ impl Conversations {
         self.connections.get(connection.0 as usize).is_some_and(|known| known.server_heard)
     }
 
-    /// Whether a client uses the connection for more than to find the brokers.
-    pub fn is_at_work(&self, connection: ConnectionId) -> bool {
-        self.connections.get(connection.0 as usize).is_some_and(|known| known.is_at_work)
+    /// What a client does on a connection, if it uses it for more than to find the brokers.
+    pub fn work(&self, connection: ConnectionId) -> Option<Work> {
+        let (requests, last) = self.connections.get(connection.0 as usize)?.work;
+        let last = self.records.get(last?.0 as usize)?;
+        Some(Work { requests, api: (last.key, last.version), asked_ns: last.time_ns })
     }
 
-    /// Whether any client does, so that it has found a broker.
+    /// Whether the server has taken any request of that work.
+    pub fn has_worked(&self, connection: ConnectionId) -> bool {
+        self.connections
+            .get(connection.0 as usize)
+            .is_some_and(|known| u32::from(known.work.0) > known.unanswered && known.is_served)
+    }
+
+    /// Whether any client is at work, so that it has found a broker.
     pub fn is_any_at_work(&self) -> bool {
         self.is_any_at_work
     }
@@ -297,10 +319,9 @@ impl Conversations {
         self.connections.get(connection.0 as usize).is_some_and(|known| known.answered.is_some())
     }
 
-    /// The size of the last response if it does not end, and how much of it has come. `sent` is the number of bytes from the server.
-    pub fn unfinished_answer(&self, connection: ConnectionId, sent: u32) -> Option<(u32, u32)> {
-        let known = self.connections.get(connection.0 as usize)?;
-        known.flows[known.client?.other() as usize].unfinished(sent)
+    /// The size of the last message of a side if it does not end, and how much of it has come. `sent` is the number of bytes from that side.
+    pub fn unfinished(&self, connection: ConnectionId, sender: Side, sent: u32) -> Option<(u32, u32)> {
+        self.connections.get(connection.0 as usize)?.flows[sender as usize].unfinished(sent)
     }
 
     /// Whether a request is waiting and the server has answered only ApiVersions.
@@ -312,12 +333,17 @@ impl Conversations {
     /// The first request on a connection that waits for its response. Clients count their correlation ids upwards.
     pub fn waiting(&self, connection: ConnectionId) -> Option<Waiting> {
         let known = self.connections.get(connection.0 as usize)?;
-        let before = (0..known.unanswered.min(MOST_PIPELINED) as i32).rev();
-        let mut ids = before.map(|before| known.newest.map(|newest| newest.wrapping_sub(before)));
-        let request = ids.find_map(|id| self.unanswered.get(&(connection, id?)).copied())?;
+        let response = known.answered.and_then(|last| self.partner_id(last));
+        // A capture of several interfaces may have copies of requests that were answered.
+        let is_copy = |id: i32, request| {
+            Some(request) < response && known.answered_id.is_some_and(|last| last.wrapping_sub(id) >= 0)
+        };
+        let request = (0..known.unanswered.min(MOST_PIPELINED) as i32).rev().find_map(|before| {
+            let id = known.newest?.wrapping_sub(before);
+            self.unanswered.get(&(connection, id)).copied().filter(|request| !is_copy(id, *request))
+        })?;
         let asked = self.records.get(request.0 as usize)?;
-        let record = |id: PduId| self.records.get(id.0 as usize);
-        let answered_ns = known.answered.and_then(record).and_then(|last| Some(record(PduId(last.partner))?.time_ns));
+        let answered_ns = response.and_then(|response| Some(self.sighting(response)?.time_ns));
         Some(Waiting {
             request,
             api: (asked.key, asked.version),
@@ -432,9 +458,11 @@ impl Conversations {
         if let Some(known) = self.connections.get_mut(connection.0 as usize) {
             match heading.direction {
                 Direction::Response => known.server_heard = true,
-                Direction::Request => known.is_at_work |= !SEARCHES.checked_shr(key as u32).unwrap_or(1) & 1 == 1,
+                Direction::Request if SEARCHES.checked_shr(key as u32).unwrap_or(1) & 1 == 1 => {}
+                Direction::Request => {
+                    (known.work, self.is_any_at_work) = ((known.work.0.saturating_add(1), Some(id)), true)
+                }
             }
-            self.is_any_at_work |= known.is_at_work;
         }
         let mut record = Record {
             time_ns: sighting.time_ns,
@@ -505,6 +533,7 @@ impl Conversations {
             }
         }
         known.unanswered -= 1;
+        known.answered_id = correlation_id;
         known.answered = known.answered.max(Some(request));
         Some(request)
     }

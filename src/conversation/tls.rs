@@ -455,7 +455,7 @@ pub struct Repetition {
 }
 
 /// The index of a [`Repetition`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RepetitionId(u32);
 
 /// What a [`Repetition`] is about: a cause, or encrypted connections without secrets (`None`). The causes that only a client can

@@ -55,6 +55,8 @@ pub struct TcpFrame {
     /// Whether a request is waiting and the server has answered only ApiVersions. A listener that requires SASL behaves like
     /// that.
     pub is_greeted: bool,
+    /// Whether an ApiVersions request is waiting. Kafka answers it even before a login.
+    pub asks_versions: bool,
     /// Who has to send the next message of an unfinished SASL login.
     pub login: Option<NextInLogin>,
     /// The number of bytes that each side has sent, if TCP's analysis knows it.
@@ -63,6 +65,21 @@ pub struct TcpFrame {
     pub unacknowledged: [Option<u32>; 2],
     /// The size of the segment that each side sends again and again, because it is never acknowledged. 0 if there is none.
     pub lost: [u32; 2],
+}
+
+/// The machine of a client, and the address of its server.
+pub type Path = (IpAddr, SocketAddr);
+
+impl TcpFrame {
+    /// The way of the requests, if it is known which side sends them.
+    pub fn path(&self) -> Option<Path> {
+        Some((self.ends[self.client? as usize].ip(), self.server()?))
+    }
+
+    /// The address of the server, if it is known which side that is.
+    pub fn server(&self) -> Option<SocketAddr> {
+        Some(self.ends[self.client?.other() as usize])
+    }
 }
 
 /// Who has to send the next message of a SASL login.
@@ -88,6 +105,8 @@ pub enum Event {
     Refused,
     /// One side closes the connection first.
     Closed,
+    /// The client sends data again and again, and the server does not acknowledge it.
+    Repeats,
 }
 
 /// A problem that can occur repeatedly.
@@ -99,6 +118,8 @@ pub enum Trouble {
     Unanswered,
     /// The server closes connections after the client has sent data, without an answer.
     Closes,
+    /// The same, but the data is an ApiVersions request.
+    ClosesAtOnce,
     /// The client gives up, because the server does not answer.
     Silent,
     /// The same as [`Trouble::Closes`], but the client uses TLS.
@@ -118,23 +139,40 @@ pub enum Trouble {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientTrouble {
     /// The server closes the connection on a request of a version that it has dropped.
-    TooOld = 8,
+    TooOld,
     /// The server closes the connection on the first request after ApiVersions, without a SASL login.
-    NoLogin = 9,
+    NoLogin,
     /// The connection was dropped while it was idle.
-    Dropped = 10,
+    Dropped,
+    /// A request on an idle connection does not reach the server, and the client opens no other one.
+    Lost,
     /// The server has received a request but does not answer it.
-    Hangs = 11,
+    Hangs,
     /// The server refuses connections at an address that a broker advertises.
-    Refused = 12,
+    Refused,
     /// Connection attempts to an address that a broker advertises are not answered.
-    Unanswered = 13,
+    Unanswered,
     /// Large packets get lost on the way, but small ones do not.
-    OnlySmall = 14,
+    OnlySmall,
+    /// The server closes the connection on a large request.
+    TooLarge,
+    /// Nobody accepts connections at a usual port of brokers, and no broker is known.
+    NoBroker,
+    /// A producer closes a new connection right after its first records.
+    UsedOnce,
 }
 
 /// The number of kinds of trouble.
-const TROUBLES: usize = 15;
+const TROUBLES: usize = Trouble::OfClient(ClientTrouble::UsedOnce).place() + 1;
+
+/// The troubles that are over when the server accepts a connection.
+const UNREACHED: [Trouble; 5] = [
+    Trouble::Refused,
+    Trouble::Unanswered,
+    Trouble::OfClient(ClientTrouble::Refused),
+    Trouble::OfClient(ClientTrouble::Unanswered),
+    Trouble::OfClient(ClientTrouble::NoBroker),
+];
 
 impl Trouble {
     /// Its place in [`Server::series`].
@@ -148,7 +186,8 @@ impl Trouble {
             Trouble::LoginSilent => 5,
             Trouble::LoginCut => 6,
             Trouble::LoginLeft => 7,
-            Trouble::OfClient(trouble) => trouble as usize,
+            Trouble::ClosesAtOnce => 8,
+            Trouble::OfClient(trouble) => 9 + trouble as usize,
         }
     }
 }
@@ -164,7 +203,7 @@ pub enum ServerKind {
     Beside(u16),
     /// A client logs in there, as to Kafka's servers.
     Login,
-    /// It has answered requests, so it uses Kafka. It may be a broker.
+    /// It has answered requests, or a client of Kafka greets it. It may be a broker.
     Kafka,
     /// Its port is [usual](is_customary) for controllers. There is no other evidence.
     Custom,
@@ -178,8 +217,13 @@ pub const fn is_customary(port: u16) -> bool {
 }
 
 /// Whether brokers usually use this port, so that nobody expects a controller there.
-const fn is_brokers(port: u16) -> bool {
+pub const fn is_brokers(port: u16) -> bool {
     port % 10_000 == 9092
+}
+
+/// Whether a port is like those in Kafka's examples: 9092 to 9094, 19092 or 9192. Hardly anybody else uses such ports for TLS.
+const fn is_of_examples(port: u16) -> bool {
+    matches!(port % 10_000, 9092..=9094) || (port / 1000 == 9 && matches!(port % 100, 92..=94))
 }
 
 /// Whether a port may be a typing error for the port of a controller.
@@ -221,7 +265,7 @@ impl Series {
 }
 
 /// The index of a series.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SeriesId(pub u32);
 
 /// The state of a server.
@@ -229,6 +273,10 @@ pub struct SeriesId(pub u32);
 struct Server {
     /// It has accepted connections.
     is_up: bool,
+    /// The last frame in which it has accepted one.
+    accepted_frame: u32,
+    /// The number of connections that it has accepted since it is known.
+    accepted: u32,
     /// It has answered like a controller.
     is_controller: bool,
     /// It has answered without TLS.
@@ -310,7 +358,8 @@ impl Transport {
         let Some(address) = self.ends.get(&connection).map(|ends| ends[server as usize]) else { return };
         if let Some(known) = self.server_mut(address) {
             (known.is_kafka, known.is_plain, known.is_up) = (true, known.is_plain | is_plain, true);
-            known.series[ClientTrouble::Hangs as usize] = None;
+            let silences = [ClientTrouble::Hangs, ClientTrouble::Lost].map(Trouble::OfClient);
+            UNREACHED.iter().chain(&silences).for_each(|trouble| known.series[trouble.place()] = None);
         }
     }
 
@@ -332,9 +381,14 @@ impl Transport {
         explain: impl FnOnce(Event) -> Option<ClientTrouble>,
     ) -> (Option<Event>, Option<SeriesId>) {
         let event = self.event(sight);
-        let server = sight.client.and_then(|client| self.servers.get(&sight.ends[1 - client as usize]));
+        let server = sight.server().and_then(|server| self.servers.get(&server));
         let is_controller = server.is_some_and(|server| server.is_controller);
         let is_meant = |trouble: &ClientTrouble| !is_controller || *trouble == ClientTrouble::OnlySmall;
+        match event {
+            Some(Event::Accepted) => self.record_accepted(sight),
+            Some(Event::Refused | Event::Asked { again: true }) => self.record_down(sight),
+            _ => {}
+        }
         let series = event.and_then(|event| match explain(event).filter(is_meant) {
             Some(trouble) => self.add_of_client(trouble, sight),
             None => self.count(event, sight),
@@ -360,23 +414,43 @@ impl Transport {
         self.answering.iter().flatten().any(|(address, ns)| *address != series.server && *ns > since_ns)
     }
 
-    /// Whether a series goes on at the end of the capture. A server that accepts connections again is neither down nor unreachable; other
-    /// troubles are over if they have not come back for some time. A broker hangs until it answers on a new connection.
+    /// Whether a series goes on at the end of the capture. A server that accepts connections again is neither down nor unreachable, and
+    /// a broker hangs until it answers on a new connection. A wrong setting stays wrong when its client gives up. Other troubles are over
+    /// if they have not come back for some time.
     pub fn lasts(&self, id: SeriesId, now_ns: i64) -> bool {
+        use ClientTrouble::{Dropped, Hangs, Lost, NoLogin, TooLarge, TooOld, UsedOnce};
         let Some(series) = self.series(id) else { return false };
+        let Some(server) = self.servers.get(&series.server) else { return false };
+        let is_recent = now_ns - series.last.time_ns < PAUSE_NS / 2;
         match series.trouble {
-            Trouble::Refused | Trouble::Unanswered | Trouble::OfClient(ClientTrouble::Hangs) => {
-                let current = self.servers.get(&series.server).and_then(|server| server.series[series.trouble.place()]);
-                current == Some(id)
+            trouble if UNREACHED.contains(&trouble) || matches!(trouble, Trouble::OfClient(Hangs | Lost)) => {
+                server.series[trouble.place()] == Some(id)
             }
-            _ => now_ns - series.last.time_ns < PAUSE_NS / 2,
+            Trouble::OfClient(Dropped | TooLarge | TooOld | UsedOnce) => true,
+            Trouble::OfClient(NoLogin) | Trouble::Tls => is_recent || server.accepted_frame <= series.last.frame,
+            _ => is_recent,
         }
+    }
+
+    /// Whether a server has accepted a connection since a frame, or fails to.
+    pub fn is_tried_since(&self, server: SocketAddr, frame: u32) -> bool {
+        let is_unreached = |server: &Server| UNREACHED.iter().any(|trouble| server.series[trouble.place()].is_some());
+        self.servers.get(&server).is_some_and(|server| server.accepted_frame > frame || is_unreached(server))
     }
 
     /// Whether only small packets reach a server, or come from it.
     pub fn carries_only_small(&self, server: SocketAddr) -> bool {
-        let series = self.servers.get(&server).and_then(|server| server.series[ClientTrouble::OnlySmall as usize]);
-        series.and_then(|id| self.series(id)).is_some_and(|series| series.is_reached)
+        self.current(server, Trouble::OfClient(ClientTrouble::OnlySmall)).is_some_and(|series| series.is_reached)
+    }
+
+    /// The last series of a server with this trouble, unless it is over.
+    fn current(&self, server: SocketAddr, trouble: Trouble) -> Option<&Series> {
+        self.series(self.servers.get(&server)?.series[trouble.place()]?)
+    }
+
+    /// Whether all connections that a server has accepted have this trouble.
+    pub fn always_fails(&self, series: &Series) -> bool {
+        self.servers.get(&series.server).is_some_and(|server| server.accepted <= series.count)
     }
 
     /// Whether a server has answered like a controller without TLS.
@@ -389,13 +463,15 @@ impl Transport {
         series.last.time_ns - series.first.time_ns.max(self.controllers_since_ns.unwrap_or(i64::MIN))
     }
 
-    /// Whether servers on different machines are also clients of each other, as controllers are. If so, their traffic was captured.
-    pub fn has_peers(&self) -> bool {
+    /// The connections between servers on different machines that are also clients of each other, as controllers are.
+    pub fn between_peers(&self) -> impl Iterator<Item = ConnectionId> {
         let is_up = |server: SocketAddr| self.servers.get(&server).is_some_and(|known| known.is_up);
-        let is_of_peers = |client: SocketAddr, server: SocketAddr| {
+        let is_of_peers = move |client: SocketAddr, server: SocketAddr| {
             client.ip() != server.ip() && is_up(server) && is_up(SocketAddr::new(client.ip(), server.port()))
         };
-        self.ends.values().any(|[one, other]| is_of_peers(*one, *other) || is_of_peers(*other, *one))
+        let peers =
+            self.ends.iter().filter(move |(_, [one, other])| is_of_peers(*one, *other) || is_of_peers(*other, *one));
+        peers.map(|(connection, _)| *connection)
     }
 
     /// Whether any server has answered like a controller.
@@ -424,48 +500,71 @@ impl Transport {
             Some(Event::Accepted)
         } else if new & seen::RST != 0 && is_open && sight.bits & seen::DATA == 0 {
             (!by_client).then_some(Event::Refused)
+        } else if new == 0 && by_client && sight.lost[sight.sender as usize] > 0 {
+            Some(Event::Repeats)
         } else {
             (new & (seen::FIN | seen::RST) != 0 && before & (seen::FIN | seen::RST) == 0).then_some(Event::Closed)
         }
     }
 
+    /// A known server has accepted a connection.
+    fn record_accepted(&mut self, sight: &TcpFrame) {
+        let Some(server) = sight.server().and_then(|server| self.servers.get_mut(&server)) else { return };
+        (server.is_up, server.accepted_frame) = (true, sight.sighting.frame);
+        server.accepted = server.accepted.saturating_add(1);
+        UNREACHED.iter().for_each(|trouble| server.series[trouble.place()] = None);
+        server.series.iter().flatten().for_each(|id| self.series[id.0 as usize].is_reached = true);
+    }
+
+    /// A server does not accept a connection. So it has lost its idle ones itself, and nothing in between has dropped them.
+    fn record_down(&mut self, sight: &TcpFrame) {
+        if let Some(server) = sight.server().and_then(|server| self.servers.get_mut(&server)) {
+            server.series[Trouble::OfClient(ClientTrouble::Dropped).place()] = None;
+        }
+    }
+
     /// Updates the state of the server, and adds a problem to its series.
     fn count(&mut self, event: Event, sight: &TcpFrame) -> Option<SeriesId> {
-        let client = sight.client?;
-        let address = sight.ends[1 - client as usize];
+        // Without the start of a connection, nobody knows what the server has said on it.
+        let client = sight.client.filter(|_| sight.bits & (seen::SYN | seen::SYN_ACK) != 0)?;
+        let address = sight.server()?;
         let is_tls = event == Event::Closed && self.tls.remove(&sight.stream).is_some();
+        let is_tls_to_kafka = is_tls && is_of_examples(address.port());
         let of_login = sight.login.map(|_| ServerKind::Login);
-        let of_kafka = self.servers.get(&address).filter(|known| known.is_kafka).map(|_| ServerKind::Kafka);
+        let is_kafka = sight.asks_versions || self.servers.get(&address).is_some_and(|known| known.is_kafka);
+        let of_kafka = is_kafka.then_some(ServerKind::Kafka);
         let standing = self.standing(address, sight.is_controllers_port);
         let certain = standing.filter(|standing| *standing != ServerKind::Custom);
-        let standing = certain.or(of_login).or(of_kafka).or(standing)?;
+        let standing =
+            certain.or(of_login).or(of_kafka).or(standing).or(is_tls_to_kafka.then_some(ServerKind::Custom))?;
         if standing == ServerKind::Custom && self.servers.len() >= MAX_CUSTOM && !self.servers.contains_key(&address) {
             return None;
         }
         let server = self.server_mut(address)?;
-        if event == Event::Accepted {
-            server.is_up = true;
-            [Trouble::Refused, Trouble::Unanswered].iter().for_each(|trouble| server.series[trouble.place()] = None);
-            let cut = server.series[ClientTrouble::OnlySmall as usize];
-            if let Some(series) = cut.and_then(|id| self.series.get_mut(id.0 as usize)) {
-                series.is_reached = true;
-            }
+        if event == Event::Accepted && !server.is_up {
+            self.record_accepted(sight);
         }
         let trouble = trouble(event, sight, client, is_tls)?;
+        // Some clients ask for the versions only on their first connection.
+        let no_login = Trouble::OfClient(ClientTrouble::NoLogin);
+        let is_recent = |series: &Series| sight.sighting.time_ns - series.last.time_ns <= PAUSE_NS;
+        if trouble == Trouble::Closes && sight.is_kafka && self.current(address, no_login).is_some_and(is_recent) {
+            return self.add(no_login, address, ServerKind::Kafka, sight);
+        }
         // Other programs may use such a port, so only refused connections count.
         let may_be_meant = match (standing, trouble) {
             // That a broker is restarted or slow is no problem of its clients' configuration.
-            (ServerKind::Kafka, trouble) => matches!(trouble, Trouble::Closes | Trouble::Tls),
+            (ServerKind::Kafka, trouble) => matches!(trouble, Trouble::Closes | Trouble::ClosesAtOnce | Trouble::Tls),
             (ServerKind::Controller | ServerKind::Port | ServerKind::Login, _) | (_, Trouble::Refused) => true,
             (ServerKind::Beside(known), _) => is_near(address.port(), known),
-            (ServerKind::Custom, _) => false,
+            (ServerKind::Custom, trouble) => trouble == Trouble::Tls && is_tls_to_kafka,
         };
         may_be_meant.then(|| self.add(trouble, address, standing, sight))?
     }
 
     /// Adds a problem of a broker's client to its series.
     fn add_of_client(&mut self, trouble: ClientTrouble, sight: &TcpFrame) -> Option<SeriesId> {
-        let address = sight.ends[1 - sight.client? as usize];
+        let address = sight.server()?;
         self.server_mut(address)?;
         self.add(Trouble::OfClient(trouble), address, ServerKind::Kafka, sight)
     }
@@ -505,7 +604,12 @@ impl Transport {
         let known = self.servers.get_mut(&server)?;
         let place = &mut known.series[trouble.place()];
         let open = place.and_then(|id| self.series.get_mut(id.0 as usize));
-        let pause_ns = if trouble == Trouble::Refused { REFUSED_PAUSE_NS } else { PAUSE_NS };
+        let pause_ns = match trouble {
+            Trouble::Refused => REFUSED_PAUSE_NS,
+            // Connections are dropped after minutes or hours.
+            Trouble::OfClient(ClientTrouble::Dropped) => i64::MAX,
+            _ => PAUSE_NS,
+        };
         if let Some(open) = open.filter(|open| last.time_ns - open.last.time_ns <= pause_ns) {
             (open.last, open.count, open.standing) = (last, open.count.saturating_add(1), standing);
             open.is_kafka |= is_kafka;
@@ -540,6 +644,7 @@ fn trouble(event: Event, sight: &TcpFrame, client: Side, is_tls: bool) -> Option
             Some(match sight.sender == client {
                 true => Trouble::Silent,
                 false if is_tls => Trouble::Tls,
+                false if sight.asks_versions => Trouble::ClosesAtOnce,
                 false => Trouble::Closes,
             })
         }
@@ -586,6 +691,7 @@ mod tests {
                     is_tls: false,
                     is_kafka: false,
                     is_greeted: false,
+                    asks_versions: false,
                     login: self.login,
                     sent: said.map(Some),
                     unacknowledged: [None; 2],

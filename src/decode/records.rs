@@ -228,27 +228,43 @@ pub fn count_records(bytes: &[u8]) -> u32 {
     count
 }
 
+/// The complete batches at the start of `bytes`.
+fn whole_batches(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let (batch, rest) = bytes.split_at_checked(batch_size(bytes)?)?;
+        bytes = rest;
+        Some(batch)
+    })
+}
+
 /// The offset after the last complete batch; `None` if there is none.
 pub fn next_offset(bytes: &[u8]) -> Option<i64> {
     /// Where the header of a batch has the offset of its last record, relative to the first one.
     const TO_LAST: usize = 23;
-    let (mut rest, mut next) = (bytes, None);
-    while let Some(batch) = batch_size(rest).and_then(|size| rest.get(..size)) {
-        let base = batch.first_chunk().map(|base| i64::from_be_bytes(*base))?;
-        let last = batch.get(TO_LAST..).and_then(|rest| rest.first_chunk()).map(|last| i32::from_be_bytes(*last));
-        // The formats before version 2 have the offset of the last message itself.
-        let last = last.filter(|_| batch[TO_MAGIC as usize - 1] >= 2).unwrap_or(0);
-        next = Some(base.saturating_add(last.into()).saturating_add(1));
-        rest = &rest[batch.len()..];
-    }
-    next
+    let batch = whole_batches(bytes).last()?;
+    let base = batch.first_chunk().map(|base| i64::from_be_bytes(*base))?;
+    let last = batch.get(TO_LAST..).and_then(|rest| rest.first_chunk()).map(|last| i32::from_be_bytes(*last));
+    // The formats before version 2 have the offset of the last message itself.
+    let last = last.filter(|_| batch[TO_MAGIC as usize - 1] >= 2).unwrap_or(0);
+    Some(base.saturating_add(last.into()).saturating_add(1))
+}
+
+/// The checksums of the complete batches. They do not cover the offset, so a consumer gets the one that the producer has sent, unless the
+/// broker compresses the batch anew or sets its time.
+pub fn checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+    whole_batches(bytes).filter_map(checksum)
+}
+
+/// The checksum that a batch of format 2 declares.
+fn checksum(batch: &[u8]) -> Option<u32> {
+    let crc = batch[TO_MAGIC as usize..].first_chunk().filter(|_| batch[TO_MAGIC as usize - 1] == 2)?;
+    Some(u32::from_be_bytes(*crc))
 }
 
 /// Whether `bytes` starts with a complete batch that has a valid checksum.
 fn is_batch(bytes: &[u8]) -> bool {
-    let Some(whole) = batch_size(bytes).and_then(|size| bytes.get(..size)) else { return false };
-    let crc = whole[TO_MAGIC as usize..].first_chunk().map(|crc| u32::from_be_bytes(*crc));
-    whole[TO_MAGIC as usize - 1] == 2 && crc == Some(crc::castagnoli(&whole[TO_ATTRIBUTES..]))
+    let Some(whole) = whole_batches(bytes).next() else { return false };
+    checksum(whole).is_some_and(|crc| crc == crc::castagnoli(&whole[TO_ATTRIBUTES..]))
 }
 
 /// What a batch declares for all its records.

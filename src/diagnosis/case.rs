@@ -14,8 +14,10 @@ use super::register::client::MAX_NAME;
 use super::register::log::Entry;
 use super::register::machine::Machine;
 use super::register::text::Text;
+use super::register::topics::Target;
 use super::register::{Cluster, Register};
 use super::series::{AllSeries, Reported};
+use super::who::Who;
 use super::wording::{Located, Named, Wordings};
 use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
 use crate::bytes::rule::{Group, Rule, Severity, Until};
@@ -331,6 +333,12 @@ pub struct Report<'a> {
     found: usize,
     /// Whether a finding says that the request was refused, or will be.
     is_refused: bool,
+    /// What the next findings of the rule are about.
+    target: Option<Target>,
+    /// Who has them, if that is not the sender of the request.
+    who: Option<Who>,
+    /// The topics and partitions that findings call refused.
+    refused_targets: Vec<Target>,
 }
 
 /// Stands for the rule until the first one is checked.
@@ -354,12 +362,33 @@ impl<'a> Report<'a> {
             rule: &NO_RULE,
             found: 0,
             is_refused: false,
+            target: None,
+            who: None,
+            refused_targets: Vec::new(),
         }
     }
 
     /// Sets the rule that is checked.
     pub fn check(&mut self, rule: &'static Rule) {
-        self.rule = rule;
+        (self.rule, self.target, self.who) = (rule, None, None);
+    }
+
+    /// Says which topic or partition the next findings of the rule are about. Their trouble is over when that one works, whatever
+    /// others do.
+    pub fn about(&mut self, target: Option<Target>) -> &mut Self {
+        self.target = target;
+        self
+    }
+
+    /// Says that the next findings of the rule are about this client, whoever has sent the request.
+    pub fn of_client(&mut self, client: Option<Text>) -> &mut Self {
+        self.who = client.map(Who::Client);
+        self
+    }
+
+    /// The topics and partitions that findings call refused.
+    pub fn refused_targets(&self) -> &[Target] {
+        &self.refused_targets
     }
 
     /// Whether there are findings about the message, and whether one of them, or an earlier one that is repeated, says that the request
@@ -397,8 +426,17 @@ impl<'a> Report<'a> {
     ) {
         if let Reported::First(series) = self.series.show(self.rule.name, key, self.pdu) {
             self.add(None, Some(series), place, evidence, &cause, &remedy);
+        } else {
+            self.note_refusal();
         }
-        self.is_refused |= self.rule.until == Until::Succeeds && self.rule.severity > Severity::Note;
+    }
+
+    fn note_refusal(&mut self) {
+        match self.target {
+            _ if self.rule.until != Until::Succeeds => {}
+            Some(target) => self.refused_targets.push(target),
+            None => self.is_refused |= self.rule.severity > Severity::Note,
+        }
     }
 
     fn add(
@@ -412,10 +450,10 @@ impl<'a> Report<'a> {
     ) {
         if self.found < MAX_FINDINGS {
             self.found += 1;
-            self.is_refused |= self.rule.until == Until::Succeeds && self.rule.severity > Severity::Note;
+            self.note_refusal();
             let wording = self.wordings.number(cause, remedy);
-            let (pdu, api, rule) = (self.pdu, self.api, self.rule);
-            self.findings.push(Finding { pdu, rule, wording, place, evidence, series, broker, api, who: None });
+            let Report { pdu, api, rule, target, who, .. } = *self;
+            self.findings.push(Finding { pdu, rule, wording, place, evidence, series, broker, api, who, target });
         }
     }
 

@@ -287,13 +287,30 @@ fn no_leader(case: &Case, report: &mut Report) {
         let cause = "No leader, because the controllers fail to answer each other";
         return report.find(Place::WHOLE, Some(failed), cause, "See their logs. With an authorizer, check super.users");
     }
-    if quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch && case.transport.has_peers() {
-        let cause = "No leader, because the cluster has no voters: the controllers wait for each other";
-        let remedy = "Were all formatted with --no-initial-controllers? Format one of them with --standalone";
+    let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
+    if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(case)).flatten() {
         return report.find(Place::WHOLE, Some(since), cause, remedy);
     }
     let cause = if is_one_epoch { "No leader" } else { "No leader, because nobody wins the elections" };
     report.find(Place::WHOLE, Some(since), cause, "Check that most controllers are running and can be reached");
+}
+
+/// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
+/// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
+fn why_nobody_asks_for_votes(case: &Case) -> Option<(&'static str, &'static str)> {
+    const SILENT_NS: i64 = 3_000_000_000;
+    let asked_ns = |connection| case.conversations.work(connection).map(|work| work.asked_ns);
+    let last_ns = case.transport.between_peers().map(asked_ns).max()?;
+    Some(match last_ns.is_some_and(|last_ns| case.sighting.time_ns - last_ns >= SILENT_NS) {
+        true => (
+            "No leader, because no requests for votes are sent: can the voters' host names be resolved?",
+            "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
+        ),
+        false => (
+            "No leader, because the cluster has no voters: the controllers wait for each other",
+            "Were all formatted with --no-initial-controllers? Format one of them with --standalone",
+        ),
+    })
 }
 
 fn epoch_of(quorum_case: &QuorumCase) -> i32 {

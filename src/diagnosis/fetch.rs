@@ -70,7 +70,8 @@ const CHECKS: &[Check] = &[
     Check::new(Rule::new("quorum_not_leader", Chat, Response, "Node is not the leader of the quorum"), not_leader),
     Check::new(Rule::new("quorum_fenced_epoch", Chat, Response, "Request has an old epoch"), fenced_epoch),
     Check::new(
-        Rule::new("never_registers", Note, Sequence, "Node reads the metadata log but does not register"),
+        Rule::new("never_registers", Note, Sequence, "Node reads the metadata log but does not register")
+            .until(Until::Registers),
         never_registers,
     ),
 ];
@@ -249,6 +250,11 @@ const NO_DIRECTORY: [u8; 16] = [0; 16];
 fn voter_key(case: &Case, report: &mut Report) {
     let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else { return };
     let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server_address());
+    if let Some([one, other]) = case.register.peers.voters_at(case.server) {
+        let cause = format!("{server} is the address of several controllers: {one} and {other}");
+        let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
+        return report.find_once(key, place, None, cause, remedy);
+    }
     let describe = "Run kafka-metadata-quorum.sh describe --replication";
     match answer.question.voter {
         // Without a directory id, only the node id can be wrong.
@@ -360,7 +366,7 @@ fn never_registers(case: &Case, report: &mut Report) {
     let Some((node, reader)) = node.and_then(|node| Some((node, case.register.reader(node)?))) else { return };
     if case.sighting.time_ns - reader.since_ns >= LONG_NS {
         let cause = format!("Node {node} reads the metadata log but does not register");
-        let remedy = "If it is a broker, see its log for what it is waiting for";
+        let remedy = "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
         report.find_once(node, Place::WHOLE, Some(reader.first), cause, remedy);
     }
 }
@@ -373,6 +379,7 @@ fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
         return;
     };
     let Some(Answer { code, leader, .. }) = answer else { return };
+    register.quorum_heard_ns = Some(facts.sighting.time_ns);
     if let Some(cluster) = cluster.filter(|_| AFTER_THE_CLUSTER.contains(&code)) {
         register.accepts(facts.server, cluster, facts.id);
     }

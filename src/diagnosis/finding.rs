@@ -9,6 +9,7 @@ use crate::bytes::pdu::PduId;
 use crate::bytes::rule::{Group, Rule, Severity};
 use crate::bytes::tape::Place;
 use crate::conversation::follow::Follower;
+use crate::diagnosis::register::topics::Target;
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wording;
 
@@ -33,6 +34,8 @@ pub struct Finding {
     pub api: i16,
     /// Who sends the request.
     pub who: Option<Who>,
+    /// The topic or partition that it is about.
+    pub target: Option<Target>,
 }
 
 impl Finding {
@@ -103,16 +106,14 @@ impl Findings {
 
     fn store(&mut self) {
         let Findings { people, people_numbers, .. } = self;
-        let number_of = |who: Who| {
+        let mut number_of = |who: Who| {
             *people_numbers.entry(who).or_insert_with(|| {
                 people.push(who);
                 people.len() as u32 - 1
             })
         };
-        // All findings about a PDU are about the same.
-        let number = self.newest.first().and_then(|finding| finding.who).map_or(NOBODY, number_of);
         for finding in self.newest.drain(..) {
-            let (who, Finding { pdu, evidence, .. }) = (number, finding);
+            let (who, Finding { pdu, evidence, .. }) = (finding.who.map_or(NOBODY, &mut number_of), finding);
             let finding = Finding { pdu: PduId(0), evidence: None, who: None, ..finding };
             let number = *self.numbers.entry(finding).or_insert_with(|| {
                 self.different.push(finding);
@@ -122,10 +123,10 @@ impl Findings {
         }
     }
 
-    /// Sets who the findings about the newest PDU are about.
+    /// Sets who the findings about the newest PDU are about, unless their rule has said it.
     pub fn set_who(&mut self, pdu: PduId, who: Who) {
         let newest = self.newest.iter_mut().filter(|finding| finding.pdu == pdu);
-        newest.for_each(|finding| finding.who = Some(who));
+        newest.for_each(|finding| _ = finding.who.get_or_insert(who));
     }
 
     /// The findings about a PDU.
@@ -177,6 +178,7 @@ mod tests {
             broker: None,
             api: 62,
             who: None,
+            target: None,
         }
     }
 

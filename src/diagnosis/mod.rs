@@ -18,6 +18,7 @@ pub mod migration;
 pub mod protocol;
 pub mod question;
 pub mod raft;
+pub mod refused;
 pub mod register;
 pub mod registration;
 pub mod releases;
@@ -40,7 +41,7 @@ use crate::bytes::rule::Rule;
 use crate::schema::MESSAGES;
 
 /// The rules of all messages.
-pub static RULES: [&Rules; 55] = [
+pub static RULES: [&Rules; 56] = [
     &versions::ANSWERED,
     &registration::LISTENERS,
     &registration::FEATURES,
@@ -91,6 +92,7 @@ pub static RULES: [&Rules; 55] = [
     &client::asked::ASKED,
     &client::topics::TOLD,
     &client::fencing::BEGUN,
+    &client::reading::OLD_MEMBERS,
     &client::REFUSED,
     &group::ASKED,
     &group::REMOVED,

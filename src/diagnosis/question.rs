@@ -40,6 +40,7 @@ fn ask(facts: &Facts, register: &mut Register, _: &Suspicions) {
         QuorumContent::Asks(_) | QuorumContent::Begins { .. } | QuorumContent::Ends | QuorumContent::Registers { .. }
     ) {
         let voter = question.voter.map(|(id, _)| id);
+        voter.into_iter().for_each(|voter| register.peers.record_voter(facts.server, voter));
         question.node.into_iter().chain(voter).for_each(|node| register.shows(node));
     }
     register.ask(facts.id, question);

@@ -122,16 +122,21 @@ fn enabled(case: &Case) -> Option<Text> {
     (!all.is_empty()).then(|| case.register.text(&all))
 }
 
-/// Whether controllers want to log in to each other with passwords that only the metadata log has.
-fn lacks_passwords(case: &Case) -> bool {
+/// Whether somebody logs in to a controller with a password that only the metadata log has.
+fn needs_log(case: &Case) -> bool {
     let session = case.register.session(case.connection);
     let is_scram = session
         .and_then(|session| session.mechanism)
         .is_some_and(|name| case.register.bytes(name).starts_with(b"SCRAM"));
     // Brokers offer Produce, controllers do not.
     let is_controller = session.and_then(|session| session.offer).is_some_and(|offer| !offer.has(PRODUCE_REQUEST.key));
-    let mut quorums = case.register.quorums.clusters();
-    is_scram && is_controller && quorums.all(|(_, quorum)| quorum.leader().is_none())
+    is_scram && is_controller
+}
+
+/// Whether a quorum has stopped working. Its nodes fetch twice a second.
+fn is_quorum_silent(case: &Case) -> bool {
+    const SILENT_NS: i64 = 2_000_000_000;
+    case.register.quorum_heard_ns.is_some_and(|heard_ns| case.sighting.time_ns - heard_ns >= SILENT_NS)
 }
 
 fn login_refused(case: &Case, report: &mut Report) {
@@ -139,7 +144,10 @@ fn login_refused(case: &Case, report: &mut Report) {
     let said = said.map(|said| case.register.text(&shortened(said)));
     let user = case.register.session(case.connection).and_then(|session| session.user);
     let (key, place) = ((case.server, case.client, user, said), case.place_of_error());
-    if lacks_passwords(case) {
+    if let Some(late_s) = case.register.session(case.connection).and_then(|session| session.token_late_s) {
+        return report_expired(late_s, place, case, report);
+    }
+    if needs_log(case) && case.register.quorums.clusters().all(|(_, quorum)| quorum.leader().is_none()) {
         let who = user.map_or("The controller".to_owned(), |user| format!("SASL user {}", case.name(user)));
         let cause = format!("{who} was refused: SCRAM passwords are in the metadata log, and there is no leader yet");
         let remedy =
@@ -147,26 +155,24 @@ fn login_refused(case: &Case, report: &mut Report) {
         return report.find_once(key, place, None, cause, remedy);
     }
     let is_known = user.is_some_and(|user| case.register.users.contains(&user));
+    if is_known && needs_log(case) && is_quorum_silent(case) {
+        let cause = "SCRAM logins that worked are refused: the passwords are in the metadata log, and there is likely no leader";
+        let remedy = "Were all controllers down at once? Use PLAIN or mutual TLS between them";
+        return report.find_once(key, place, None, cause, remedy);
+    }
     let cause = match user.map(|user| case.name(user)) {
         Some(user) if is_known => format!("SASL user {user} was refused, but has logged in before"),
         Some(user) => format!("SASL user {user} was refused"),
         None => "SASL authentication failed".to_owned(),
     };
-    match said.map(|said| case.name(said)) {
-        Some(said) => {
-            let remedy = format!("Check sasl.jaas.config on both sides. The server says: {said}");
-            report.find_once(key, place, None, cause, remedy);
-        }
-        None => {
-            report.find_once(
-                key,
-                place,
-                None,
-                cause,
-                "Check sasl.jaas.config on both sides, and the log of the server",
-            );
-        }
-    }
+    let check = if is_known {
+        "Has its password changed, or does this client have another one?"
+    } else {
+        "Check user and password (sasl.jaas.config) on both sides."
+    };
+    let said =
+        said.map_or("See the log of the server".to_owned(), |said| format!("The server says: {}", case.name(said)));
+    report.find_once(key, place, None, cause, format_args!("{check} {said}"));
 }
 
 /// The start of what the server says, with a mark if that is not all.
@@ -177,14 +183,21 @@ fn shortened(said: &[u8]) -> Cow<'_, [u8]> {
     }
 }
 
-/// Only OAUTHBEARER has such tokens.
 fn token_expired(case: &Case, report: &mut Report) {
-    let Some(token) = case.message.find(AUTHENTICATE.ord("AuthBytes")) else { return };
-    let Some(expires_s) = expires_s(token.bytes_even_if_hidden()) else { return };
-    let late_s = (case.sighting.time_ns / 1_000_000_000).saturating_sub(expires_s);
-    if late_s <= 0 {
-        return;
+    if let Some((late_s, place)) = expired_token(case) {
+        report_expired(late_s, place, case, report);
     }
+}
+
+/// For how many seconds the token in a request has been expired, and its place. Only OAUTHBEARER has such tokens.
+fn expired_token(facts: &Facts) -> Option<(i64, Place)> {
+    let token = facts.message.find(AUTHENTICATE.ord("AuthBytes"))?;
+    let late_s = (facts.sighting.time_ns / 1_000_000_000).saturating_sub(expires_s(token.bytes_even_if_hidden())?);
+    (late_s > 0).then(|| (late_s, token.place()))
+}
+
+/// The request and its refusal have the same text, so the story tells them once.
+fn report_expired(late_s: i64, place: Place, case: &Case, report: &mut Report) {
     let late = match late_s {
         ..120 => format!("{late_s} s"),
         120..7200 => format!("{} min", late_s / 60),
@@ -192,7 +205,7 @@ fn token_expired(case: &Case, report: &mut Report) {
     };
     report.find_once(
         (case.server, case.client),
-        token.place(),
+        place,
         None,
         format_args!("The OAUTHBEARER token had expired {late} before this login"),
         "Check the clock of the client, and whether it gets a new token in time",
@@ -240,22 +253,25 @@ fn learn_accepted_mechanism(facts: &Facts, register: &mut Register, _: &Suspicio
     }
 }
 
-/// The start of a server message in the middle of a SCRAM login (RFC 5802). For other mechanisms, it is unknown whether the
-/// login continues.
-const CHALLENGE: &[u8] = b"r=";
+/// The start of a server message in the middle of a SCRAM login (RFC 5802), and of an OAUTHBEARER login that fails (RFC 7628, 3.2.2).
+/// For other mechanisms, it is unknown whether the login continues.
+const CHALLENGES: [&[u8]; 2] = [b"r=", b"{\""];
+
+/// Whether a response without an error only asks for the next step of a login, which may still fail.
+pub fn is_challenge(facts: &Facts) -> bool {
+    const TOKEN: u16 = AUTHENTICATED.ord("AuthBytes");
+    let token = || facts.message.find(TOKEN).map(|found| found.bytes_even_if_hidden()).unwrap_or_default();
+    facts.kind.id == AUTHENTICATED.id && CHALLENGES.iter().any(|start| token().starts_with(start))
+}
 
 fn learn_login(facts: &Facts, register: &mut Register, _: &Suspicions) {
     let is_error = facts.message.int(AUTHENTICATED.ord("ErrorCode")) != Some(0);
-    let token = facts
-        .message
-        .find(AUTHENTICATED.ord("AuthBytes"))
-        .map(|found| found.bytes_even_if_hidden())
-        .unwrap_or_default();
     let lifetime_ms = facts.message.int(AUTHENTICATED.ord("SessionLifetimeMs")).filter(|ms| *ms > 0 && !is_error);
     register.sessions_expire |= lifetime_ms.is_some();
     let Some(session) = register.session_mut(facts.connection) else { return };
-    session.login = (!is_error && token.starts_with(CHALLENGE)).then_some(NextInLogin::Client);
+    session.login = (!is_error && is_challenge(facts)).then_some(NextInLogin::Client);
     if session.login.is_none() {
+        session.token_late_s = None;
         let end_ns = |ms: i64| facts.sighting.time_ns.saturating_add(ms.saturating_mul(1_000_000));
         session.expires = lifetime_ms.map(|ms| (end_ns(ms), facts.id));
         let user = session.user.filter(|_| !is_error && register.users.len() < MAX_USERS);
@@ -267,6 +283,7 @@ fn learn_login(facts: &Facts, register: &mut Register, _: &Suspicions) {
 fn learn_user(facts: &Facts, register: &mut Register, _: &Suspicions) {
     if let Some(session) = register.session_mut(facts.connection) {
         session.login = Some(NextInLogin::Server);
+        session.token_late_s = expired_token(facts).map(|(late_s, _)| late_s).or(session.token_late_s);
     }
     let Some(token) = facts.message.find(AUTHENTICATE.ord("AuthBytes")) else { return };
     let Some(TokenClaims::User(name)) = token_claims(token.bytes_even_if_hidden()) else { return };

@@ -59,6 +59,7 @@ pub fn look(
         about: FailedAttempts::Handshakes(id),
         rule,
         wording: wordings.number(&cause, &remedy),
+        client: None,
     });
 }
 

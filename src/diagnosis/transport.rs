@@ -10,9 +10,11 @@
 //! restart. If one controller is down while another one is the leader, there is no warning, either.
 
 use super::wording::{Wording, Wordings};
+use crate::bytes::pdu::ConnectionId;
 use crate::bytes::rule::Group::Sequence;
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Error, Note, Warn};
+use crate::conversation::recognize::Side;
 use crate::conversation::tls::RepetitionId;
 use crate::conversation::transport::{Series, SeriesId, ServerKind, Transport, Trouble};
 
@@ -27,10 +29,12 @@ pub struct ConnectionFinding {
     pub rule: &'static Rule,
     /// Its text.
     pub wording: Wording,
+    /// The connection and the side of its client, if it is about a client of brokers that has sent requests there.
+    pub client: Option<(ConnectionId, Side)>,
 }
 
 /// Events that belong together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FailedAttempts {
     /// Connections that fail.
     Connections(SeriesId),
@@ -102,7 +106,12 @@ fn first_sign(series: &Series) -> Option<NewFinding> {
         Trouble::Closes => (
             &CLOSED_UNANSWERED,
             format!("{server} closed the connection instead of answering"),
-            "Does the listener require SASL or TLS, or is the request malformed?",
+            "Is it stopping? If this repeats: does the listener require SASL, or is the request malformed?",
+        ),
+        Trouble::ClosesAtOnce => (
+            &CLOSED_UNANSWERED,
+            format!("{server} closed the connection instead of answering ApiVersions"),
+            "Is Kafka stopping there, or is it a load balancer without Kafka behind it?",
         ),
         Trouble::Silent => {
             (&GAVE_UP, format!("{server} accepted the connection but did not answer before the client closed it"), "")
@@ -180,6 +189,11 @@ fn lasting(transport: &Transport, series: &Series) -> Option<NewFinding> {
             format!("{server} closes connections instead of answering"),
             "Does the listener require SASL or TLS? Check security.protocol, and the log of the server",
         ),
+        Trouble::ClosesAtOnce => (
+            &CLOSES_UNANSWERED,
+            format!("{server} closes connections at once: is it a load balancer without Kafka behind it?"),
+            "Check its targets. If it is Kafka itself, check max.connections.per.ip and its log",
+        ),
         Trouble::Silent => (
             &SILENT_CONTROLLER,
             format!("{server} accepts connections but does not answer"),
@@ -193,7 +207,7 @@ fn lasting(transport: &Transport, series: &Series) -> Option<NewFinding> {
         Trouble::Tls => (
             &TLS_CLIENT,
             format!("{server} likely speaks plaintext, but the client speaks TLS"),
-            "Check security.protocol: the server closes the connections without an answer",
+            "Use its port for TLS, or set security.protocol=PLAINTEXT",
         ),
         Trouble::LoginSilent => (
             &SASL_SILENT,
@@ -252,7 +266,8 @@ pub fn look(
     }
     let is_grave = is_grave(transport, &series, awaits_voter);
     // A TLS connection that is closed at once is suspicious on a controller port, whoever uses it.
-    let is_certain = is_certain(transport, &series) || series.trouble == Trouble::Tls;
+    let is_certain =
+        is_certain(transport, &series) || (series.trouble == Trouble::Tls && series.standing != ServerKind::Custom);
     if !(is_grave || is_certain || is_at_pace(&series)) || !transport.mark_reported(id, is_grave) {
         return;
     }
@@ -267,6 +282,7 @@ pub fn look(
         about: FailedAttempts::Connections(id),
         rule,
         wording: wordings.number(&cause, &remedy),
+        client: None,
     });
 }
 
@@ -322,13 +338,16 @@ fn is_grave(transport: &Transport, series: &Series, awaits_voter: impl Fn() -> b
             // Any program repeats its SYN several times.
             _ => is_certain || series.count >= 2 * SYNS,
         },
-        Trouble::Closes => is_certain && series.count >= UNANSWERED && lasts_ns >= CLOSES_NS,
+        Trouble::Closes | Trouble::ClosesAtOnce => is_certain && series.count >= UNANSWERED && lasts_ns >= CLOSES_NS,
         Trouble::LoginSilent | Trouble::LoginCut | Trouble::LoginLeft => {
             series.count >= UNANSWERED && lasts_ns >= CLOSES_NS
         }
         Trouble::Silent => is_certain && series.count >= UNANSWERED && lasts_ns >= HANGS_NS,
         Trouble::OfClient(_) => false,
-        Trouble::Tls => transport.is_plain(series.server) || (is_certain && series.count >= UNANSWERED),
+        Trouble::Tls => {
+            let is_likely = is_certain || (series.standing == ServerKind::Custom && transport.always_fails(series));
+            transport.is_plain(series.server) || (is_likely && series.count >= UNANSWERED)
+        }
     }
 }
 
@@ -374,7 +393,7 @@ impl ConnectionFinding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::pdu::{ConnectionId, Sighting};
+    use crate::bytes::pdu::Sighting;
     use crate::conversation::recognize::Side::{A, B};
     use crate::conversation::transport::{NextInLogin, TcpFrame, seen};
 
@@ -439,6 +458,7 @@ mod tests {
                     is_tls: self.is_tls,
                     is_kafka: false,
                     is_greeted: false,
+                    asks_versions: false,
                     login: self.login,
                     sent: [Some(0), Some(100)],
                     unacknowledged: [None; 2],

@@ -2,18 +2,15 @@
 
 use std::fmt::{self, Display};
 
-use foldhash::HashMap;
-
+use super::client::topics::is_failing;
 use super::finding::Finding;
+use super::refused::{Attempt, Refused};
 use super::register::Register;
 use super::register::quorum::LONG_NS;
 use super::register::standing::State;
 use super::register::text::Text;
 use super::wording::Named;
 use crate::bytes::rule::Until;
-
-/// The maximum number of refused requests that are stored.
-const MAX_REFUSED: usize = 100_000;
 
 /// Who a finding is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -61,37 +58,6 @@ impl Display for WhoText<'_> {
     }
 }
 
-/// The requests that were refused: API and sender. The value is whether such a request has succeeded since. Only these are stored, so a
-/// healthy capture has none.
-#[derive(Debug, Default)]
-pub struct Refused(HashMap<(i16, Who), bool>);
-
-impl Refused {
-    /// Whether nothing was refused.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Records that a request was refused.
-    pub fn refuses(&mut self, api: i16, who: Who) {
-        if self.0.len() < MAX_REFUSED || self.0.contains_key(&(api, who)) {
-            self.0.insert((api, who), false);
-        }
-    }
-
-    /// Records that a request has succeeded.
-    pub fn accepts(&mut self, api: i16, who: Who) {
-        if let Some(has_succeeded) = self.0.get_mut(&(api, who)) {
-            *has_succeeded = true;
-        }
-    }
-
-    /// Whether such a request has succeeded since it was refused last.
-    pub fn is_over(&self, api: i16, who: Who) -> bool {
-        self.0.get(&(api, who)) == Some(&true)
-    }
-}
-
 /// Whether the trouble in a finding lasts until the end of the capture. See [`Until`].
 pub fn lasts(finding: &Finding, register: &Register, refused: &Refused) -> bool {
     let Some(who) = finding.who else { return true };
@@ -104,7 +70,7 @@ pub fn lasts(finding: &Finding, register: &Register, refused: &Refused) -> bool 
         _ => register.quorums.only().and_then(|cluster| register.quorums.of(cluster)),
     };
     match (finding.rule.until, who) {
-        (Until::Succeeds, _) => !refused.is_over(finding.api, who),
+        (Until::Succeeds, _) => !refused.is_over(Attempt { api: finding.api, who, target: finding.target }),
         (Until::Unfenced, Who::Broker(cluster, id)) => {
             let state = register.broker(cluster, id).map_or(State::Unknown, |broker| broker.state);
             matches!(state, State::Fenced | State::CatchingUp | State::Unknown)
@@ -112,28 +78,24 @@ pub fn lasts(finding: &Finding, register: &Register, refused: &Refused) -> bool 
         (Until::Led, _) => quorum().is_none_or(|quorum| quorum.leaderless().is_some()),
         (Until::Reads, _) => node().is_none_or(|node| node.stalled_ns(register.now_ns).is_some_and(|ns| ns >= LONG_NS)),
         (Until::Settled, Who::Client(name)) => !register.groups.is_settled(name, register.now_ns),
-        (Until::Unfenced | Until::Settled | Until::Never, _) => true,
+        (Until::Usable, _) => finding.target.is_none_or(|target| is_failing(target.topic, register)),
+        (Until::Registers, _) => {
+            /// A broker gives up a minute after its start (`initial.broker.registration.timeout.ms`).
+            const PATIENCE_NS: i64 = 45_000_000_000;
+            let reader = who.id().and_then(|node| register.reader(node));
+            reader.is_some_and(|reader| register.now_ns - reader.since_ns >= PATIENCE_NS)
+        }
+        (Until::CatchesUp, Who::Client(name)) => {
+            let reading = finding.target.and_then(|target| register.groups.reading(name, target));
+            reading.is_some_and(|reading| reading.is_behind(reading.last))
+        }
+        (Until::Unfenced | Until::Settled | Until::CatchesUp | Until::Never, _) => true,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_refused_request_is_over_when_it_succeeds() {
-        let (mut refused, register) = (Refused::default(), Register::default());
-        let [one, other] = [1, 2].map(|id| Who::Broker(register.text(b"cluster"), id));
-        refused.refuses(62, one);
-        refused.accepts(62, other);
-        assert!(!refused.is_over(62, one) && !refused.is_over(62, other));
-        refused.accepts(63, one);
-        assert!(!refused.is_over(62, one), "that is another request");
-        refused.accepts(62, one);
-        assert!(refused.is_over(62, one));
-        refused.refuses(62, one);
-        assert!(!refused.is_over(62, one), "it is refused again");
-    }
 
     #[test]
     fn everybody_has_a_name() {

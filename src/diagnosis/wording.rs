@@ -12,6 +12,7 @@ use smallvec::SmallVec;
 
 use super::register::machine::Machine;
 use super::register::text::Text;
+use super::register::topics::Target;
 use super::register::{DEFAULT_SESSION_TIMEOUT_NS, Register};
 use crate::bytes::text;
 use crate::schema::values::{self, Names};
@@ -89,6 +90,20 @@ impl Display for Named<'_> {
                 text::write_text(&bytes, &mut out);
                 f.write_str(&out)
             }
+        }
+    }
+}
+
+/// `topic orders` or `partition orders-0`.
+#[derive(Clone, Copy)]
+pub struct NamedTarget<'a>(pub Target, pub &'a Register);
+
+impl Display for NamedTarget<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let topic = Named(self.0.topic, self.1);
+        match self.0.partition {
+            Some(partition) => write!(f, "partition {topic}-{partition}"),
+            None => write!(f, "topic {topic}"),
         }
     }
 }

@@ -11,16 +11,19 @@ use crate::decode::message::Inner;
 use crate::diagnosis::case::{Case, Facts, Report};
 use crate::diagnosis::client::refusals::Refusals;
 use crate::diagnosis::finding::Findings;
+use crate::diagnosis::refused::{Attempt, Refused};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::broker::{Address, Suspicions};
 use crate::diagnosis::register::client::MAX_NAME;
+use crate::diagnosis::register::journal::Change;
 use crate::diagnosis::register::log::Entry;
 use crate::diagnosis::register::machine::Machine;
 use crate::diagnosis::register::text::Text;
+use crate::diagnosis::register::topics::Target;
 use crate::diagnosis::series::AllSeries;
-use crate::diagnosis::who::{Refused, Who};
+use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wordings;
-use crate::diagnosis::{self, group, metadata_log, protocol, raft, replication};
+use crate::diagnosis::{self, group, metadata_log, protocol, raft, replication, sasl};
 use crate::memory::Memory;
 use crate::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, *};
 use crate::schema::{self, Direction, Message, header};
@@ -113,7 +116,8 @@ fn judge_one(
         false => Refusals::default(),
     };
     // Most messages have no rules, refuse nothing, and tell nothing that is remembered.
-    if refusals.is_empty() && !diagnosis::is_about(message.id) && schema::broker_id(message).is_none() {
+    let has_news = !refusals.is_empty() || memory.refused.has_targets(message.key);
+    if !has_news && !diagnosis::is_about(message.id) && schema::broker_id(message).is_none() {
         return;
     }
     let firsts = Firsts::of(&view);
@@ -175,7 +179,7 @@ fn judge_one(
 /// Applies all rules to a message. Returns their suspicions, which are stored with the request.
 fn look(
     facts: &Facts,
-    register: &Register,
+    register: &mut Register,
     transport: &Transport,
     refused: &mut Refused,
     (findings, wordings, series): (&mut Findings, &mut Wordings, &mut AllSeries),
@@ -190,21 +194,43 @@ fn look(
             rules.look(&Case::new(facts, register, transport, subject), &mut report);
         }
     }
-    let ((has_findings, is_refused), suspicions) = (report.result(), report.suspicions());
-    if has_findings || is_refused || !refused.is_empty() {
-        let who = who(facts, broker, register, transport);
-        findings.set_who(facts.id, who);
-        note_result(facts, who, is_refused, refused);
+    let (has_findings, is_refused) = report.result();
+    if !has_findings && !is_refused && refused.is_empty() {
+        return report.suspicions();
     }
+    let who = who(facts, broker, register, transport);
+    let attempt = Attempt { api: facts.kind.key, who, target: None };
+    note_result(facts, attempt, is_refused, refused);
+    note_targets(facts, attempt, report.refused_targets(), refused, register);
+    let suspicions = report.suspicions();
+    findings.set_who(facts.id, who);
     suspicions
 }
 
 /// Records whether a request was refused or has succeeded.
-fn note_result(facts: &Facts, who: Who, is_refused: bool, refused: &mut Refused) {
+fn note_result(facts: &Facts, attempt: Attempt, is_refused: bool, refused: &mut Refused) {
     if is_refused {
-        refused.refuses(facts.kind.key, who);
-    } else if facts.request.is_some() && facts.error.is_none_or(|(code, _)| code == 0) {
-        refused.accepts(facts.kind.key, who);
+        refused.refuses(attempt, facts.sighting.time_ns);
+    } else if facts.request.is_some() && facts.error.is_none_or(|(code, _)| code == 0) && !sasl::is_challenge(facts) {
+        refused.accepts(attempt);
+    }
+}
+
+/// The same for its topics and partitions. `failed` are those that were refused.
+fn note_targets(facts: &Facts, attempt: Attempt, failed: &[Target], refused: &mut Refused, register: &mut Register) {
+    if failed.is_empty() && !refused.has_targets(attempt.api) {
+        return;
+    }
+    let (now_ns, with) = (facts.sighting.time_ns, |target| Attempt { target: Some(target), ..attempt });
+    failed.iter().for_each(|target| refused.refuses(with(*target), now_ns));
+    if !(facts.request.is_some() && facts.is_whole) {
+        return;
+    }
+    for target in facts.refusals.served(facts.kind, &facts.message, register) {
+        if let (Some(since_ns), Who::Client(client)) = (refused.accepts(with(target)), attempt.who) {
+            let after_ms = u32::try_from((now_ns - since_ns) / 1_000_000).unwrap_or_default();
+            register.journal.note(facts.id, Some(Change::Served { client, target, after_ms }));
+        }
     }
 }
 

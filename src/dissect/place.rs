@@ -30,7 +30,7 @@ pub fn place(pdu: &Pdu, look: Pass, memory: &mut Memory) -> Summary {
         watch_sasl(pdu, direction, nature, api, memory);
         let name = heading.api.filter(|_| direction == Direction::Request).and_then(|api| client_id(pdu, api));
         if let Some((id, name)) = id.zip(name) {
-            memory.conversations.clients.record_client_id(pdu.connection, id, name);
+            memory.conversations.clients.record_client_id(pdu.connection, id, name, pdu.source);
         }
         let is_answer = direction == Direction::Response && api.is_some();
         if is_answer && memory.conversations.learn_server(pdu.connection, (pdu.source, pdu.ports[0])) {

@@ -44,7 +44,7 @@ kraft_source_is_b(packet_info *pinfo)
 
 /*
  * A postdissector is called for every frame, which costs time. Therefore, it is only registered when it is needed: at the first
- * SYN to a controller port (noticed by its MSS option), or at the first Kafka message. It then stays registered. Captures
+ * SYN to a port of Kafka (noticed by its MSS option), or at the first Kafka message. It then stays registered. Captures
  * without Kafka are not affected.
  */
 static dissector_handle_t transport_handle;
@@ -335,6 +335,15 @@ lost_by(const tcp_flow_t *flow)
     return times >= many ? first->nextseq - first->seq : 0;
 }
 
+/* Whether the last two segments of a side are the same, and not acknowledged. TCP's analysis has the newest one first. */
+static gboolean
+repeats(const tcp_flow_t *flow)
+{
+    const tcp_unacked_t *last = flow && flow->tcp_analyze_seq_info ? flow->tcp_analyze_seq_info->segments : NULL;
+
+    return last && last->next && last->next->seq == last->seq;
+}
+
 /* In the first pass, passes the changes after a frame to Rust. */
 static void
 note_transport(packet_info *pinfo)
@@ -343,7 +352,7 @@ note_transport(packet_info *pinfo)
     const struct tcp_analysis *tcp = conversation ? get_tcp_conversation_data(conversation, pinfo) : NULL;
     kraft_sight sight;
 
-    if (!tcp || !kraft_moves(tcp->stream, tcp->conversation_completeness))
+    if (!tcp || !(kraft_moves(tcp->stream, tcp->conversation_completeness) || repeats(tcp->fwd)))
         return;
     /* An ICMP error contains the headers of a packet, but it is not a part of the connection. */
     if (proto_is_frame_protocol(pinfo->layers, "icmp") || proto_is_frame_protocol(pinfo->layers, "icmpv6"))
@@ -421,9 +430,9 @@ dissect_transport(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *dat
     return 0;
 }
 
-/* Whether a port may belong to a controller. */
+/* Whether a port may belong to a controller or a broker. */
 static gboolean
-may_be_controllers_port(guint32 port)
+may_be_kafkas_port(guint32 port)
 {
     return kraft_is_controllers_port(port) || kraft_is_customary_port(port);
 }
@@ -434,7 +443,7 @@ static dissector_handle_t mss_handle;
 static int
 dissect_mss(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!is_watching && may_be_controllers_port(pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
+    if (!is_watching && may_be_kafkas_port(pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
         watch();
     return call_dissector_only(mss_handle, tvb, pinfo, tree, data);
 }

@@ -34,7 +34,7 @@ use crate::conversation::names::unknown_name;
 use crate::conversation::pairing::{ConnectionId, PduId, PduKind, Sighting};
 use crate::conversation::recognize::{Sender, Side, opens_connection};
 use crate::conversation::tls::TlsSegment;
-use crate::conversation::transport::{TcpFrame, is_customary};
+use crate::conversation::transport::{TcpFrame, is_brokers, is_customary};
 use crate::decode::message::Wanted;
 use crate::diagnosis::finding::Finding;
 use crate::dissect::{Pass, Pdu, Summary, dissect};
@@ -119,10 +119,10 @@ extern "C" fn kraft_meet(sight: *const sys::kraft_sight) {
     }
 }
 
-/// Whether controllers often use this port.
+/// Whether controllers or brokers often use this port.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_customary_port(port: u32) -> c_int {
-    port.try_into().is_ok_and(is_customary).into()
+    port.try_into().is_ok_and(|port| is_customary(port) || is_brokers(port)).into()
 }
 
 /// Whether a frame may be relevant for findings about connections. `bits` is the value of `tcp.completeness` after it.
@@ -153,6 +153,7 @@ extern "C" fn kraft_see(sight: *const sys::kraft_sight) {
         is_tls: sight.is_tls != 0,
         is_kafka,
         is_greeted,
+        asks_versions: false,
         login: None,
         sent: sight.sent.map(|bytes| bytes.try_into().ok()),
         unacknowledged: sight.unacknowledged.map(|bytes| bytes.try_into().ok()),

@@ -129,15 +129,13 @@ init_table(stat_tap_table_ui *ui)
 {
     shown_table *shown = shown_of(ui);
 
-    kraft_table_reset((guint32)(shown - tables));
-    if (section_count(shown) > 0) {
-        kraft_clear_table((guint32)(shown - tables));
-        return;
+    if (section_count(shown) == 0) {
+        /* Wireshark has freed the sections of the last window. */
+        g_clear_pointer(&shown->note, g_free);
+        show_note(shown);
+        add_section(shown, 0);
     }
-    /* Wireshark has freed the sections of the last window. */
-    g_clear_pointer(&shown->note, g_free);
-    show_note(shown);
-    add_section(shown, 0);
+    kraft_table_reset((guint32)(shown - tables));
 }
 
 static void
@@ -188,10 +186,8 @@ static void
 reset_table(stat_tap_table *section)
 {
     for (guint i = 0; i < table_count; i++) {
-        if (section_count(&tables[i]) > 0 && section_of(&tables[i], 0) == section) {
+        if (section_count(&tables[i]) > 0 && section_of(&tables[i], 0) == section)
             kraft_table_reset(i);
-            kraft_clear_table(i);
-        }
     }
 }
 

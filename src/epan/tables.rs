@@ -11,7 +11,7 @@ use std::ptr;
 
 use super::{State, state, sys};
 use crate::tables::rows::{Cell, Kind};
-use crate::tables::{ALL, At, Item, Place, Seen};
+use crate::tables::{ALL, At, Item, Place, Seen, Tables};
 
 /// Registers the tables. Their data is never freed.
 pub fn register() {
@@ -102,11 +102,15 @@ extern "C" fn kraft_table_show(table: u32) {
     }));
 }
 
-/// Resets a table.
+/// Resets a table. It may never get a packet.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_reset(table: u32) {
     // SAFETY: epan calls this between dissections.
     unsafe { state() }.tables.close(table as usize);
+    // SAFETY: the shim has created the table.
+    unsafe { sys::kraft_clear_table(table) };
+    // As above.
+    let _ = catch_unwind(|| Tables::show_empty(table as usize, |place, cell| show(table, place, cell)));
 }
 
 fn show(table: u32, Place { section, row, column }: Place, cell: Cell) {

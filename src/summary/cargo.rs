@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use crate::bytes::tape::View;
-use crate::decode::records::count_records;
+use crate::decode::records::{checksums, count_records};
 use crate::diagnosis::group::message::Request;
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::text::Text;
@@ -22,7 +22,7 @@ pub enum TopicUse {
 }
 
 /// What a message carries for a topic.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct TopicData {
     /// The name of the topic.
     pub topic: Text,
@@ -34,9 +34,11 @@ pub struct TopicData {
     pub bytes: u32,
     /// The number of partitions with an error.
     pub errors: u32,
+    /// The checksums of its batches.
+    pub batches: SmallVec<[u32; 4]>,
 }
 
-/// See the module.
+/// What the tables count of a message.
 #[derive(Clone, Debug, Default)]
 pub struct Cargo {
     /// The group of the client, if the message names it.
@@ -123,11 +125,13 @@ impl Layout {
     fn load(&self, topic: &View, register: &Register) -> Option<TopicData> {
         let named = self.name.and_then(|name| topic.text(name)).map(|name| register.text(name));
         let name = named.or_else(|| Some(register.topics.name(topic.uuid(self.id)?)?.0))?;
-        let mut load = TopicData { topic: name, does: self.does, records: 0, bytes: 0, errors: 0 };
+        let mut load =
+            TopicData { topic: name, does: self.does, records: 0, bytes: 0, errors: 0, batches: SmallVec::new() };
         for partition in topic.structs(self.partitions) {
             if let Some(records) = self.records {
                 load.bytes = load.bytes.saturating_add(partition.length(records));
                 load.records = load.records.saturating_add(count_records(partition.content(records)));
+                load.batches.extend(checksums(partition.content(records)));
             }
             let error = self.error.and_then(|error| partition.int(error)).unwrap_or(0);
             load.errors += u32::from(error != 0);

@@ -6,10 +6,11 @@ use std::net::IpAddr;
 use super::rows::{Column, Row, Rows, Section, count, text};
 use super::why::{Why, severity, worst};
 use super::{At, Seen, Table, write_filter};
-use crate::bytes::pdu::{ConnectionId, Direction};
+use crate::bytes::pdu::{ConnectionId, Direction, PduId};
 use crate::bytes::rule::Severity;
 use crate::bytes::text::write_text;
 use crate::conversation::clients::ClientName;
+use crate::conversation::recognize::Side;
 use crate::diagnosis::register::session::Session;
 use crate::diagnosis::register::text::Text;
 use crate::diagnosis::transport::ConnectionFinding;
@@ -60,6 +61,21 @@ pub struct Clients {
     clients: Rows<ClientRow>,
 }
 
+impl Clients {
+    /// The row of the client that has sent a request.
+    fn row(
+        &mut self,
+        (connection, side): (ConnectionId, Side),
+        request: PduId,
+        memory: &Memory,
+    ) -> Option<&mut ClientRow> {
+        let name = memory.conversations.clients.of(connection, request)?;
+        let host = memory.transport.ends(connection).map(|ends| ends[side as usize].ip());
+        let new = || ClientRow { name, host, connection, why: Why::default(), requests: 0, errors: 0, bytes: 0 };
+        self.clients.of((name, host), new)
+    }
+}
+
 impl Table for Clients {
     fn name(&self) -> &'static str {
         "clients"
@@ -75,18 +91,7 @@ impl Table for Clients {
 
     fn count(&mut self, seen: &Seen, memory: &Memory) {
         let connection = seen.connection;
-        let Some(name) = memory.conversations.clients.of(connection, seen.asked()) else { return };
-        let host = memory.transport.ends(connection).map(|ends| ends[seen.server.other() as usize].ip());
-        let row = self.clients.of((name, host), || ClientRow {
-            name,
-            host,
-            connection,
-            why: Why::default(),
-            requests: 0,
-            errors: 0,
-            bytes: 0,
-        });
-        let Some(row) = row else { return };
+        let Some(row) = self.row((connection, seen.server.other()), seen.asked(), memory) else { return };
         if memory.register.session(connection).is_some_and(|session| session.software.is_some()) {
             row.connection = connection;
         }
@@ -102,5 +107,10 @@ impl Table for Clients {
     }
 
     /// A connection that fails before the first request does not say whose it is.
-    fn count_connection(&mut self, _: &ConnectionFinding, _: At, _: &Memory) {}
+    fn count_connection(&mut self, finding: &ConnectionFinding, _: At, memory: &Memory) {
+        let client = finding.client.filter(|_| finding.rule.severity > Severity::Note);
+        if let Some(row) = client.and_then(|client| self.row(client, memory.conversations.next_id(), memory)) {
+            row.why.explain_connection(finding);
+        }
+    }
 }

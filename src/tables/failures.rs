@@ -88,13 +88,13 @@ impl Rows<Failure> {
 }
 
 const fn state(trouble: Trouble) -> &'static str {
-    use ClientTrouble::{Dropped, Hangs, NoLogin, OnlySmall, TooOld};
+    use ClientTrouble::{Dropped, Hangs, Lost, NoBroker, NoLogin, OnlySmall, TooLarge, TooOld, UsedOnce};
     match trouble {
         Trouble::Refused | Trouble::OfClient(ClientTrouble::Refused) => "refused",
         Trouble::Unanswered | Trouble::Silent | Trouble::LoginSilent => "no answer",
-        Trouble::OfClient(ClientTrouble::Unanswered | Hangs | OnlySmall) => "no answer",
-        Trouble::Closes | Trouble::Tls | Trouble::LoginCut | Trouble::LoginLeft => "closed",
-        Trouble::OfClient(TooOld | NoLogin | Dropped) => "closed",
+        Trouble::OfClient(ClientTrouble::Unanswered | Hangs | Lost | OnlySmall | NoBroker) => "no answer",
+        Trouble::Closes | Trouble::ClosesAtOnce | Trouble::Tls | Trouble::LoginCut | Trouble::LoginLeft => "closed",
+        Trouble::OfClient(TooOld | TooLarge | NoLogin | Dropped | UsedOnce) => "closed",
     }
 }
 

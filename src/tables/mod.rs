@@ -214,9 +214,19 @@ impl Tables {
     }
 
     /// Shows the cells that may have changed since the last call. `text` is a buffer that can be used.
-    pub fn show(&mut self, table: usize, memory: &Memory, text: &mut String, mut show: impl FnMut(Place, Cell)) {
-        let Some(open) = &mut self.open[table] else { return };
-        let mut sections = open.table.sections();
+    pub fn show(&mut self, table: usize, memory: &Memory, text: &mut String, show: impl FnMut(Place, Cell)) {
+        if let Some(open) = &mut self.open[table] {
+            Tables::show_changes(&mut *open.table, memory, text, show);
+        }
+    }
+
+    /// Shows what a table says until it counts its first packet.
+    pub fn show_empty(table: usize, show: impl FnMut(Place, Cell)) {
+        Tables::show_changes(&mut *ALL[table](), &Memory::new(), &mut String::new(), show);
+    }
+
+    fn show_changes(table: &mut dyn Table, memory: &Memory, text: &mut String, mut show: impl FnMut(Place, Cell)) {
+        let mut sections = table.sections();
         let columns = sections.first().map(|first| first.columns()).unwrap_or_default();
         for (section, rows) in sections.iter_mut().enumerate() {
             rows.show_changes(memory, text, &mut |row, name, cell| {

@@ -19,7 +19,7 @@ use crate::diagnosis::register::quorum::VoterChange;
 use crate::diagnosis::register::text::Text;
 use crate::diagnosis::transport::ConnectionFinding;
 use crate::diagnosis::who::Who;
-use crate::diagnosis::wording::{Named, Wording};
+use crate::diagnosis::wording::{Named, NamedTarget, Wording};
 use crate::memory::Memory;
 use crate::schema::values::Names;
 
@@ -333,6 +333,10 @@ impl Change {
                 return change.write(out);
             }
             Group(group, change) => return change.write(group, memory, out),
+            Served { client, target, after_ms } => {
+                let (client, target) = (Named(client, &memory.register), NamedTarget(target, &memory.register));
+                write!(out, "{client} can use {target}, {:.3} s after it was refused", f64::from(after_ms) / 1e3)
+            }
             Canvasses(Round { candidate, epoch, pre_vote: true }) => {
                 write!(out, "Node {candidate} requested pre-votes in epoch {epoch}")
             }

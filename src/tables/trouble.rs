@@ -12,7 +12,7 @@ use super::why::is_of_log;
 use crate::bytes::rule::{Group, Rule, Severity, Until};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::register::Register;
-use crate::diagnosis::transport::ConnectionFinding;
+use crate::diagnosis::transport::{ConnectionFinding, FailedAttempts};
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wording;
 use crate::memory::Memory;
@@ -33,20 +33,20 @@ struct Trouble {
     last_frame: u32,
 }
 
-/// See the module.
+/// The section *Trouble* of the story.
 #[derive(Debug, Default)]
 pub struct Troubles {
     all: Vec<Trouble>,
     places: HashMap<(&'static str, Wording, Option<Who>), usize>,
     /// The position of the last packet that was counted.
-    end: At,
-    has_changed: bool,
+    end: Option<At>,
+    is_shown: bool,
 }
 
 impl Troubles {
     /// A packet was counted.
     pub fn see(&mut self, at: At) {
-        (self.end, self.has_changed) = (at, true);
+        (self.end, self.is_shown) = (Some(at), false);
     }
 
     /// Adds a finding, if it is serious.
@@ -61,11 +61,8 @@ impl Troubles {
 
     fn add(&mut self, cause: Cause, rule: &Rule, key: (&'static str, Wording, Option<Who>), at: At) {
         self.see(at);
-        let least = match cause {
-            Cause::Connection(_) if rule.group != Group::Undecoded => Severity::Note,
-            _ => Severity::Warn,
-        };
-        if rule.severity < least {
+        let has_failed = matches!(cause, Cause::Connection(_)) && rule.group != Group::Undecoded;
+        if !rule.is_trouble() && !has_failed {
             return;
         }
         if let Some(known) = self.places.get(&key).and_then(|place| self.all.get_mut(*place)) {
@@ -76,11 +73,12 @@ impl Troubles {
         }
     }
 
-    /// The troubles that last, the most serious one first. Who has several is named with the worst of them. If no server answers at all,
+    /// The troubles that last, the most serious one first. A node with several is named with the worst. If no server answers at all,
     /// each connection that fails is a trouble. Otherwise a single one may only come too early or too late.
     fn lasting(&self, memory: &Memory) -> Vec<&Trouble> {
-        let least = if memory.transport.is_any_served() { Severity::Warn } else { Severity::Note };
-        let counts = |trouble: &&Trouble| trouble.cause.rule().severity >= least && trouble.cause.lasts(memory);
+        let is_any_served = memory.transport.is_any_served();
+        let is_serious = |cause: Cause| cause.rule().is_trouble() || !is_any_served;
+        let counts = |trouble: &&Trouble| is_serious(trouble.cause) && trouble.cause.lasts(memory);
         let mut lasting: Vec<&Trouble> = self.all.iter().filter(counts).collect();
         lasting.sort_by_key(|trouble| std::cmp::Reverse(trouble.cause.rule().severity));
         let mut named = HashSet::default();
@@ -88,13 +86,29 @@ impl Troubles {
         lasting.retain(|trouble| named.insert(Line::Text(trouble.cause.wording())));
         lasting
     }
+
+    /// Writes what was looked at, and what was not.
+    fn write_none(&self, memory: &Memory, out: &mut String) {
+        let Some(end) = self.end else {
+            return out.push_str(
+                "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md",
+            );
+        };
+        write_nothing_found(&memory.register, end, out);
+        if memory.transport.handshakes.has_unreadable() {
+            out.push_str(", but encrypted connections were not read");
+        }
+        if self.all.iter().any(|trouble| trouble.cause.rule().severity > Severity::Note) {
+            out.push_str(". An earlier trouble is over: see below");
+        }
+    }
 }
 
 /// What distinguishes the lines of the section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Line {
     Id(i32),
-    Who(Who),
+    Attempts(FailedAttempts),
     Text(Wording),
 }
 
@@ -113,17 +127,21 @@ impl Cause {
         }
     }
 
-    /// Who has the trouble. A broker and a node with the same id are the same process.
+    /// The node or the connections with the trouble. A broker and a node with the same id are the same process. The troubles of a
+    /// client do not follow from each other, and many programs share a client id.
     fn who(&self) -> Option<Line> {
-        let Cause::Finding(finding) = self else { return None };
+        let finding = match self {
+            Cause::Finding(finding) => finding,
+            Cause::Connection(finding) => return Some(Line::Attempts(finding.about)),
+        };
         let who = finding.who.filter(|_| !is_of_log(finding) && finding.rule.until != Until::Led)?;
-        Some(who.id().map_or(Line::Who(who), Line::Id))
+        who.id().map(Line::Id)
     }
 
     fn lasts(&self, memory: &Memory) -> bool {
         match self {
             Cause::Finding(finding) => memory.lasts(finding),
-            Cause::Connection(finding) => finding.lasts(&memory.transport, memory.register.now_ns),
+            Cause::Connection(finding) => memory.connection_lasts(finding),
         }
     }
 
@@ -153,7 +171,7 @@ impl Section for Troubles {
     }
 
     fn show_changes(&mut self, memory: &Memory, text: &mut String, show: &mut Show) {
-        if !std::mem::take(&mut self.has_changed) {
+        if std::mem::replace(&mut self.is_shown, true) {
             return;
         }
         let lasting = self.lasting(memory);
@@ -171,10 +189,7 @@ impl Section for Troubles {
         }
         if lasting.is_empty() {
             text.clear();
-            write_nothing_found(&memory.register, self.end, text);
-            if memory.transport.handshakes.has_unreadable() {
-                text.push_str(", but encrypted connections were not read");
-            }
+            self.write_none(memory, text);
             show(0, TEXT, Cell::Text(text));
         }
     }
@@ -191,7 +206,10 @@ fn write_nothing_found(register: &Register, end: At, out: &mut String) {
     };
     let controllers = register.quorums.clusters().map(|(_, quorum)| quorum.voters().0.len()).sum();
     count(controllers, "controller");
-    count(register.processes.count_brokers(), "broker");
+    let brokers = register.processes.count_brokers();
+    count(brokers, "broker");
+    // Nodes are clients of each other.
+    count(if controllers == 0 && brokers == 0 { register.clients.count() } else { 0 }, "client");
     count(register.groups.len(), "group");
     out.insert_str(0, "No trouble found: ");
     let _ = write!(out, "{:.0} s", end.seconds());

@@ -3,15 +3,17 @@
 use std::fmt::Write;
 
 use crate::bytes::pdu::PduId;
-use crate::bytes::rule::Severity;
+use crate::bytes::rule::{Rule, Severity};
 use crate::diagnosis::finding::Finding;
+use crate::diagnosis::transport::ConnectionFinding;
+use crate::diagnosis::wording::Wording;
 use crate::memory::Memory;
 
 /// The finding that explains the state of a row.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Why {
-    /// The finding and its frame.
-    finding: Option<(Finding, u32)>,
+    /// The rule of the finding, its text and its frame.
+    finding: Option<(&'static Rule, Wording, u32)>,
     /// Whether the trouble has ended since.
     is_over: bool,
 }
@@ -19,15 +21,24 @@ pub struct Why {
 impl Why {
     /// Adds a finding. It replaces earlier ones, but not a more serious one whose trouble goes on.
     pub fn explain(&mut self, finding: Finding, frame: u32) {
-        let is_worse = |(known, _): &(Finding, u32)| severity(known) > severity(&finding);
-        if self.is_over || !self.finding.as_ref().is_some_and(is_worse) {
-            self.replace(finding, frame);
+        self.add(finding.rule, finding.wording, frame);
+    }
+
+    /// The same for a finding about a connection.
+    pub fn explain_connection(&mut self, finding: &ConnectionFinding) {
+        self.add(finding.rule, finding.wording, finding.frame);
+    }
+
+    fn add(&mut self, rule: &'static Rule, wording: Wording, frame: u32) {
+        if self.is_over || self.finding.is_none_or(|(known, ..)| known.severity <= rule.severity) {
+            *self = Why { finding: Some((rule, wording, frame)), is_over: false };
         }
     }
 
     /// Replaces earlier findings.
     pub fn replace(&mut self, finding: Finding, frame: u32) {
-        *self = Why { finding: Some((finding, frame)), is_over: false };
+        self.end();
+        self.explain(finding, frame);
     }
 
     /// The trouble so far has ended.
@@ -37,9 +48,8 @@ impl Why {
 
     /// Writes the text of the finding and its frame.
     pub fn write(&self, memory: &Memory, out: &mut String) {
-        if let Some((finding, frame)) = &self.finding {
-            memory.write(finding, out);
-            let _ = write!(out, " (frame {frame})");
+        if let Some((rule, wording, frame)) = self.finding {
+            let _ = write!(out, "{} (frame {frame})", memory.text(rule, wording));
         }
     }
 }

@@ -23,10 +23,24 @@ type Row = BTreeMap<&'static str, String>;
 
 /// The rows of a table for which `passes` chooses the messages, by their frames.
 fn rows(talk: &Talk, name: &str, passes: impl Fn(u32) -> bool) -> Vec<Row> {
+    // The story begins with what is wrong at its end.
+    rows_of_section(talk, name, usize::from(name == "story"), passes)
+}
+
+/// The rules of what is wrong at the end.
+pub fn troubles(talk: &Talk) -> Vec<String> {
+    let rows = rows_of_section(talk, "story", 0, |_| true);
+    rows.iter().filter_map(|row| Some(row.get("Filter")?.replace("kraft.expert.", ""))).collect()
+}
+
+/// What happened.
+pub fn story(talk: &Talk) -> Vec<String> {
+    cells(&rows(talk, "story", |_| true), &["What happened"])
+}
+
+fn rows_of_section(talk: &Talk, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
     let number = ALL.iter().position(|new| new().name() == name).expect("there is such a table");
     let columns = ALL[number]().sections()[0].columns();
-    // The story begins with what is wrong at its end.
-    let section = usize::from(name == "story");
     let mut tables = Tables::default();
     tables.open(number);
     for said in &talk.said {
@@ -212,6 +226,15 @@ fn a_group_has_its_members_and_how_far_it_is_behind() {
 }
 
 #[test]
+fn a_group_that_is_behind_at_the_end_is_a_trouble() {
+    let mut talk = Talk::new();
+    reads(&mut talk, 2000, [183, 399]);
+    assert_eq!(troubles(&talk), ["group_falls_behind"]);
+    reads(&mut talk, 10, [20, 40]);
+    assert!(troubles(&talk).is_empty());
+}
+
+#[test]
 fn topics_and_clients_have_what_was_written_and_read() {
     let mut talk = Talk::new();
     let records = batch(0, 0, &[record(0, b"a"), record(1, b"b")]);
@@ -220,7 +243,10 @@ fn topics_and_clients_have_what_was_written_and_read() {
     let topic = TopicProduceData::default().with_name(name).with_partition_data(vec![written]);
     let line = talk.connect(HOST_1);
     talk.client = "shop";
-    (0..2).for_each(|_| talk.ask(line, 9, &ProduceRequest::default().with_topic_data(vec![topic.clone()])));
+    for pause in [2000, 250] {
+        talk.ask(line, 9, &ProduceRequest::default().with_topic_data(vec![topic.clone()]));
+        talk.pause(pause);
+    }
     let line = talk.connect(HOST_2);
     talk.client = "worker-2";
     talk.ask(line, 12, &FetchRequest::default());
@@ -228,6 +254,8 @@ fn topics_and_clients_have_what_was_written_and_read() {
     let columns = ["Topic", "Written by", "Records written", "Read by", "Records read", "Errors", "Filter"];
     let topics = rows(&talk, "topics", |_| true);
     assert_eq!(cells(&topics, &columns), ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]);
+    let speeds = cells(&topics, &["Written per second", "Read per second", "Write to read"]);
+    assert_eq!(speeds, ["2.0 records, 0.1 kB |  | 2.250 s, at most 2.250 s"]);
     let clients = rows(&talk, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | 0", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);

@@ -114,6 +114,27 @@ fn tls_on_a_plaintext_listener_is_reported() {
 }
 
 #[test]
+fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
+    let capture = fs::read("captures/ok/clients-tls-to-plaintext.pcap").expect("a capture");
+    let findings = |port| {
+        let moved = on_other_ports(&capture, |old| if old == 9192 { port } else { old });
+        said(&tshark().write(&format!("tls-to-{port}.pcap"), &moved), &[]).len()
+    };
+    assert_eq!([9092, 31492].map(findings), [1, 0]);
+}
+
+#[test]
+fn the_story_names_a_first_broker_that_refuses_connections() {
+    let capture = fs::read("captures/ok/trouble-no-controller.pcap").expect("a capture");
+    let story = |port| {
+        let moved = on_other_ports(&capture, |old| if old == 39093 { port } else { old });
+        tshark().run(&["-q", "-z", "kraft,story", "-r", &tshark().write(&format!("refused-at-{port}.pcap"), &moved)])
+    };
+    assert!(story(9092).contains("is the broker down, or bootstrap.servers wrong?"));
+    assert!(story(8080).contains("No Kafka messages found"));
+}
+
+#[test]
 fn a_listener_that_requires_sasl_closes_plain_connections() {
     let file = tshark().readable(Path::new("tests/cases/no-sasl-on-sasl-listener.pcap"));
     let said: Vec<String> = said(&file, &["-2"]).into_iter().map(|row| row[2].clone()).collect();

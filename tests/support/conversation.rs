@@ -78,6 +78,7 @@ fn see(segment: &reader::Seen, times: &[i64], memory: &mut Memory) {
         is_tls: segment.is_tls,
         is_kafka: memory.conversations.client(connection).is_some(),
         is_greeted: memory.conversations.is_greeted(connection),
+        asks_versions: false,
         login: None,
         sent: [sent_by_a, sent_by_b],
         unacknowledged: [None; 2],

@@ -10,7 +10,7 @@ use kraft::bytes::tape::{Event, Place, Tape};
 use kraft::conversation::framing::Segment;
 use kraft::conversation::pairing::{ConnectionId, Sighting};
 use kraft::conversation::recognize::Side;
-use kraft::conversation::transport::TcpFrame;
+use kraft::conversation::transport::{TcpFrame, seen};
 use kraft::diagnosis::register::broker::Address;
 use kraft::dissect::{Pass, Pdu, Summary, dissect};
 use kraft::memory::Memory;
@@ -95,27 +95,28 @@ impl Talk {
     /// TCP sees a frame without a message. `bits` tell what was seen of the connection up to it; `unacknowledged` is the number of bytes
     /// of the client that the server has not received.
     pub fn see(&mut self, line: Line, bits: u8, sender: Side, unacknowledged: u32) {
-        self.see_lost(line, bits, sender, unacknowledged, 0);
+        self.see_lost(line, bits, sender, unacknowledged, [0; 2]);
     }
 
-    /// The same. The server repeats a segment of this size, because it is never acknowledged.
-    pub fn see_lost(&mut self, line: Line, bits: u8, sender: Side, unacknowledged: u32, lost: u32) {
+    /// The same. Client and server each repeat a segment of this size, because it is never acknowledged.
+    pub fn see_lost(&mut self, line: Line, bits: u8, sender: Side, unacknowledged: u32, lost: [u32; 2]) {
         let Connection { id, client, server, .. } = self.lines[line.0];
         let sight = TcpFrame {
             stream: id.0,
             bits,
             sighting: Sighting { frame: self.said.len() as u32, time_ns: self.time_ns },
             sender,
-            client: Some(Side::A),
+            client: (bits & seen::SYN != 0).then_some(Side::A),
             ends: ends(client, server),
             is_controllers_port: false,
             is_tls: false,
             is_kafka: true,
             is_greeted: self.memory.conversations.is_greeted(id),
+            asks_versions: false,
             login: None,
             sent: [Some(100); 2],
             unacknowledged: [Some(unacknowledged), Some(0)],
-            lost: [0, lost],
+            lost,
         };
         self.memory.see(&sight, Some(id));
     }

@@ -7,11 +7,12 @@ use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Error;
 use crate::diagnosis::case::{Case, Check, Report};
 use crate::diagnosis::register::text::Text;
+use crate::diagnosis::register::topics::Target;
 use crate::schema;
 use crate::schema::messages::*;
 use crate::schema::values::code;
 
-/// See the module.
+/// Finds requests that lack an ACL.
 pub const DENIED: Check =
     Check::new(Rule::new("access_denied", Error, Response, "Client lacks a right"), access_denied);
 
@@ -21,7 +22,7 @@ const CLUSTER: i64 = code("CLUSTER_AUTHORIZATION_FAILED");
 const TRANSACTION: i64 = code("TRANSACTIONAL_ID_AUTHORIZATION_FAILED");
 
 /// The right on a topic that a request needs, if it is not DESCRIBE.
-const RIGHTS: [(i16, &str); 10] = [
+const RIGHTS: [(i16, &str); 14] = [
     (PRODUCE_REQUEST.key, "WRITE"),
     (ADD_PARTITIONS_TO_TXN_REQUEST.key, "WRITE"),
     (FETCH_REQUEST.key, "READ"),
@@ -32,17 +33,21 @@ const RIGHTS: [(i16, &str); 10] = [
     (CREATE_PARTITIONS_REQUEST.key, "ALTER"),
     (DELETE_TOPICS_REQUEST.key, "DELETE"),
     (DELETE_RECORDS_REQUEST.key, "DELETE"),
+    (SHARE_ACKNOWLEDGE_REQUEST.key, "READ"),
+    (DESCRIBE_CONFIGS_REQUEST.key, "DESCRIBE_CONFIGS"),
+    (ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
+    (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "ALTER_CONFIGS"),
 ];
 
-const ADD: &str = "Add an ACL (kafka-acls.sh --add). READ and WRITE include DESCRIBE";
+const ADD: &str = "Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce";
 const IDEMPOTENT: &str =
-    "Kafka calls this CLUSTER_AUTHORIZATION_FAILED, but an idempotent producer only needs an ACL for its topic";
+    "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no right on the cluster is needed";
 
 fn access_denied(case: &Case, report: &mut Report) {
     for refusal in case.refusals.with_code(&[TOPIC, GROUP, CLUSTER, TRANSACTION]) {
         let (missing, remedy) = missing(case, refusal);
         let cause = format!("{} {missing}", user_or_client(case));
-        report.find_once(&cause, refusal.place, None, &cause, remedy);
+        report.about(refusal.topic.map(Target::topic)).find_once(&cause, refusal.place, None, &cause, remedy);
     }
 }
 
@@ -56,7 +61,7 @@ fn missing(case: &Case, refusal: &Refusal) -> (String, &'static str) {
     match refusal.code {
         TOPIC => {
             let right = RIGHTS.iter().find(|(of, _)| *of == key).map_or("DESCRIBE", |(_, right)| right);
-            (format!("lacks {right} on {}", named("topic", refusal.topic)), ADD)
+            (format!("lacks {right} on {}", named("topic", refusal.topic.or(refusal.resource.and(refusal.name)))), ADD)
         }
         GROUP => {
             let group = refusal.group.or_else(|| client(case)?.group);

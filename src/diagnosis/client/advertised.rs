@@ -1,7 +1,7 @@
 //! Rules for brokers that advertise an address at which clients cannot reach them.
 
 use super::connections::ConnectionCase;
-use super::{client, name, shown};
+use super::{client, name, shown, work};
 use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Warn;
@@ -23,10 +23,10 @@ const CHECKS: &[Check] = &[Check::new(
     never_connects,
 )];
 
-/// See [`rule`].
+/// No client has ever reached the address.
 pub static UNREACHABLE: Rule =
     Rule::new("advertised_address", Warn, Sequence, "Clients cannot reach the address that a broker advertises");
-/// See [`rule`].
+/// The address has worked, or those of other brokers do.
 pub static BROKER_DOWN: Rule = Rule::new("broker_unreachable", Warn, Sequence, "Clients cannot reach a broker");
 
 /// The maximum number of brokers that are read per response.
@@ -66,7 +66,7 @@ fn never_connects(case: &Case, report: &mut Report) {
         return;
     };
     let lasts_ns = case.sighting.time_ns - search.since_ns;
-    let is_at_work = || client.connections.iter().any(|connection| case.conversations.is_at_work(*connection));
+    let is_at_work = || work(case).next().is_some();
     if lasts_ns < SEARCHES_NS || case.sighting.time_ns - search.last_ns > PAUSE_NS || is_at_work() {
         return;
     }
@@ -95,8 +95,7 @@ fn brokers<'a>(message: &View<'a>, register: &'a Register) -> impl Iterator<Item
 
 /// The broker that advertises the address of the server, if one does.
 pub fn broker(case: &ConnectionCase) -> Option<(Machine, Option<i32>)> {
-    let (register, client) = (case.register, case.sight.client?);
-    register.advertised.find(case.sight.ends[client.other() as usize], register)
+    case.register.advertised.find(case.sight.server()?, case.register)
 }
 
 /// The rule that applies to failed attempts to connect to an advertised address.
@@ -119,6 +118,6 @@ pub fn cause_and_remedy(rule: &'static Rule, trouble: ClientTrouble, case: &Conn
         let remedy = "If it is running, check its advertised.listeners";
         return (format!("{server} {fails} clients: is {broker} down{or}?"), remedy.to_owned());
     }
-    let remedy = "Check advertised.listeners of the broker: clients must be able to reach it";
+    let remedy = "Check advertised.listeners of all brokers: clients must be able to reach each of them";
     (format!("{server} {fails} clients, but {broker} advertises this address"), remedy.to_owned())
 }

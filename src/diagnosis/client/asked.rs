@@ -33,7 +33,6 @@ fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
         transaction = text(message.text(INIT.ord("TransactionalId")));
     }
     if let Some(client) = register.clients.get_mut(name) {
-        client.connects(facts.connection);
         client.topic = topic.or(client.topic);
         client.group = group.or(client.group);
         client.transaction = transaction.or(client.transaction);

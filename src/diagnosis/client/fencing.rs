@@ -2,24 +2,29 @@
 
 use super::{client, name, shown};
 use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Error;
+use crate::bytes::rule::{Rule, Until};
 use crate::diagnosis::case::{Case, Check, Facts, Report, Rules};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::broker::Suspicions;
-use crate::schema::messages::INIT_PRODUCER_ID_RESPONSE as INIT;
+use crate::schema::messages::{END_TXN_RESPONSE, INIT_PRODUCER_ID_RESPONSE as INIT};
 use crate::schema::values::code;
 
-/// See the module.
-pub const FENCED: Check =
-    Check::new(Rule::new("producer_fenced", Error, Response, "Producer was replaced by another one"), producer_fenced);
+/// Finds producers that may not write any more.
+pub const FENCED: Check = Check::new(
+    Rule::new("producer_fenced", Error, Response, "Producer was replaced by another one").until(Until::Never),
+    producer_fenced,
+);
 
 /// Records who gets a transactional id.
 pub static BEGUN: Rules = Rules::of(&INIT).learn(learn);
 
 fn producer_fenced(case: &Case, report: &mut Report) {
     const CODES: [i64; 2] = [code("INVALID_PRODUCER_EPOCH"), code("PRODUCER_FENCED")];
-    let Some(refusal) = case.refusals.with_code(&CODES).next() else { return };
+    // Kafka 4 answers like this if it has aborted the transaction that a producer wants to commit (KIP-890).
+    const ABORTED: [i64; 1] = [code("INVALID_TXN_STATE")];
+    let aborted = case.refusals.with_code(&ABORTED).filter(|_| case.kind.id == END_TXN_RESPONSE.id);
+    let Some(refusal) = case.refusals.with_code(&CODES).chain(aborted).next() else { return };
     let Some(transaction) = client(case).and_then(|client| client.transaction) else { return };
     let (fenced, id) = (shown(case), case.name(transaction));
     let producer = case.register.clients.producer(transaction);
@@ -40,7 +45,7 @@ fn producer_fenced(case: &Case, report: &mut Report) {
         }
         _ => (
             format!("Producer {fenced} was fenced: its transaction {id} likely took too long"),
-            "The limit is transaction.timeout.ms. Or does another instance use the same transactional.id?",
+            "Commit sooner, or raise transaction.timeout.ms. Or does another instance use the same transactional.id?",
         ),
     };
     report.find_once(&cause, refusal.place, seen, &cause, remedy);

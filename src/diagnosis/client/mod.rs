@@ -7,6 +7,7 @@ pub mod asked;
 pub mod connections;
 pub mod fencing;
 pub mod quota;
+pub mod reading;
 pub mod records;
 pub mod refusals;
 pub mod topics;
@@ -15,6 +16,7 @@ use super::case::{Case, Check, Facts, Rules};
 use super::register::Register;
 use super::register::client::{Client, Name};
 use super::wording::Named;
+use crate::conversation::pairing::{ConnectionId, Work};
 use crate::schema::messages::*;
 
 /// Rules for all responses that refuse something to a client.
@@ -73,6 +75,9 @@ const CHECKS: &[Check] = &[
     topics::LEADERLESS,
     topics::MOVED,
     records::REFUSED,
+    records::FEW_REPLICAS,
+    reading::OUT_OF_RANGE,
+    reading::LOCK_EXPIRED,
     quota::THROTTLED,
     fencing::FENCED,
     administration::REFUSED,
@@ -89,7 +94,19 @@ fn client<'a>(case: &Case<'a>) -> Option<&'a Client> {
     case.register.clients.get(name(case, case.register)?)
 }
 
+/// What that client does on its last connections.
+fn work<'a>(case: &Case<'a>) -> impl Iterator<Item = (ConnectionId, Work)> + 'a {
+    let (conversations, clients) = (case.facts.conversations, &case.facts.conversations.clients);
+    let last = clients.of(case.connection, case.id).map(|name| clients.connections(name, case.client));
+    last.into_iter().flatten().filter_map(|connection| Some((*connection, conversations.work(*connection)?)))
+}
+
 /// The client for a text: `orders-app`.
 fn shown(case: &Case) -> String {
     name(case, case.register).map_or_else(|| "a client".to_owned(), |(name, _)| Named(name, case.register).to_string())
+}
+
+/// The topic of an error for a text: `topic orders`.
+fn topic(case: &Case, refusal: &refusals::Refusal) -> String {
+    refusal.topic.map_or_else(|| "its topic".to_owned(), |topic| format!("topic {}", case.name(topic)))
 }

@@ -1,33 +1,34 @@
-//! The rule for records that a broker refuses.
+//! The rules for records that a broker refuses.
 
 use super::refusals::Refusal;
-use super::shown;
+use super::{shown, topic};
 use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Error;
+use crate::bytes::rule::{Rule, Until};
 use crate::bytes::text::{beginning, write_text};
 use crate::diagnosis::case::{Case, Check, Report};
 use crate::diagnosis::wording::KafkaError;
 use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::schema::values::code;
 
-/// See the module.
-pub const REFUSED: Check =
-    Check::new(Rule::new("records_refused", Error, Response, "Broker refuses records"), records_refused);
+/// Finds records that are lost, even if the broker accepts later ones.
+pub const REFUSED: Check = Check::new(
+    Rule::new("records_refused", Error, Response, "Broker refuses records").until(Until::Never),
+    records_refused,
+);
+/// Finds records that the producer sends again until enough brokers are back.
+pub const FEW_REPLICAS: Check =
+    Check::new(Rule::new("too_few_replicas", Error, Response, "Partition has too few in-sync replicas"), few_replicas);
 
 const TOO_LARGE: i64 = code("MESSAGE_TOO_LARGE");
 const TOO_MANY: i64 = code("RECORD_LIST_TOO_LARGE");
-const FEW_REPLICAS: i64 = code("NOT_ENOUGH_REPLICAS");
-const FEW_REPLICAS_AFTER: i64 = code("NOT_ENOUGH_REPLICAS_AFTER_APPEND");
 const GAP: i64 = code("OUT_OF_ORDER_SEQUENCE_NUMBER");
 const INVALID: i64 = code("INVALID_RECORD");
 
 /// The errors for which repeating the request is useless, and those that last.
-const CODES: [i64; 11] = [
+const CODES: [i64; 9] = [
     TOO_LARGE,
     TOO_MANY,
-    FEW_REPLICAS,
-    FEW_REPLICAS_AFTER,
     GAP,
     INVALID,
     code("CORRUPT_MESSAGE"),
@@ -50,9 +51,26 @@ fn records_refused(case: &Case, report: &mut Report) {
     }
 }
 
+fn few_replicas(case: &Case, report: &mut Report) {
+    const CODES: [i64; 2] = [code("NOT_ENOUGH_REPLICAS"), code("NOT_ENOUGH_REPLICAS_AFTER_APPEND")];
+    for refusal in case.refusals.with_code(&CODES).filter(|_| case.kind.id == PRODUCE_RESPONSE.id) {
+        let cause =
+            format!("{} cannot write to {}: it has too few in-sync replicas", shown(case), topic(case, refusal));
+        let remedy =
+            "Start the brokers that are down. A lower min.insync.replicas helps, too, but risks losing records";
+        report.about(refusal.target()).find_once(
+            (&cause, refusal.partition),
+            refusal.place,
+            case.request,
+            &cause,
+            remedy,
+        );
+    }
+}
+
 /// The cause, and what to do.
 fn cause_and_remedy(case: &Case, refusal: &Refusal) -> (String, String) {
-    let topic = refusal.topic.map_or("its topic".to_owned(), |topic| format!("topic {}", case.name(topic)));
+    let topic = topic(case, refusal);
     let client = shown(case);
     let (cause, remedy) = match refusal.code {
         TOO_LARGE | TOO_MANY => {
@@ -63,22 +81,30 @@ fn cause_and_remedy(case: &Case, refusal: &Refusal) -> (String, String) {
                 "Raise max.message.bytes of the topic, or send smaller batches (batch.size, compression.type)",
             )
         }
-        FEW_REPLICAS | FEW_REPLICAS_AFTER => (
-            format!("Too few brokers have the data of {topic}, so it refuses records of {client}"),
-            "Are brokers down? Compare its in-sync replicas with min.insync.replicas",
-        ),
         GAP => (
             format!("Batches of {client} for {topic} are missing, so the broker refuses the next ones"),
             "The producer has given some up: check delivery.timeout.ms and its log, and restart it",
         ),
+        INVALID => (
+            format!("Records of {client} for {topic} are refused: {}", KafkaError(INVALID)),
+            "Do they lack a key? A compacted topic (cleanup.policy=compact) needs one. The log of the broker has the reason",
+        ),
         code => (format!("Records of {client} for {topic} are refused: {}", KafkaError(code)), ""),
     };
-    (cause, error_message(refusal).unwrap_or_else(|| remedy.to_owned()))
+    (cause, error_message(case, refusal).unwrap_or_else(|| remedy.to_owned()))
 }
 
-/// What the server says about the error. Often it says nothing.
-fn error_message(refusal: &Refusal) -> Option<String> {
+/// What the server says about the first invalid record, or else about the error. Often it says nothing.
+fn error_message(case: &Case, refusal: &Refusal) -> Option<String> {
+    const TOPICS: u16 = PRODUCE_RESPONSE.ord("Responses");
+    const ERROR: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
+    const OF_RECORD: u16 = PRODUCE_RESPONSE
+        .ord("Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage");
+    let behind = case.message.all_values(TOPICS).skip_while(|(_, value)| value.at <= refusal.place.at);
+    let of_record = behind.take_while(|(ord, _)| *ord != ERROR).find(|(ord, _)| *ord == OF_RECORD);
+    let words = of_record.and_then(|(_, words)| words.text()).or(refusal.message)?;
     let mut said = "The broker says: ".to_owned();
-    write_text(beginning(refusal.message?, MAX_SAID), &mut said);
+    write_text(beginning(words, MAX_SAID), &mut said);
+    said.push_str(if words.len() > MAX_SAID { "..." } else { "" });
     Some(said)
 }

@@ -6,6 +6,7 @@ use smallvec::SmallVec;
 use crate::bytes::tape::{Event, Place, Value, View};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::text::Text;
+use crate::diagnosis::register::topics::Target;
 use crate::schema::errors::{ErrorCode, error_codes};
 use crate::schema::subject::{Subject, subject};
 use crate::schema::values::is_ordinary;
@@ -21,7 +22,7 @@ pub struct Refusal<'a> {
     /// The topic that it is about, if it is known.
     pub topic: Option<Text>,
     /// The number of the partition.
-    pub partition: Option<i64>,
+    pub partition: Option<i32>,
     /// The group.
     pub group: Option<Text>,
     /// The name of what it is about, whatever that is.
@@ -30,6 +31,13 @@ pub struct Refusal<'a> {
     pub resource: Option<&'static str>,
     /// What the server says about it.
     pub message: Option<&'a [u8]>,
+}
+
+impl Refusal<'_> {
+    /// The partition that it is about, or else the topic.
+    pub fn target(&self) -> Option<Target> {
+        Some(Target { topic: self.topic?, partition: self.partition })
+    }
 }
 
 /// What a response refuses. Usually nothing.
@@ -69,6 +77,43 @@ impl<'a> Refusals<'a> {
     pub fn with_code(&self, codes: &'static [i64]) -> impl Iterator<Item = &Refusal<'a>> {
         self.errors.iter().filter(|refusal| codes.contains(&refusal.code))
     }
+
+    /// The topics and partitions that the response names without an error. There are none if not all errors were read.
+    pub fn served(&self, message: &Message, response: &View, register: &Register) -> Vec<Target> {
+        if self.errors.len() == MOST {
+            return Vec::new();
+        }
+        let mut topic = None;
+        // Records are only decoded if somebody looks at them, and must not change the result.
+        let is_own = |event: &&Event| matches!(event, Event::Leaf { field, .. } if field.message == message.id);
+        let leaves = response.events().iter().filter(is_own).filter_map(|event| leaf(event, response.pdu()));
+        let named = leaves.filter_map(|(field, value, bytes)| match subject(field)? {
+            Subject::Topic => {
+                topic = topic_name(value, bytes, register);
+                topic.map(Target::topic)
+            }
+            Subject::Partition => Some(Target { topic: topic?, partition: Some(partition_number(value)?) }),
+            _ => None,
+        });
+        let is_refused = |target: &Target| {
+            let mut of_topic = self.errors.iter().filter(|error| error.topic.is_none_or(|topic| topic == target.topic));
+            of_topic.any(|error| error.partition.zip(target.partition).is_none_or(|(one, other)| one == other))
+        };
+        named.filter(|target| !is_refused(target)).collect()
+    }
+}
+
+/// The topic that a name or an id stands for.
+fn topic_name(value: Value, bytes: &[u8], register: &Register) -> Option<Text> {
+    match value {
+        Value::Text { .. } => Some(register.text(bytes)),
+        Value::Uuid => Some(register.topics.name(bytes.try_into().ok()?)?.0),
+        _ => None,
+    }
+}
+
+fn partition_number(value: Value) -> Option<i32> {
+    if let Value::Int(number) = value { number.try_into().ok() } else { None }
 }
 
 /// An error, with what the structs around it say.
@@ -79,18 +124,13 @@ fn refusal<'a>(error: &ErrorCode, view: &View<'a>, register: &Register) -> Refus
     for start in structs_around(events, at) {
         for (field, value, bytes) in values(&events[start..], pdu) {
             let text = || matches!(value, Value::Text { .. }).then(|| register.text(bytes));
-            let id = || <[u8; 16]>::try_from(bytes).ok().filter(|_| value == Value::Uuid);
             let is_message = field.name.ends_with("ErrorMessage");
             if !is_message {
                 refusal.name = refusal.name.or_else(text);
             }
             match subject(field) {
-                Some(Subject::Topic) if refusal.topic.is_none() => {
-                    refusal.topic = text().or_else(|| Some(register.topics.name(id()?)?.0));
-                }
-                Some(Subject::Partition) if refusal.partition.is_none() => {
-                    refusal.partition = if let Value::Int(partition) = value { Some(partition) } else { None };
-                }
+                Some(Subject::Topic) if refusal.topic.is_none() => refusal.topic = topic_name(value, bytes, register),
+                Some(Subject::Partition) if refusal.partition.is_none() => refusal.partition = partition_number(value),
                 Some(Subject::Group) if refusal.group.is_none() => refusal.group = text(),
                 None if is_message && refusal.message.is_none() && text().is_some() => refusal.message = Some(bytes),
                 None if field.name == "ResourceType" => {
@@ -131,15 +171,20 @@ fn values<'a>(events: &[Event], pdu: &'a [u8]) -> impl Iterator<Item = (&'static
             match *events.get(next)? {
                 Event::Close => return None,
                 Event::Open { events: count, .. } => next += count as usize,
-                Event::Leaf { field, at, len, value } => {
+                event => {
                     next += 1;
-                    let bytes = pdu.get((at + u32::from(value.prefix())) as usize..(at + len) as usize);
-                    if let (Some(field), Some(bytes)) = (schema::field(field), bytes) {
-                        return Some((field, value, bytes));
+                    if let Some(value) = leaf(&event, pdu) {
+                        return Some(value);
                     }
                 }
-                _ => next += 1,
             }
         }
     })
+}
+
+/// The field, the value and the bytes of an event, if it is a value.
+fn leaf<'a>(event: &Event, pdu: &'a [u8]) -> Option<(&'static schema::Field, Value, &'a [u8])> {
+    let Event::Leaf { field, at, len, value } = *event else { return None };
+    let bytes = pdu.get((at + u32::from(value.prefix())) as usize..(at + len) as usize)?;
+    Some((schema::field(field)?, value, bytes))
 }

@@ -3,24 +3,27 @@
 use super::shown;
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Note, Warn};
+use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Place;
 use crate::diagnosis::case::{Case, Check, Facts, Report, Rules};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::broker::Suspicions;
 use crate::diagnosis::register::text::Text;
+use crate::diagnosis::register::topics::Target;
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
 use crate::schema::values::code;
 
 /// Finds topics that clients ask for although they do not exist.
 pub const MISSING: Check = Check::new(
-    Rule::new("topic_missing", Warn, Response, "Client asks for a topic that does not exist"),
+    Rule::new("topic_missing", Warn, Response, "Client asks for a topic that does not exist").until(Until::Usable),
     topic_missing,
 );
 /// Finds topics with partitions that nobody can use.
-pub const LEADERLESS: Check =
-    Check::new(Rule::new("no_partition_leader", Warn, Response, "Topic has partitions without a leader"), leaderless);
+pub const LEADERLESS: Check = Check::new(
+    Rule::new("no_partition_leader", Warn, Response, "Topic has partitions without a leader").until(Until::Usable),
+    leaderless,
+);
 /// Finds partitions with a new leader.
 pub const MOVED: Check =
     Check::new(Rule::new("leader_moved", Note, Response, "Partition has another leader"), leader_moved);
@@ -30,6 +33,7 @@ pub static TOLD: Rules = Rules::of(&METADATA).learn(learn);
 
 const MISSES: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
 const NO_LEADER: i64 = code("LEADER_NOT_AVAILABLE");
+const LASTING: &[i64] = &[MISSES, NO_LEADER];
 
 /// A topic that is created when it is asked for needs less time.
 const CREATION_NS: i64 = 3_000_000_000;
@@ -38,9 +42,19 @@ const ELECTION_NS: i64 = 5_000_000_000;
 
 fn topic_missing(case: &Case, report: &mut Report) {
     for (topic, place, seen) in failing(case, MISSES, CREATION_NS) {
+        // Kafka Streams creates these itself, when its source topics exist.
+        if [&b"-repartition"[..], b"-changelog"].iter().any(|end| case.register.bytes(topic).ends_with(end)) {
+            continue;
+        }
         let (name, client) = (case.name(topic), shown(case));
         let cause = format!("Topic {name} does not exist, but {client} asks for it again and again");
-        report.find_once(topic, place, Some(seen), cause, "Check the name, or create the topic");
+        report.about(Some(Target::topic(topic))).find_once(
+            topic,
+            place,
+            Some(seen),
+            cause,
+            "Check the name, or create the topic",
+        );
     }
 }
 
@@ -49,7 +63,7 @@ fn leaderless(case: &Case, report: &mut Report) {
         let cause =
             format!("Topic {} has partitions without a leader: nobody can write or read them", case.name(topic));
         let remedy = "The brokers with their data are likely down: start them again";
-        report.find_once(topic, place, Some(seen), cause, remedy);
+        report.about(Some(Target::topic(topic))).find_once(topic, place, Some(seen), cause, remedy);
     }
 }
 
@@ -63,13 +77,18 @@ fn failing(case: &Case, error: i64, lasts_ns: i64) -> impl Iterator<Item = (Text
     })
 }
 
+/// Whether a topic is still missing, or still has no leader.
+pub fn is_failing(topic: Text, register: &Register) -> bool {
+    LASTING.iter().any(|error| register.topics.failing(topic, *error).is_some())
+}
+
 fn leader_moved(case: &Case, report: &mut Report) {
     const CODES: [i64; 2] = [code("NOT_LEADER_OR_FOLLOWER"), code("FENCED_LEADER_EPOCH")];
     for refusal in case.refusals.with_code(&CODES) {
         if let (Some(topic), Some(partition)) = (refusal.topic, refusal.partition) {
             let name = case.name(topic);
             let cause = format!("Partition {name}-{partition} has moved to another broker");
-            report.find_once(
+            report.about(refusal.target()).find_once(
                 (topic, partition),
                 refusal.place,
                 None,
@@ -83,7 +102,6 @@ fn leader_moved(case: &Case, report: &mut Report) {
 fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
     const TOPICS: u16 = METADATA.ord("Topics");
     const NAME: u16 = METADATA.ord("Topics.Topic.Name");
-    const LASTING: &[i64] = &[MISSES, NO_LEADER];
     let failing = || facts.refusals.with_code(LASTING).filter_map(|refusal| Some((refusal.topic?, refusal.code)));
     for (topic, error) in failing() {
         register.topics.record_error(topic, error, (facts.sighting.time_ns, facts.id));

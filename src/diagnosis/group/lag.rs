@@ -2,8 +2,8 @@
 
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::Sequence;
-use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Note;
+use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::{Place, View};
 use crate::bytes::text::beginning;
 use crate::conversation::offsets::{HIGH_WATERMARK, Offsets};
@@ -12,15 +12,19 @@ use crate::diagnosis::case::{Case, Check, Facts, Report, Rules};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::broker::Suspicions;
 use crate::diagnosis::register::client::MAX_NAME;
-use crate::diagnosis::register::group::{Position, Reading};
+use crate::diagnosis::register::group::Position;
 use crate::diagnosis::register::text::Text;
+use crate::diagnosis::register::topics::Target;
 use crate::schema::messages::FETCH_RESPONSE as RESPONSE;
 
 /// Rules for what a member of a group reads.
 pub static READ: Rules = Rules::of(&RESPONSE).only_if(|facts, _| !facts.lags.is_empty()).checks(CHECKS).learn(learn);
 
-const CHECKS: &[Check] =
-    &[Check::new(Rule::new("group_falls_behind", Note, Sequence, "Group reads more slowly than others write"), behind)];
+const CHECKS: &[Check] = &[Check::new(
+    Rule::new("group_falls_behind", Note, Sequence, "Group reads more slowly than others write")
+        .until(Until::CatchesUp),
+    behind,
+)];
 
 /// How far the reader of a partition is behind.
 #[derive(Clone, Copy, Debug)]
@@ -64,33 +68,30 @@ pub fn read(view: &View, response: PduId, client: Option<&[u8]>, offsets: &Offse
     lags.collect()
 }
 
-/// For how long a group must fall behind.
-const LONG_NS: i64 = 2_000_000_000;
-/// How long it would need to catch up, if nothing were written any more.
-const MUCH_NS: i64 = 10_000_000_000;
+impl Lag {
+    fn position(&self, facts: &Facts) -> Position {
+        Position { time_ns: facts.sighting.time_ns, offset: self.offset, lag: self.lag }
+    }
+}
 
 fn behind(case: &Case, report: &mut Report) {
     for lag in case.lags {
         let known = case.register.groups.get(lag.group).and_then(|group| group.partitions.get(&lag.partition));
-        if known.is_some_and(|known| falls_behind(known, lag, case.sighting.time_ns)) {
+        if known.is_some_and(|known| lag.lag >= known.last.lag && known.is_behind(lag.position(case))) {
             let ((topic, number), group) = (lag.partition, case.name(lag.group));
+            report.about(Some(Target { topic, partition: number.try_into().ok() }));
             let topic = case.name(topic);
-            let cause = format!("Group {group} falls behind: it reads {topic}-{number} more slowly than others write");
+            let cause = format!(
+                "Group {group} falls behind: it reads partition {topic}-{number} more slowly than others write"
+            );
             let remedy = "Add consumers, or handle records faster";
             report.find_once((lag.group, lag.partition), lag.place, None, cause, remedy);
         }
     }
 }
 
-fn falls_behind(known: &Reading, now: &Lag, time_ns: i64) -> bool {
-    let (since_ns, read) = (time_ns - known.best.time_ns, (now.offset - known.best.offset).max(1));
-    let grows = now.lag > known.best.lag && now.lag >= known.last.lag;
-    grows && since_ns >= LONG_NS && i128::from(now.lag) * i128::from(since_ns) >= i128::from(read) * i128::from(MUCH_NS)
-}
-
 fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    for Lag { group, partition, offset, lag, .. } in facts.lags {
-        let now = Position { time_ns: facts.sighting.time_ns, offset: *offset, lag: *lag };
-        register.groups.read(*group, *partition, now);
+    for lag in facts.lags {
+        register.groups.read(lag.group, lag.partition, lag.position(facts));
     }
 }

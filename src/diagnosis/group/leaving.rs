@@ -25,7 +25,8 @@ pub const ASKED: &[Check] = &[
 ];
 /// Rules for responses.
 pub const ANSWERED: &[Check] = &[Check::new(
-    Rule::new("member_silent", Warn, Response, "Group has removed a consumer that sent no heartbeat"),
+    Rule::new("member_silent", Warn, Response, "Group has removed a consumer that sent no heartbeat")
+        .until(Until::Settled),
     member_silent,
 )];
 
@@ -73,8 +74,8 @@ fn member_silent(case: &Case, report: &mut Report) {
         let (who, name, limit) = (consumer(client, case), case.name(asked.group), shown(session_ms));
         let cause =
             format!("{who} was removed from group {name}: it sent no heartbeat within the session timeout{limit}");
-        let remedy = "Was it stopped or paused, or its machine overloaded?";
-        report.find_once((asked.group, client), place, None, cause, remedy);
+        let remedy = "Was it stopped or paused, or its machine overloaded? Else raise session.timeout.ms";
+        report.of_client(client).find_once((asked.group, client), place, None, cause, remedy);
     };
     if asked.was_silent && UNKNOWN.contains(&response.error.0) {
         let member = groups.member(asked.group, asked.member);

@@ -3,18 +3,16 @@
 use std::collections::hash_map::Entry;
 
 use foldhash::HashMap;
-use smallvec::SmallVec;
 
 use super::broker::Address;
 use super::text::Text;
 use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::conversation::transport::Path;
 
 /// The maximum length of a client id in a text.
 pub const MAX_NAME: usize = 64;
 /// The maximum number of clients, and of transactional ids.
 const MAX_CLIENTS: usize = 10_000;
-/// The number of connections per client that are kept: the last ones.
-const MOST_CONNECTIONS: usize = 8;
 
 /// A client: its client id, and the address of its machine. Two programs on one machine may share both.
 pub type Name = (Text, Address);
@@ -28,8 +26,6 @@ pub struct Client {
     pub group: Option<Text>,
     /// Its transactional id.
     pub transaction: Option<Text>,
-    /// Its last connections.
-    pub connections: SmallVec<[ConnectionId; MOST_CONNECTIONS]>,
     /// Its last Metadata requests, without long pauses between them.
     pub search: Option<Search>,
 }
@@ -61,6 +57,8 @@ pub struct Producer {
 pub struct Clients {
     all: HashMap<Name, Client>,
     producers: HashMap<Text, Producer>,
+    /// For each machine and server, the last request that has not arrived on an idle connection.
+    lost: HashMap<Path, (ConnectionId, PduId)>,
 }
 
 impl Clients {
@@ -69,12 +67,30 @@ impl Clients {
         self.all.get(&name)
     }
 
+    /// The number of clients.
+    pub fn count(&self) -> usize {
+        self.all.len()
+    }
+
     /// A client, to update it.
     pub fn get_mut(&mut self, name: Name) -> Option<&mut Client> {
         let is_full = self.all.len() >= MAX_CLIENTS;
         match self.all.entry(name) {
             Entry::Vacant(_) if is_full || name.0 == Text::FORGOTTEN => None,
             entry => Some(entry.or_default()),
+        }
+    }
+
+    /// The last request that has not reached a server on an idle connection.
+    pub fn lost(&self, path: Path) -> Option<(ConnectionId, PduId)> {
+        self.lost.get(&path).copied()
+    }
+
+    /// Records such a request, or forgets it.
+    pub fn set_lost(&mut self, path: Path, request: Option<(ConnectionId, PduId)>) {
+        self.lost.remove(&path);
+        if self.lost.len() < MAX_CLIENTS {
+            self.lost.extend(request.map(|request| (path, request)));
         }
     }
 
@@ -93,32 +109,17 @@ impl Clients {
     }
 }
 
-impl Client {
-    /// Records a connection.
-    pub fn connects(&mut self, connection: ConnectionId) {
-        if !self.connections.contains(&connection) {
-            if self.connections.len() == MOST_CONNECTIONS {
-                self.connections.remove(0);
-            }
-            self.connections.push(connection);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_number_of_clients_and_their_connections_is_limited() {
+    fn the_number_of_clients_is_limited() {
         let mut clients = Clients::default();
         for i in 0..2 * MAX_CLIENTS as u32 {
             clients.get_mut((Text(i), 0));
             clients.record_transactional_id(Text(i), (Text(i), 0), PduId(i));
         }
         assert_eq!((clients.all.len(), clients.producers.len()), (MAX_CLIENTS, MAX_CLIENTS));
-        let client = clients.get_mut((Text(1), 0)).expect("it is known");
-        (0..20).for_each(|id| client.connects(ConnectionId(id)));
-        assert_eq!((client.connections.len(), client.connections[0]), (MOST_CONNECTIONS, ConnectionId(12)));
     }
 }

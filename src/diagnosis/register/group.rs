@@ -7,6 +7,7 @@ use foldhash::fast::RandomState;
 use foldhash::{HashMap, HashSet};
 
 use super::text::Text;
+use super::topics::Target;
 use crate::bytes::pdu::{ConnectionId, PduId};
 
 /// The maximum number of groups, and of client ids in them.
@@ -83,6 +84,19 @@ pub struct Reading {
     pub best: Position,
     /// The last time.
     pub last: Position,
+}
+
+impl Reading {
+    /// Whether the lag at this position has grown for some time, and is much.
+    pub fn is_behind(&self, now: Position) -> bool {
+        /// For how long a group must fall behind.
+        const LONG_NS: i64 = 2_000_000_000;
+        /// How long it would need to catch up, if nothing were written any more.
+        const MUCH_NS: i128 = 10_000_000_000;
+        let (since_ns, read) = (now.time_ns - self.best.time_ns, now.offset.saturating_sub(self.best.offset).max(1));
+        let is_much = i128::from(now.lag) * i128::from(since_ns) >= i128::from(read) * MUCH_NS;
+        now.lag > self.best.lag && since_ns >= LONG_NS && is_much
+    }
 }
 
 /// A group.
@@ -273,6 +287,10 @@ impl Groups {
     pub fn keep(&mut self, group: Text, listed: &HashSet<MemberId>) {
         let Some(known) = self.all.get_mut(&group) else { return };
         let before = known.members.len();
+        let removed = known.members.iter().filter(|(id, _)| !listed.contains(id));
+        for client in removed.filter_map(|(_, member)| member.client) {
+            self.clients.entry(client).and_modify(|known| known.settled_ns = i64::MAX);
+        }
         known.members.retain(|id, _| listed.contains(id));
         self.members -= before - known.members.len();
     }
@@ -295,6 +313,11 @@ impl Groups {
                 self.partitions += 1;
             }
         }
+    }
+
+    /// How far the group of a client has read a partition.
+    pub fn reading(&self, client: Text, target: Target) -> Option<&Reading> {
+        self.get(self.of_client(client)?)?.partitions.get(&(target.topic, target.partition?.into()))
     }
 
     /// Records that a client id belongs to a group.

@@ -9,6 +9,7 @@ use foldhash::HashMap;
 use super::process::ProcessNumber;
 use super::quorum::{Vote, VoterChange};
 use super::text::Text;
+use super::topics::Target;
 use crate::bytes::pdu::PduId;
 use crate::conversation::follow::Follower;
 
@@ -105,6 +106,15 @@ pub enum Change {
     Broker(i32, BrokerChange),
     /// A group of consumers has changed.
     Group(Text, GroupChange),
+    /// A client can use a topic or partition that was refused to it.
+    Served {
+        /// Its client id.
+        client: Text,
+        /// The topic or partition.
+        target: Target,
+        /// The time since the first refusal.
+        after_ms: u32,
+    },
     /// A node requests votes.
     Canvasses(Round),
     /// A vote was granted or refused.

@@ -126,6 +126,8 @@ pub struct Register {
     pub peers: Peers,
     /// When a connection to a controller last failed while no other controller responded.
     pub cut_off_ns: Option<i64>,
+    /// When a controller has last answered a request to the quorum.
+    pub quorum_heard_ns: Option<i64>,
     texts: Texts,
     brokers: Brokers,
     clusters: HashMap<Text, Cluster>,
@@ -181,6 +183,7 @@ impl Default for Register {
             members: Members::default(),
             peers: Peers::default(),
             cut_off_ns: None,
+            quorum_heard_ns: None,
             texts: Texts::default(),
             brokers: HashMap::new(),
             clusters: HashMap::new(),

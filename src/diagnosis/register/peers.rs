@@ -30,6 +30,8 @@ pub struct Peers {
     servers: History<MemberNumber>,
     /// The last node that has answered from an address.
     listeners: HashMap<Address, MemberNumber>,
+    /// The lowest and the highest id of the voters that requests to an address were meant for.
+    voters: HashMap<Address, [i32; 2]>,
 }
 
 /// For each connection, who was found out with which PDU.
@@ -56,6 +58,19 @@ impl Peers {
     /// The node that answers from an address.
     pub fn at(&self, address: Address) -> Option<MemberNumber> {
         self.listeners.get(&address).copied()
+    }
+
+    /// A request to an address is meant for this voter.
+    pub fn record_voter(&mut self, address: Address, voter: i32) {
+        if self.voters.len() < MAX_CONNECTIONS {
+            let [lowest, highest] = self.voters.entry(address).or_insert([voter; 2]);
+            (*lowest, *highest) = (voter.min(*lowest), voter.max(*highest));
+        }
+    }
+
+    /// Two voters that nodes look for at the same address, if there are several.
+    pub fn voters_at(&self, address: Address) -> Option<[i32; 2]> {
+        self.voters.get(&address).copied().filter(|[lowest, highest]| lowest != highest)
     }
 
     /// Who has sent a request.

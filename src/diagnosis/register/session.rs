@@ -64,6 +64,8 @@ pub struct Session {
     pub user: Option<Text>,
     /// Who has to send the next message, if a SASL login has not ended.
     pub login: Option<NextInLogin>,
+    /// For how many seconds the token of this login has been expired.
+    pub token_late_s: Option<i64>,
     /// When the SASL session expires, and the response that says so.
     pub expires: Option<(i64, PduId)>,
 }

@@ -8,6 +8,22 @@ use crate::bytes::pdu::PduId;
 /// The maximum number of topics.
 const MAX_TOPICS: usize = 100_000;
 
+/// A topic, or one of its partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Target {
+    /// The name of the topic.
+    pub topic: Text,
+    /// The number of the partition.
+    pub partition: Option<i32>,
+}
+
+impl Target {
+    /// A topic as a whole.
+    pub const fn topic(topic: Text) -> Target {
+        Target { topic, partition: None }
+    }
+}
+
 /// The topics of a capture.
 #[derive(Debug, Default)]
 pub struct Topics {

@@ -4,19 +4,27 @@ use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::produce_response::BatchIndexAndErrorMessage;
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use kafka_protocol::messages::share_acknowledge_response::{PartitionData, ShareAcknowledgeTopicResponse};
 use kafka_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, BrokerId, CreateTopicsRequest, CreateTopicsResponse,
     FindCoordinatorRequest, FindCoordinatorResponse, InitProducerIdRequest, InitProducerIdResponse, MetadataRequest,
     MetadataResponse, ProduceRequest, ProduceResponse, SaslHandshakeRequest, SaslHandshakeResponse, TopicName,
     TransactionalId,
 };
+use kafka_protocol::messages::{
+    FetchRequest, HeartbeatRequest, ListOffsetsRequest, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
+};
 
+use super::connections::greets;
 use super::pair::Pair;
+use crate::decoder::tables::{story, troubles};
+use crate::support::batches::fetched;
 use crate::support::talk::{HOST_1, Line, Talk};
 
 /// All pairs.
-pub const PAIRS: &[&[Pair]] = &[RIGHTS, TOPICS, RECORDS, PRODUCERS];
+pub const PAIRS: &[&[Pair]] = &[RIGHTS, TOPICS, RECORDS, PRODUCERS, CONSUMERS];
 
 const RIGHTS: &[Pair] = &[
     Pair {
@@ -25,7 +33,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| finds(talk, 5),
         at: "Topics[0].ErrorCode",
         by: None,
-        says: "Client shop lacks DESCRIBE on topic orders. Add an ACL (kafka-acls.sh --add). READ and WRITE include DESCRIBE",
+        says: "Client shop lacks DESCRIBE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
@@ -33,7 +41,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| produces(talk, 0, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop lacks WRITE on topic orders. Add an ACL (kafka-acls.sh --add). READ and WRITE include DESCRIBE",
+        says: "Client shop lacks WRITE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
@@ -41,7 +49,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| joins(talk, 15),
         at: "ErrorCode",
         by: None,
-        says: "Client shop lacks READ on group billing. Add an ACL (kafka-acls.sh --add). READ and WRITE include DESCRIBE",
+        says: "Client shop lacks READ on group billing. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
@@ -49,8 +57,8 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| begins(talk, "shop", None, 14),
         at: "ErrorCode",
         by: None,
-        says: "Client shop lacks WRITE on its topic. Kafka calls this CLUSTER_AUTHORIZATION_FAILED, but an idempotent producer only \
-               needs an ACL for its topic",
+        says: "Client shop lacks WRITE on its topic. Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but \
+               no right on the cluster is needed",
     },
     Pair {
         rule: "access_denied",
@@ -58,7 +66,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| begins(talk, "shop", Some("pay-1"), 51),
         at: "ErrorCode",
         by: None,
-        says: "Client shop lacks WRITE on transactional.id pay-1. Add an ACL (kafka-acls.sh --add). READ and WRITE include DESCRIBE",
+        says: "Client shop lacks WRITE on transactional.id pay-1. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "sasl_not_used",
@@ -145,13 +153,13 @@ const RECORDS: &[Pair] = &[
                message without key",
     },
     Pair {
-        rule: "records_refused",
+        rule: "too_few_replicas",
         said: |talk| produces(talk, 19, None),
         unsaid: |talk| produces(talk, 5, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: Some(3),
-        says: "Too few brokers have the data of topic orders, so it refuses records of shop. Are brokers down? Compare its in-sync \
-               replicas with min.insync.replicas",
+        says: "shop cannot write to topic orders: it has too few in-sync replicas. Start the brokers that are down. A lower \
+               min.insync.replicas helps, too, but risks losing records",
     },
     Pair {
         rule: "records_refused",
@@ -171,8 +179,8 @@ const PRODUCERS: &[Pair] = &[
         unsaid: |talk| waits(talk, 0),
         at: "ThrottleTimeMs",
         by: None,
-        says: "shop exceeds its quota producer_byte_rate, so brokers slow it down. It must pause for the throttle time of each \
-               response. Raise the quota, or send less",
+        says: "shop exceeds its quota producer_byte_rate, so brokers slow it down. Raise the quota (kafka-configs.sh), or use \
+               less. The first pause took 800 ms",
     },
     Pair {
         rule: "producer_fenced",
@@ -198,10 +206,99 @@ const PRODUCERS: &[Pair] = &[
         unsaid: |talk| is_fenced(talk, &["shop-b"], 47),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: Some(4),
-        says: "Producer shop was fenced: its transaction pay-1 likely took too long. The limit is transaction.timeout.ms. Or does \
-               another instance use the same transactional.id?",
+        says: "Producer shop was fenced: its transaction pay-1 likely took too long. Commit sooner, or raise transaction.timeout.ms. \
+               Or does another instance use the same transactional.id?",
     },
 ];
+
+const CONSUMERS: &[Pair] = &[
+    Pair {
+        rule: "offset_out_of_range",
+        said: |talk| is_out_of_range(talk, "worker-1"),
+        unsaid: |talk| is_out_of_range(talk, "broker-1-fetcher-0"),
+        at: "Responses[0].Partitions[0].ErrorCode",
+        by: Some(3),
+        says: "Records of topic orders were likely deleted before worker-1 read them: its offset is out of range. Raise retention.ms of \
+               the topic, or read sooner. auto.offset.reset decides where reading resumes",
+    },
+    Pair {
+        rule: "lock_expired",
+        said: |talk| acknowledges(talk, 121),
+        unsaid: |talk| acknowledges(talk, 6),
+        at: "Responses[0].Partitions[0].ErrorCode",
+        by: Some(3),
+        says: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Work faster, or raise \
+               share.record.lock.duration.ms of the group. The records are delivered again",
+    },
+    Pair {
+        rule: "no_common_version",
+        said: |talk| stays_in_group(talk, false),
+        unsaid: |talk| stays_in_group(talk, true),
+        at: "",
+        by: Some(2),
+        says: "worker-1 is likely too old for [::]:9093: it never fetches records. Upgrade its Kafka library: it sends requests of \
+               Kafka 0.10, and Kafka 4 accepts Fetch v4 and higher",
+    },
+];
+
+#[test]
+fn a_topic_is_missing_until_that_topic_is_found() {
+    let mut talk = Talk::new();
+    misses(&mut talk, 5);
+    let line = opens(&mut talk, "shop");
+    talk.ask(line, 9, &MetadataRequest::default());
+    talk.answer(line, &MetadataResponse::default());
+    assert_eq!(troubles(&talk), ["topic_missing"]);
+    let line = opens(&mut talk, "admin");
+    asks_for_orders(&mut talk, line, 0);
+    assert!(troubles(&talk).is_empty());
+}
+
+#[test]
+fn missing_replicas_come_back_but_refused_records_stay_lost() {
+    let mut talk = Talk::new();
+    [10, 19].into_iter().for_each(|error| produces(&mut talk, error, None));
+    assert_eq!(troubles(&talk), ["records_refused", "too_few_replicas"]);
+    produces(&mut talk, 0, None);
+    assert_eq!(troubles(&talk), ["records_refused"]);
+}
+
+#[test]
+fn the_story_says_how_long_a_moved_partition_was_not_available() {
+    let mut talk = Talk::new();
+    for error in [6, 6, 0, 0] {
+        produces(&mut talk, error, None);
+        talk.pause(60);
+    }
+    assert_eq!(story(&talk)[1..], ["shop can use partition orders-0, 0.120 s after it was refused"]);
+}
+
+fn is_out_of_range(talk: &mut Talk, client: &'static str) {
+    let (line, mut response) = (opens(talk, client), fetched("orders", Vec::new()));
+    response.responses[0].partitions[0].error_code = 1;
+    talk.ask(line, 12, &FetchRequest::default());
+    talk.answer(line, &response);
+}
+
+fn acknowledges(talk: &mut Talk, error: i16) {
+    let line = opens(talk, "worker-1");
+    let topic =
+        ShareAcknowledgeTopicResponse::default().with_partitions(vec![PartitionData::default().with_error_code(error)]);
+    talk.ask(line, 1, &ShareAcknowledgeRequest::default());
+    talk.answer(line, &ShareAcknowledgeResponse::default().with_responses(vec![topic]));
+}
+
+/// A consumer of Kafka 0.10 asks for its offsets, may fetch on another connection, and sends a heartbeat.
+fn stays_in_group(talk: &mut Talk, fetches: bool) {
+    talk.client = "worker-1";
+    let [coordinator, leader, other] = [(); 3].map(|()| greets(talk));
+    talk.ask(leader, 1, &ListOffsetsRequest::default());
+    if fetches {
+        talk.ask(other, 4, &FetchRequest::default());
+    }
+    talk.pause(5000);
+    talk.ask(coordinator, 0, &HeartbeatRequest::default());
+}
 
 /// A client connects: two frames.
 fn opens(talk: &mut Talk, client: &'static str) -> Line {
@@ -299,7 +396,10 @@ fn sends(talk: &mut Talk, line: Line, error: i16, message: Option<&'static str>,
     let topic = TopicProduceData::default().with_name(orders()).with_partition_data(vec![batch]);
     talk.ask(line, 9, &ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]));
     let partition = PartitionProduceResponse::default().with_error_code(error);
-    let partition = partition.with_error_message(message.map(Into::into));
+    let of_record =
+        message.map(|words| BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(words.into())));
+    let partition = partition.with_error_message(message.map(|_| "One or more records have been rejected".into()));
+    let partition = partition.with_record_errors(of_record.into_iter().collect());
     let topic = TopicProduceResponse::default().with_name(orders()).with_partition_responses(vec![partition]);
     talk.answer(line, &ProduceResponse::default().with_responses(vec![topic]).with_throttle_time_ms(throttle_ms));
 }

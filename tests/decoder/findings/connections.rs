@@ -2,9 +2,10 @@
 
 use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    ApiVersionsRequest, ApiVersionsResponse, BrokerId, JoinGroupRequest, ListOffsetsRequest, MetadataRequest,
-    MetadataResponse, SaslHandshakeRequest,
+    ApiVersionsRequest, ApiVersionsResponse, BrokerId, FetchRequest, JoinGroupRequest, ListOffsetsRequest,
+    MetadataRequest, MetadataResponse, ProduceRequest, ProduceResponse, SaslHandshakeRequest,
 };
 use kafka_protocol::protocol::Request;
 use kraft::conversation::recognize::Side;
@@ -30,7 +31,7 @@ fn rules(conversation: impl FnOnce(&mut Talk)) -> Vec<&'static str> {
 }
 
 /// A client that has asked a broker of Kafka 4 for its versions.
-fn greets(talk: &mut Talk) -> Line {
+pub fn greets(talk: &mut Talk) -> Line {
     let line = talk.connect(HOST_1);
     talk.see(line, OPEN, CLIENT, 0);
     talk.ask(line, 3, &ApiVersionsRequest::default());
@@ -119,6 +120,7 @@ fn a_broker_that_receives_requests_and_is_silent_hangs() {
     assert!(hangs[0].1.starts_with("[::]:9093 receives Metadata requests but does not answer them. "), "{hangs:?}");
     assert!(gives_up(3, &metadata, 1).is_empty(), "the client ends");
     assert!(gives_up(30, &JoinGroupRequest::default(), 1).is_empty(), "it waits for other members");
+    assert!(gives_up(30, &FetchRequest::default().with_max_wait_ms(30_000), 1).is_empty(), "it waits for records");
     assert_eq!(gives_up(30, &metadata, 50)[0].0, "idle_connection_dropped", "nobody receives it");
 }
 
@@ -130,7 +132,7 @@ fn a_path_that_carries_only_small_packets_is_no_silent_broker() {
                 let line = greets(talk);
                 talk.ask(line, 9, &MetadataRequest::default());
                 talk.pause(2000);
-                talk.see_lost(line, OPEN | seen::FIN, CLIENT, 0, lost);
+                talk.see_lost(line, OPEN | seen::FIN, CLIENT, 0, [0, lost]);
             }
         })
     };
@@ -159,6 +161,84 @@ fn a_large_answer_that_only_begins_was_lost_on_its_way() {
     };
     assert_eq!(gets(5000), ["only_small_packets"]);
     assert!(gets(1000).is_empty(), "the rest would fit into a small packet");
+}
+
+/// A producer opens connections and sends requests of this size on each. All but the last one are answered, then a side closes it.
+fn produces(connections: u32, requests: u32, bytes: usize, closed_by: Side) -> Vec<&'static str> {
+    let batch = PartitionProduceData::default().with_records(Some(vec![0; bytes].into()));
+    let topic = TopicProduceData::default().with_partition_data(vec![batch]);
+    let request = ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]);
+    rules(|talk| {
+        for _ in 0..connections {
+            let line = greets(talk);
+            talk.ask(line, 9, &request);
+            for _ in 1..requests {
+                talk.answer(line, &ProduceResponse::default());
+                talk.ask(line, 9, &request);
+            }
+            talk.see(line, OPEN | seen::FIN, closed_by, 0);
+        }
+    })
+}
+
+#[test]
+fn a_producer_for_each_message_is_named() {
+    assert_eq!(produces(10, 1, 100, CLIENT), ["connection_per_message"]);
+    assert!(produces(9, 1, 100, CLIENT).is_empty(), "these may be tools");
+    assert!(produces(10, 2, 100, CLIENT).is_empty(), "it uses its connections again");
+}
+
+#[test]
+fn a_broker_closes_connections_at_requests_that_are_too_large() {
+    assert_eq!(produces(3, 1, 20_000, SERVER), ["request_too_large"]);
+    assert!(produces(3, 2, 20_000, SERVER).is_empty(), "it has accepted the same request before");
+}
+
+#[test]
+fn a_broker_also_hangs_on_a_connection_that_is_older_than_the_capture() {
+    let hangs = rules(|talk| {
+        let line = talk.connect(HOST_1);
+        talk.ask(line, 9, &MetadataRequest::default());
+        talk.answer(line, &MetadataResponse::default());
+        talk.ask(line, 9, &MetadataRequest::default());
+        talk.pause(30_000);
+        talk.see(line, seen::DATA | seen::FIN, CLIENT, 0);
+    });
+    assert_eq!(hangs, ["broker_hangs"]);
+}
+
+#[test]
+fn a_copy_of_an_answered_request_does_not_wait() {
+    let said = rules(|talk| {
+        let line = greets(talk);
+        talk.ask(line, 9, &MetadataRequest::default());
+        talk.hear(line, talk.last().bytes.clone());
+        talk.answer(line, &MetadataResponse::default());
+        talk.pause(30_000);
+        talk.see(line, OPEN | seen::FIN, CLIENT, 0);
+    });
+    assert!(said.is_empty(), "{said:?}");
+}
+
+#[test]
+fn a_request_that_is_repeated_after_a_pause_was_dropped_in_between() {
+    let repeats = |pause_ms, is_answered: bool| {
+        rules(|talk| {
+            let line = greets(talk);
+            talk.pause(pause_ms);
+            talk.ask(line, 9, &MetadataRequest::default());
+            talk.pause(3000);
+            talk.see_lost(line, OPEN, CLIENT, 50, [50, 0]);
+            if is_answered {
+                talk.answer(line, &MetadataResponse::default());
+            }
+            let new = talk.connect(HOST_1);
+            talk.see(new, seen::SYN | seen::SYN_ACK, SERVER, 0);
+        })
+    };
+    assert_eq!(repeats(60_000, false), ["idle_connections_dropped"]);
+    assert!(repeats(100, false).is_empty(), "it was not idle");
+    assert!(repeats(60_000, true).is_empty(), "it has arrived in the end");
 }
 
 /// A client learns where broker 1 is, and tries to connect there.

@@ -52,7 +52,7 @@ const LEAVING: &[Pair] = &[
         at: "ErrorCode",
         by: None,
         says: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
-               or paused, or its machine overloaded?",
+               or paused, or its machine overloaded? Else raise session.timeout.ms",
     },
     Pair {
         rule: "member_silent",
@@ -60,8 +60,8 @@ const LEAVING: &[Pair] = &[
         unsaid: |talk| lists(talk, &["a", "b"]),
         at: "",
         by: None,
-        says: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Was it stopped or paused, or \
-               its machine overloaded?",
+        says: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Was it stopped or \
+               paused, or its machine overloaded? Else raise session.timeout.ms",
     },
 ];
 
@@ -101,7 +101,8 @@ const READING: &[Pair] = &[
         unsaid: |talk| reads(talk, 1999, [183, 399]),
         at: "Responses[0].Partitions[0].HighWatermark",
         by: None,
-        says: "Group billing falls behind: it reads orders-0 more slowly than others write. Add consumers, or handle records faster",
+        says: "Group billing falls behind: it reads partition orders-0 more slowly than others write. Add consumers, or handle \
+               records faster",
     },
     Pair {
         rule: "group_falls_behind",
@@ -109,7 +110,8 @@ const READING: &[Pair] = &[
         unsaid: |talk| reads(talk, 2000, [183, 219]),
         at: "Responses[0].Partitions[0].HighWatermark",
         by: None,
-        says: "Group billing falls behind: it reads orders-0 more slowly than others write. Add consumers, or handle records faster",
+        says: "Group billing falls behind: it reads partition orders-0 more slowly than others write. Add consumers, or handle \
+               records faster",
     },
 ];
 

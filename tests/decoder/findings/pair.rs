@@ -6,7 +6,7 @@ use crate::support::rows::{Row, rows};
 use crate::support::talk::{Said, Talk};
 use crate::support::told::Told;
 
-/// See the module. Every text of a rule has a pair of its own.
+/// Two conversations. Every text of a rule has a pair of its own.
 pub struct Pair {
     /// Name of the rule.
     pub rule: &'static str,

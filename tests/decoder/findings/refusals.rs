@@ -516,8 +516,8 @@ const EPOCHS: &[Pair] = &[
         },
         at: "",
         by: Some(2),
-        says: "Node 2 reads the metadata log but does not register. If it is a broker, see its log for what it is waiting \
-               for",
+        says: "Node 2 reads the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
+               the leader? See its log for what it is waiting for",
     },
     Pair {
         rule: "never_registers",
@@ -525,8 +525,8 @@ const EPOCHS: &[Pair] = &[
         unsaid: |talk| reads_for(talk, 29_999),
         at: "",
         by: Some(2),
-        says: "Node 2 reads the metadata log but does not register. If it is a broker, see its log for what it is waiting \
-               for",
+        says: "Node 2 reads the metadata log but does not register. If it is a broker: does its controller.quorum.voters name \
+               the leader? See its log for what it is waiting for",
     },
 ];
 
@@ -841,8 +841,8 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| is_answered(talk, ALICE, 0, None),
         at: "ErrorCode",
         by: None,
-        says: "SASL user alice was refused. Check sasl.jaas.config on both sides. The server says: Authentication failed: \
-               Invalid username or password",
+        says: "SASL user alice was refused. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
+               failed: Invalid username or password",
     },
     Pair {
         rule: "sasl_failed",
@@ -850,7 +850,7 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| is_answered(talk, ALICE, 0, None),
         at: "ErrorCode",
         by: None,
-        says: "SASL user alice was refused. Check sasl.jaas.config on both sides, and the log of the server",
+        says: "SASL user alice was refused. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
     },
     Pair {
         rule: "sasl_failed",
@@ -858,8 +858,8 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| is_answered(talk, BEARER, 0, None),
         at: "ErrorCode",
         by: None,
-        says: "SASL authentication failed. Check sasl.jaas.config on both sides. The server says: Authentication failed: \
-               Invalid username or password",
+        says: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
+               failed: Invalid username or password",
     },
     Pair {
         rule: "sasl_failed",
@@ -867,7 +867,7 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| is_answered(talk, BEARER, 0, None),
         at: "ErrorCode",
         by: None,
-        says: "SASL authentication failed. Check sasl.jaas.config on both sides, and the log of the server",
+        says: "SASL authentication failed. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
     },
     Pair {
         rule: "sasl_expired",
@@ -959,7 +959,10 @@ fn failed_logins_name_the_user_but_not_the_password() {
         );
     }
     let all: Vec<String> = talk.said.iter().flat_map(|said| talk.told(said)).map(|told| told.text).collect();
-    assert_eq!(all, ["SASL user bob was refused. Check sasl.jaas.config on both sides. The server says: no"]);
+    assert_eq!(
+        all,
+        ["SASL user bob was refused. Check user and password (sasl.jaas.config) on both sides. The server says: no"]
+    );
     assert!(!format!("{:?}", talk.memory).contains("bob-secret"));
 }
 
