@@ -1,6 +1,6 @@
 //! Benchmarks of the decoder, compared with `kafka-protocol` for the same messages.
 //!
-//! `cargo bench --no-default-features --bench decoder` runs all benchmarks. To run some of them, add a part of their name (`--
+//! `cargo bench --no-default-features --features bench --bench decoder` runs all benchmarks. To run some of them, add a part of their name (`--
 //! tape`). `docs/performance.md` describes the groups and the results.
 
 #[allow(dead_code, reason = "tests need more of it")]

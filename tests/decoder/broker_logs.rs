@@ -10,7 +10,7 @@ use kraft::schema;
 use kraft::schema::Direction;
 use serde_json::{Map, Value, json};
 
-use crate::support::conversation::{Said, conversation};
+use crate::support::conversation::{Said, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::rows::{Is, Row, rows};
 
@@ -51,9 +51,9 @@ fn facts(registration: &Value) -> Value {
 }
 
 fn decoded(capture: &Path) -> BTreeMap<Call, Value> {
-    let talk = conversation(capture).talk;
+    let talk = pdus_of(capture);
     let requests = talk.iter().filter(|said| is_registration(said, Direction::Request));
-    requests.map(|request| (place(request), registration(request, answer(request, &talk)))).collect()
+    requests.map(|request| (place(request), registration(request, answer(request, talk)))).collect()
 }
 
 fn is_registration(said: &Said, direction: Direction) -> bool {

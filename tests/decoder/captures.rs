@@ -6,7 +6,7 @@ use kraft::bytes::rule::Severity;
 use kraft::bytes::tape::{Event, Tape};
 use kraft::schema::Direction;
 
-use crate::support::conversation::{Said, conversation};
+use crate::support::conversation::{Said, pdus_of};
 use crate::support::corpus::{captures, files, is_capture, name};
 
 #[test]
@@ -19,7 +19,7 @@ fn every_other_file_belongs_to_a_capture() {
 #[test]
 fn ok_captures_have_only_valid_messages() {
     for capture in captures().iter().filter(|capture| folder(capture) == "ok") {
-        for said in conversation(capture).talk {
+        for said in pdus_of(capture) {
             let worst = worst_note(&said.tape);
             assert!(worst <= Some(Severity::Note), "{}: frame {}: {worst:?}", name(capture), said.read.frame);
             assert_eq!(said.tape.stop(), None, "{}: frame {}", name(capture), said.read.frame);
@@ -30,7 +30,7 @@ fn ok_captures_have_only_valid_messages() {
 #[test]
 fn bad_captures_have_something_wrong() {
     for capture in captures().iter().filter(|capture| folder(capture) == "bad") {
-        let talk = conversation(capture).talk;
+        let talk = pdus_of(capture);
         assert!(talk.iter().any(is_odd), "{} belongs into captures/ok", name(capture));
     }
 }

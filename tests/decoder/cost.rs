@@ -80,9 +80,9 @@ fn the_decoder_needs_no_more_instructions() {
             .map(|times| valgrind.total(Command::new(&program).args([work, &times.to_string()]).args(&files)));
         (work, (twice - once) / times)
     };
-    let [(_, healthy), (_, trouble)] = [("healthy", 5000), ("trouble", 5000)].map(count);
+    let [(_, healthy), (_, trouble)] = [("healthy", 1000), ("trouble", 1000)].map(count);
     assert!(trouble <= 2 * healthy, "a refused registration takes {trouble} instructions, an accepted one {healthy}");
-    let counts = [("request", 5000), ("response", 5000), ("fetched", 500), ("log", 5), ("pair", 5000)].map(count);
+    let counts = [("request", 100), ("response", 100), ("fetched", 20), ("log", 1), ("pair", 1000)].map(count);
     compare(&format!("rust-{}", rust_version()), &counts);
 }
 

@@ -12,11 +12,11 @@ use kraft::memory::Memory;
 use kraft::schema::{self, Direction, Message};
 
 use crate::support::alone::pdu;
-use crate::support::conversation::{Said, conversation};
+use crate::support::conversation::{Said, pdus_of};
 use crate::support::corpus::captures;
 use crate::support::damage::damaged;
 use crate::support::floods::{
-    BEFORE_DIRECTORIES_V4, BEFORE_FEATURES_V4, BEFORE_LISTENERS_V4, FLOODS, Flood, SIZE, bytes_of, flood, sized,
+    BEFORE_DIRECTORIES_V4, BEFORE_FEATURES_V4, BEFORE_LISTENERS_V4, FLOODS, Flood, SIZE, bytes_of, sized, write_flood,
 };
 use crate::support::fuzz::{self, connection, opening, sound};
 use crate::support::random::Random;
@@ -29,7 +29,7 @@ const PDUS: usize = 12;
 #[test]
 fn damaged_messages_do_not_break_their_connection() {
     let mut random = Random::new();
-    let said: Vec<Said> = captures().iter().flat_map(|capture| conversation(capture).talk).collect();
+    let said: Vec<&Said> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let mut segments = Vec::new();
         let from = random.below(said.len());
@@ -52,7 +52,7 @@ fn damaged_messages_do_not_break_their_connection() {
 #[test]
 fn damaged_first_messages_do_no_harm() {
     let mut random = Random::new();
-    let said: Vec<Said> = captures().iter().flat_map(|capture| conversation(capture).talk).collect();
+    let said: Vec<&Said> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let Said { read, tape, summary } = &said[random.below(said.len())];
         let (bytes, _) = damaged(&read.bytes, tape, &mut random);
@@ -75,8 +75,9 @@ const PATIENCE: Duration = Duration::from_secs(20);
 
 #[test]
 fn large_messages_are_fast_and_their_events_are_limited() {
+    let mut bytes = Vec::new();
     for Flood { what, answers, beginning, pattern } in FLOODS {
-        let bytes = flood(beginning, pattern, SIZE);
+        write_flood(beginning, pattern, SIZE, &mut bytes);
         let began = Instant::now();
         let events = dissected(*answers, &bytes);
         let took = began.elapsed();
@@ -119,11 +120,11 @@ type KindOfMessage = (i16, i16, bool);
 /// that they do not hold, a header alone.
 fn longest_of_each_kind() -> BTreeMap<KindOfMessage, (Vec<u8>, BTreeSet<usize>)> {
     let mut kinds: BTreeMap<_, _> = all_kinds().map(|kind| (kind, header_alone(kind))).collect();
-    for Said { read, tape, summary } in captures().iter().flat_map(|capture| conversation(capture).talk) {
+    for Said { read, tape, summary } in captures().iter().flat_map(|capture| pdus_of(capture)) {
         let Some((key, version)) = summary.api else { continue };
         let Some(longest) = kinds.get_mut(&(key, version, summary.direction == Direction::Response)) else { continue };
         if (longest.0.len() + 1..2 * BODY).contains(&read.bytes.len()) {
-            *longest = (read.bytes, tape.events().iter().filter_map(begins).filter(|at| *at >= 8).collect());
+            *longest = (read.bytes.clone(), tape.events().iter().filter_map(begins).filter(|at| *at >= 8).collect());
         }
     }
     kinds

@@ -18,7 +18,7 @@ use kraft::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
 use crate::support::alone::pdu;
 use crate::support::batches::{batch, counted, fence, level, record};
 use crate::support::bombs::{self, FORMS, Form};
-use crate::support::conversation::{Said, conversation, look, remembering_nothing_of};
+use crate::support::conversation::{Said, look, pdus_of, remembering_nothing_of};
 use crate::support::corpus::captures;
 use crate::support::damage::damaged;
 use crate::support::fuzz::{batches, codecs, sound};
@@ -332,13 +332,13 @@ fn damaged_batches_do_not_affect_the_next_message() {
     let mut random = Random::new();
     let (mut copies, mut answers) = (0, 0);
     for capture in captures() {
-        let talk = conversation(&capture).talk;
+        let talk = pdus_of(&capture);
         for number in (0..talk.len()).filter(|number| !each_batch(&talk[*number].tape).is_empty()).take(60) {
-            let next = next_pair(&talk, number);
+            let next = next_pair(talk, number);
             for _ in 0..COPIES {
                 let mut memory = remembering_nothing_of(talk.iter().map(|said| &said.read));
                 let mut tape = Tape::new();
-                if let Some(asked) = request_of(&talk, &talk[number]) {
+                if let Some(asked) = request_of(talk, &talk[number]) {
                     look(&asked.read, Pass::First, &mut memory, &mut tape);
                 }
                 let mut changed = talk[number].read.clone();

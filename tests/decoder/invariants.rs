@@ -10,7 +10,7 @@ use kraft::dissect::{Pass, Pdu, Summary, dissect};
 use kraft::dump;
 use kraft::schema::{Direction, header};
 
-use crate::support::conversation::{Conversation, Said, as_sent, conversation, look, remembering_nothing_of};
+use crate::support::conversation::{Conversation, Said, as_sent, conversation, look, pdus_of, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
 use crate::support::damage::damaged;
 use crate::support::random::Random;
@@ -35,8 +35,8 @@ const ROUNDS: u32 = 30_000;
 #[test]
 fn every_pdu_of_every_capture_gives_a_sound_tape() {
     for capture in captures() {
-        for Said { read, tape, .. } in conversation(&capture).talk {
-            sound(&as_sent(&read), &tape);
+        for Said { read, tape, .. } in pdus_of(&capture) {
+            sound(&as_sent(read), tape);
         }
     }
 }
@@ -88,7 +88,7 @@ fn a_truncated_message_gives_the_beginning_of_its_tape() {
 #[test]
 fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
     let mut random = Random::new();
-    let originals: Vec<Said> = captures().iter().flat_map(|capture| conversation(capture).talk).collect();
+    let originals: Vec<&Said> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let said = &originals[random.below(originals.len())];
         let (bytes, length) = damaged(&said.read.bytes, &said.tape, &mut random);

@@ -15,7 +15,7 @@ use kraft::bytes::tape::Event;
 use kraft::schema::{APIS, Direction, METADATA_RECORDS, Versions};
 use serde_json::Value;
 
-use crate::support::conversation::{Said, conversation};
+use crate::support::conversation::{Said, conversation, pdus_of};
 use crate::support::fuzz::{pdu, sound::is_shown};
 use crate::support::kafka_json;
 use crate::support::rows::rows;
@@ -115,7 +115,7 @@ fn every_message_with_any_bit_changed_gives_a_sound_tape() {
 
 /// Damages all messages at every byte, which is cut off, and changed by each of the masks that its place gives.
 fn damage_all(masks: fn(usize) -> Vec<u8>) {
-    let talk: Vec<Said> = SETS.iter().flat_map(|set| conversation(&file(set, "pcap")).talk).collect();
+    let talk: Vec<&Said> = SETS.iter().flat_map(|set| pdus_of(&file(set, "pcap"))).collect();
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let copies: usize = thread::scope(|scope| {
         let share = |thread| talk.iter().skip(thread).step_by(threads);

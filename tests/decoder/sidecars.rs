@@ -13,7 +13,7 @@ use kraft::bytes::tape::Event;
 use kraft::schema::Direction;
 use serde_json::Value;
 
-use crate::support::conversation::{Said, conversation};
+use crate::support::conversation::{Said, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::reader::Framing;
 use crate::support::rows::{Is, Row, rows};
@@ -128,7 +128,7 @@ struct Case<'a> {
 fn hold(check: impl Fn(&Case) -> Result<(), String>) {
     let mut wrong = Vec::new();
     for (capture, sidecar) in sidecars() {
-        let talk = &conversation(&capture).talk;
+        let talk = pdus_of(&capture);
         for want in array(&sidecar["pdus"]) {
             let held = match talk.iter().find(|said| is_place(want, said)) {
                 Some(said) => check(&Case { want, said, talk }),

@@ -21,7 +21,7 @@ use kraft::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use serde_json::Value;
 
 use crate::support::batches::{METADATA, fetched, level, record, register, unregister};
-use crate::support::conversation::{conversation, look, remembering_nothing_of};
+use crate::support::conversation::{look, pdus_of, remembering_nothing_of};
 use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
 
 /// A NoOpRecord: frame version, type, version, no tagged fields.
@@ -311,7 +311,7 @@ fn captures() -> PathBuf {
 fn a_real_snapshot_is_read_as_kafka_reads_it() {
     let is_snapshot = |body: Option<&schema::Message>| body.is_some_and(|of| of.id == FETCH_SNAPSHOT_RESPONSE.id);
     for (name, brokers, topics) in [("snapshot-kafka-3.9", 1, 12), ("snapshot-kafka-4.4", 1, 12)] {
-        let all = conversation(&captures().join(format!("{name}.pcap"))).talk;
+        let all = pdus_of(&captures().join(format!("{name}.pcap")));
         let last = all.iter().rfind(|said| is_snapshot(said.summary.body)).expect("a snapshot");
         let stream = last.read.stream;
         let until = all.iter().filter(|said| said.read.stream == stream && said.read.frame <= last.read.frame);

@@ -12,7 +12,7 @@ use kraft::schema::Direction;
 use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
-use crate::support::conversation::{Said, conversation};
+use crate::support::conversation::{Said, pdus_of};
 use crate::support::damage::damaged;
 use crate::support::random::Random;
 use crate::support::tshark::tshark;
@@ -30,7 +30,7 @@ type Exchange<'a> = (&'a Said, Option<&'a Said>, Direction);
 #[test]
 fn mutated_captures_of_every_codec_are_no_bug_of_a_dissector() {
     let mutated = env::var("KRAFT_MUTATED").map_or(MUTATED, |count| count.parse().expect("a number"));
-    let talks: Vec<Vec<Said>> = captures().iter().map(|capture| conversation(capture).talk).collect();
+    let talks: Vec<&[Said]> = captures().iter().map(|capture| pdus_of(capture)).collect();
     let mut random = Random::new();
     for codec in 0..=4 {
         let exchanges: Vec<Exchange> = talks.iter().flat_map(|talk| exchanges(talk, codec)).collect();

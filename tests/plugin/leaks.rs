@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::conversation::{Said, conversation};
+use crate::support::conversation::{Said, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::instructions::has_valgrind;
 use crate::support::tshark::{statistics, tshark};
@@ -65,18 +65,18 @@ fn is_ours(record: &str) -> bool {
 }
 
 /// A request and its response, as they were sent.
-type Exchange = [Said; 2];
+type Exchange = [&'static Said; 2];
 
 /// For each API the exchange with the most items that are not too many, or else the one with the fewest.
 fn exchanges() -> Vec<Exchange> {
     let mut found: BTreeMap<i16, (usize, Exchange)> = BTreeMap::new();
     for capture in captures() {
-        let mut talk: BTreeMap<_, Said> = BTreeMap::new();
-        for said in conversation(&capture).talk {
+        let mut talk: BTreeMap<_, &Said> = BTreeMap::new();
+        for said in pdus_of(&capture) {
             let asked = said.summary.request.and_then(|request| talk.remove(&request));
             match (asked, said.summary.api) {
                 (Some(asked), Some((key, _))) => {
-                    let size = items(&asked).max(items(&said));
+                    let size = items(asked).max(items(said));
                     let is_better = |known: usize| match size <= MOST {
                         true => known < size || known > MOST,
                         false => known > size,
@@ -112,7 +112,7 @@ fn swept(exchanges: &[Exchange]) -> Vec<u8> {
     for (number, exchange) in exchanges.iter().enumerate() {
         let mut line = writer.open(10_001 + number as u16, 9093);
         let [asked, answered] = exchange;
-        let most = exchange.iter().map(items).max().unwrap_or(0).min(MOST);
+        let most = exchange.iter().copied().map(items).max().unwrap_or(0).min(MOST);
         for more in (LIMIT - BELOW.end - most..LIMIT - BELOW.start).skip(number % EVERY).step_by(EVERY) {
             writer.send(&mut line, End::Client, &[&filler_request(more)[..], &asked.read.bytes].concat());
             writer.send(&mut line, End::Server, &[&filler_response(more)[..], &answered.read.bytes].concat());

@@ -1,9 +1,11 @@
 //! Dissects a whole capture with [`kraft::dissect`] like Wireshark: first every PDU in order, then all of them again.
 
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, OnceLock};
 
 use kraft::bytes::tape::Tape;
 use kraft::conversation::pairing::{ConnectionId, Sighting};
@@ -35,7 +37,15 @@ pub struct Said {
     pub summary: Summary,
 }
 
-/// Dissects a capture file.
+/// The PDUs of a capture file. It is dissected once, and all tests share the result.
+pub fn pdus_of(path: &Path) -> &'static [Said] {
+    static KNOWN: Mutex<BTreeMap<PathBuf, &OnceLock<Vec<Said>>>> = Mutex::new(BTreeMap::new());
+    let known = || KNOWN.lock().expect("nothing panics while it is locked");
+    let pdus = *known().entry(path.to_owned()).or_insert_with(|| Box::leak(Box::default()));
+    pdus.get_or_init(|| conversation(path).talk)
+}
+
+/// Dissects a capture file anew, for tests that need the memory, which threads cannot share.
 pub fn conversation(path: &Path) -> Conversation {
     let capture = reader::read(path, &PORTS).unwrap_or_else(|error| panic!("{error}"));
     let pdus = &capture.pdus;

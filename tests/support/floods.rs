@@ -102,10 +102,23 @@ pub const BEFORE_TAGS_V4: &str = "003e0004 00000001 0000 00 00000001 01 00000000
     0000000000000001 ffffffff0f";
 
 /// A message of so many bytes that begins so and goes on so.
+#[cfg(feature = "plugin")]
 pub fn flood(beginning: &str, pattern: &str, size: usize) -> Vec<u8> {
+    let mut message = Vec::new();
+    write_flood(beginning, pattern, size, &mut message);
+    message
+}
+
+/// The same in a used buffer: to get new memory takes longer than to decode it.
+pub fn write_flood(beginning: &str, pattern: &str, size: usize, message: &mut Vec<u8>) {
     let (beginning, pattern) = (bytes_of(beginning), bytes_of(pattern));
-    let times = (size - beginning.len()) / pattern.len();
-    sized([beginning, pattern.repeat(times)].concat())
+    let size = size - (size - beginning.len()) % pattern.len();
+    let (start, end) = (4 + beginning.len(), 4 + size);
+    message.clear();
+    message.extend([&(size as u32).to_be_bytes()[..], &beginning, &pattern].concat());
+    while message.len() < end {
+        message.extend_from_within(start..message.len().min(start + end - message.len()));
+    }
 }
 
 pub fn bytes_of(hex: &str) -> Vec<u8> {

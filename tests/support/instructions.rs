@@ -138,7 +138,10 @@ impl Valgrind {
         let option = format!("--callgrind-out-file={}", file.display());
         run(&[&["valgrind", "--tool=callgrind", &option], &options.iter().map(|word| &**word).collect::<Vec<_>>()[..]]
             .concat());
-        let listed = Command::new("callgrind_annotate").args(["--inclusive=yes", "--threshold=100"]).arg(file).output();
+        let listed = Command::new("callgrind_annotate")
+            .args(["--auto=no", "--inclusive=yes", "--threshold=100"])
+            .arg(file)
+            .output();
         let listed = String::from_utf8_lossy(&listed.expect("it comes with valgrind").stdout).into_owned();
         move |function| {
             // `1,234 (5.67%)  file.c:function [library]`

@@ -24,7 +24,7 @@ pub struct Item {
 
 /// The items of each PDU, by the frame that shows it; within a frame in the order of the PDUs.
 pub fn pdus(pdml: &str) -> BTreeMap<u32, Vec<Vec<Item>>> {
-    let clean: String = pdml.chars().filter(|c| !c.is_control() || c.is_ascii_whitespace()).collect();
+    let clean = pdml.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), "");
     let document = Document::parse(&clean).expect("PDML is XML");
     let packets = document.descendants().filter(|node| node.has_tag_name("packet"));
     packets.map(|packet| (frame_number(packet), protocols(packet))).filter(|(_, pdus)| !pdus.is_empty()).collect()

@@ -18,6 +18,10 @@ const NO_TSHARK: &str = "tshark cannot be run. Install it: ./install.sh, or the 
 /// The name of a home folder, before the number of its process and a name of its own.
 const HOME_PREFIX: &str = "kraft-tshark-";
 
+/// Other plugins, capture programs, and dictionaries of other protocols. Without them, tshark starts in less than half the time, and the
+/// tests start it a thousand times.
+const UNUSED_FOLDERS: [&str; 3] = ["WIRESHARK_PLUGIN_DIR", "WIRESHARK_EXTCAP_DIR", "WIRESHARK_DATA_DIR"];
+
 /// A tshark, with a home folder of its own that holds the plugin.
 pub struct Tshark {
     home: PathBuf,
@@ -48,20 +52,26 @@ pub fn tshark() -> &'static Tshark {
     })
 }
 
-/// A tshark with a release build of the plugin, as users have it. Tests of its cost use it.
+/// A tshark with a release build of the plugin, as users have it. Tests of its cost use it. It is built, unless `KRAFT_PLUGIN`
+/// names the file.
 ///
 /// # Panics
 /// If the plugin cannot be built.
 pub fn release() -> &'static Tshark {
     static TSHARK: OnceLock<Tshark> = OnceLock::new();
     TSHARK.get_or_init(|| {
-        let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        let status = Command::new(cargo).args(["build", "--quiet", "--release", "--locked", "--lib"]).status();
-        assert!(status.is_ok_and(|status| status.success()), "cargo runs this test, so it can build the plugin");
-        let target = env::var_os("CARGO_TARGET_DIR").map_or_else(|| "target".into(), PathBuf::from);
-        let plugin = fs::read(target.join("release/libkraft.so")).expect("cargo has built it");
+        let path = env::var_os("KRAFT_PLUGIN").map_or_else(build_release, PathBuf::from);
+        let plugin = fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         Tshark::with_plugin("release", &plugin)
     })
+}
+
+/// A test has another environment than a shell, so cargo builds anew even if it has just built there.
+fn build_release() -> PathBuf {
+    let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
+    let status = Command::new(cargo).args(["build", "--quiet", "--release", "--locked", "--lib"]).status();
+    assert!(status.is_ok_and(|status| status.success()), "cargo runs this test, so it can build the plugin");
+    env::var_os("CARGO_TARGET_DIR").map_or_else(|| "target".into(), PathBuf::from).join("release/libkraft.so")
 }
 
 /// All statistics of the plugin, as arguments of tshark.
@@ -172,7 +182,7 @@ impl Tshark {
         let words = [as_nobody, program, &["tshark"], arguments].concat();
         let mut command = Command::new(words[0]);
         command.args(&words[1..]).env("HOME", &self.home).env("XDG_CONFIG_HOME", self.home.join(".config"));
-        command.env("WIRESHARK_PLUGIN_DIR", self.home.join("none")).stdin(Stdio::null());
+        command.envs(UNUSED_FOLDERS.map(|variable| (variable, self.home.join("none")))).stdin(Stdio::null());
         command
     }
 }
