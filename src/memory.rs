@@ -57,7 +57,8 @@ impl Memory {
     }
 
     /// The findings about a PDU.
-    pub fn findings_of(&self, pdu: PduId) -> FindingsOfPdu {
+    #[inline]
+    pub fn findings_of(&self, pdu: PduId) -> FindingsOfPdu<'_> {
         self.findings.of(pdu)
     }
 

@@ -65,7 +65,7 @@ pub enum Until {
 }
 
 /// A kind of finding.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Eq)]
 pub struct Rule {
     /// Last part of the filter name `kraft.expert.<name>`.
     pub name: &'static str,
@@ -81,6 +81,14 @@ pub struct Rule {
     pub repeats_error: bool,
     /// When it is over.
     pub until: Until,
+}
+
+impl PartialEq for Rule {
+    /// Some messages have their own copy of a rule.
+    #[inline]
+    fn eq(&self, other: &Rule) -> bool {
+        std::ptr::eq(self, other) || self.name == other.name
+    }
 }
 
 impl Rule {

@@ -1,6 +1,5 @@
 //! The input and output of rules: a message with the facts that were known before, and findings as data.
 
-use std::fmt::Display;
 use std::hash::Hash;
 use std::net::SocketAddr;
 use std::ops::Deref;
@@ -18,7 +17,7 @@ use super::register::topics::Target;
 use super::register::{Cluster, Register};
 use super::series::{AllSeries, Reported};
 use super::who::Who;
-use super::wording::{Located, Named, Wordings};
+use super::wording::{Located, Named, Phrase, Wording, Wordings};
 use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
 use crate::bytes::rule::{Group, Rule, Severity, Until};
 use crate::bytes::tape::{Place, View};
@@ -406,12 +405,12 @@ impl<'a> Report<'a> {
     /// says how texts are written.
     ///
     /// The number of findings per PDU is limited.
-    pub fn find(&mut self, place: Place, evidence: Option<PduId>, cause: impl Display, remedy: impl Display) {
+    pub fn find(&mut self, place: Place, evidence: Option<PduId>, cause: impl Phrase, remedy: impl Phrase) {
         self.add(None, None, place, evidence, &cause, &remedy);
     }
 
     /// The same for a broker that has neither sent nor received the message.
-    pub fn find_of(&mut self, broker: i32, evidence: Option<PduId>, cause: impl Display, remedy: impl Display) {
+    pub fn find_of(&mut self, broker: i32, evidence: Option<PduId>, cause: impl Phrase, remedy: impl Phrase) {
         self.add(Some(broker), None, Place::WHOLE, evidence, &cause, &remedy);
     }
 
@@ -421,8 +420,8 @@ impl<'a> Report<'a> {
         key: impl Hash,
         place: Place,
         evidence: Option<PduId>,
-        cause: impl Display,
-        remedy: impl Display,
+        cause: impl Phrase,
+        remedy: impl Phrase,
     ) {
         if let Reported::First(series) = self.series.show(self.rule.name, key, self.pdu) {
             self.add(None, Some(series), place, evidence, &cause, &remedy);
@@ -445,16 +444,28 @@ impl<'a> Report<'a> {
         series: Option<u32>,
         place: Place,
         evidence: Option<PduId>,
-        cause: &dyn Display,
-        remedy: &dyn Display,
+        cause: &impl Phrase,
+        remedy: &impl Phrase,
     ) {
         if self.found < MAX_FINDINGS {
-            self.found += 1;
-            self.note_refusal();
             let wording = self.wordings.number(cause, remedy);
-            let Report { pdu, api, rule, target, who, .. } = *self;
-            self.findings.push(Finding { pdu, rule, wording, place, evidence, series, broker, api, who, target });
+            self.push(broker, series, place, evidence, wording);
         }
+    }
+
+    /// The part of [`Report::add`] that is not compiled anew for each type of text.
+    fn push(
+        &mut self,
+        broker: Option<i32>,
+        series: Option<u32>,
+        place: Place,
+        evidence: Option<PduId>,
+        wording: Wording,
+    ) {
+        self.found += 1;
+        self.note_refusal();
+        let Report { pdu, api, rule, target, who, .. } = *self;
+        self.findings.push(Finding { pdu, rule, wording, place, evidence, series, broker, api, who, target });
     }
 
     /// Adds a reason why the request may be refused. Their number is limited.

@@ -1,14 +1,12 @@
 //! Rules about elections: votes, refused votes, new leaders, and quorums without a leader.
 
-use std::fmt;
-
 use super::case::{Case, Check, Report, Rules};
 use super::endpoints::unreachable_controller;
 use super::raft::{self, LeaderOfEpoch, QuorumContent};
 use super::register::quorum::Vote;
 use super::register::quorum::{Leader, LeaderNews, Leaderless, Node, PendingChange, Quorum};
 use super::replication::{QuorumCase, follows_another, given_up, leader, lost};
-use super::wording::List;
+use super::wording::{List, Words, words};
 use crate::bytes::rule::Group::{Request, Response, Sequence};
 use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
 use crate::bytes::rule::{Rule, Until};
@@ -86,24 +84,24 @@ fn vote_refused(case: &Case, report: &mut Report) {
     }
     let voter = vote.voter.and_then(|voter| quorum_case.node(case, voter));
     let candidate = vote.candidate;
-    let mut find = |evidence, why: fmt::Arguments| {
-        report.find(Place::WHOLE, evidence, format_args!("Candidate {candidate} was refused: {why}"), "");
+    let mut find = |evidence, why: Words| {
+        report.find(Place::WHOLE, evidence, words!("Candidate {candidate} was refused: {why}", candidate, why), "");
     };
     if let Some(claim) = quorum_case.quorum_message.claim {
         if claim.epoch > vote.epoch {
-            return find(None, format_args!("this voter is already in a later epoch"));
+            return find(None, words!("this voter is already in a later epoch"));
         }
         if let Some(node) = claim.node {
             let known = quorum_case.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
             let seen = known.filter(|known| known.node == node).map_or(case.id, |known| known.seen);
-            return find(Some(seen), format_args!("this voter follows node {node}, the leader"));
+            return find(Some(seen), words!("this voter follows node {node}, the leader", node));
         }
     }
     if let Some((_, request)) = voter.and_then(|voter| voter.candidacy).filter(|(of, _)| *of == vote.epoch) {
-        return find(Some(request), format_args!("this voter is itself a candidate"));
+        return find(Some(request), words!("this voter is itself a candidate"));
     }
     if let Some(voter) = voter.filter(|voter| voter.end > Some(vote.end)) {
-        return find(Some(voter.seen), format_args!("its log is shorter than this voter's"));
+        return find(Some(voter.seen), words!("its log is shorter than this voter's"));
     }
     if let Some((voters, seen)) =
         quorum_case.quorum.map(Quorum::voters).and_then(|(voters, seen)| Some((voters, seen?)))
@@ -112,10 +110,10 @@ fn vote_refused(case: &Case, report: &mut Report) {
         let is_current = vote.voter.is_none_or(|voter| voters.contains(&voter));
         if is_current && !voters.contains(&vote.candidate) {
             let voters = List::of(voters.iter().copied());
-            return find(Some(seen), format_args!("it is not a voter. The voters are {voters}"));
+            return find(Some(seen), words!("it is not a voter. The voters are {voters}", voters));
         }
     }
-    find(None, format_args!("this voter likely voted for another candidate, or its log is longer"));
+    find(None, words!("this voter likely voted for another candidate, or its log is longer"));
 }
 
 /// Reported once, until the node fetches the log again or gets a vote.
@@ -138,7 +136,11 @@ fn candidate_cut_off(case: &Case, report: &mut Report) {
         report.find(
             Place::WHOLE,
             Some(refused.since),
-            format_args!("Node {candidate} is likely cut off from leader {leader}: check the network between them"),
+            words!(
+                "Node {candidate} is likely cut off from leader {leader}: check the network between them",
+                candidate,
+                leader
+            ),
             "The voters refuse its votes, because they follow that leader",
         );
     }
@@ -166,7 +168,7 @@ fn leader_resigned(case: &Case, report: &mut Report) {
         return report.find(Place::WHOLE, None, cause, "");
     }
     let cause = format!("Node {node} resigns as leader, as in a shutdown");
-    report.find(Place::WHOLE, None, cause, format_args!("Its preferred successors are {successors}"));
+    report.find(Place::WHOLE, None, cause, words!("Its preferred successors are {successors}", successors));
 }
 
 fn late_resignation(case: &Case, report: &mut Report) {
@@ -175,7 +177,7 @@ fn late_resignation(case: &Case, report: &mut Report) {
     let later = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| leader.epoch > epoch);
     if let Some(leader) = later.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_ended(epoch))) {
         let cause = format!("Node {node} resigns, but node {} already leads a later epoch", leader.node);
-        report.find(Place::WHOLE, Some(leader.seen), cause, format_args!("Node {node} was likely paused or cut off"));
+        report.find(Place::WHOLE, Some(leader.seen), cause, words!("Node {node} was likely paused or cut off", node));
     }
 }
 

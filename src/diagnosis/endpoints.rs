@@ -3,6 +3,7 @@
 use super::case::{Case, Check, Report, Rules};
 use super::register::machine::{Machine, is_loopback};
 use super::replication::QuorumCase;
+use super::wording::words;
 use crate::bytes::rule::Group::Response;
 use crate::bytes::rule::Severity::{Note, Warn};
 use crate::bytes::rule::{Rule, Until};
@@ -66,7 +67,7 @@ fn local_controller(case: &Case, report: &mut Report) {
         node,
         place,
         None,
-        format_args!("Controller {node} is advertised as {address}, which other machines cannot reach"),
+        words!("Controller {node} is advertised as {address}, which other machines cannot reach", node, address),
         "Check advertised.listeners of the controllers",
     );
 }

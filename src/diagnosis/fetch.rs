@@ -9,13 +9,12 @@ use super::register::Register;
 use super::register::broker::{Address, Suspicions};
 use super::register::quorum::PendingRequest;
 use super::replication::UNKNOWN_SERVER_ERROR;
-use super::wording::KafkaError;
+use super::wording::{KafkaError, KafkaUuid, words};
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
 use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Place;
-use crate::bytes::text::kafka_uuid;
 use crate::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
@@ -178,7 +177,7 @@ fn wrong_cluster(case: &Case, report: &mut Report) {
             let cause = format!("Controller {server} refuses cluster id {sent}, which it accepted before");
             report.find_once((key, "same"), place, Some(seen), cause, "Was its storage reformatted?");
         }
-        None => report.find_once(key, place, None, differ, format_args!("{compare}: the node has {sent}")),
+        None => report.find_once(key, place, None, differ, words!("{compare}: the node has {sent}", compare, sent)),
     }
 }
 
@@ -190,15 +189,21 @@ fn not_authorized(case: &Case, report: &mut Report) {
     let acls = "Check the controller's ACLs and super.users";
     match (answer.question.node, user) {
         (Some(node), Some(user)) => {
-            report.find_once(key, place, None, format_args!("SASL user {user} of node {node} {lacks}"), acls);
+            report.find_once(
+                key,
+                place,
+                None,
+                words!("SASL user {user} of node {node} {lacks}", user, node, lacks),
+                acls,
+            );
         }
         (Some(node), None) => {
             let remedy = format!("{acls}, and the node's SASL or TLS identity");
-            report.find_once(key, place, None, format_args!("Node {node} {lacks}"), remedy);
+            report.find_once(key, place, None, words!("Node {node} {lacks}", node, lacks), remedy);
         }
         (None, _) => {
             let remedy = format!("{acls}, and the client's SASL or TLS identity");
-            report.find_once(key, place, None, format_args!("The client {lacks}"), remedy);
+            report.find_once(key, place, None, words!("The client {lacks}", lacks), remedy);
         }
     }
 }
@@ -236,7 +241,13 @@ fn voter_set(case: &Case, report: &mut Report) {
     let remedy = "controller.quorum.voters must be the same on all nodes";
     match answer.question.node {
         Some(node) => {
-            report.find_once(key, place, None, format_args!("Controller {server} does not know voter {node}"), remedy);
+            report.find_once(
+                key,
+                place,
+                None,
+                words!("Controller {server} does not know voter {node}", server, node),
+                remedy,
+            );
         }
         None => {
             let cause = format!("Controller {server} does not know the sender as a voter");
@@ -269,9 +280,9 @@ fn voter_key(case: &Case, report: &mut Report) {
             );
         }
         Some((voter, Some(directory))) => {
-            let directory = kafka_uuid(directory);
+            let directory = KafkaUuid(directory);
             let cause = format!("This node is not voter {voter} with directory id {directory}");
-            report.find_once(key, place, None, cause, format_args!("Was its storage reformatted? {describe}"));
+            report.find_once(key, place, None, cause, words!("Was its storage reformatted? {describe}", describe));
         }
         _ => report.find_once(key, place, None, "The request was meant for another voter", describe),
     }

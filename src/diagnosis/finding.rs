@@ -1,6 +1,7 @@
 //! A finding, and the list of all findings in a capture.
 
 use std::hash::{Hash, Hasher};
+use std::ops::Deref;
 
 use foldhash::HashMap;
 use smallvec::SmallVec;
@@ -60,7 +61,30 @@ impl Hash for Finding {
 }
 
 /// The findings about a PDU.
-pub type FindingsOfPdu = SmallVec<[Finding; 2]>;
+#[derive(Clone, Debug)]
+pub enum FindingsOfPdu<'a> {
+    /// Those of the newest PDU, which the first pass asks for.
+    Newest(&'a [Finding]),
+    /// Those of an earlier one.
+    Earlier(SmallVec<[Finding; 2]>),
+}
+
+impl Default for FindingsOfPdu<'_> {
+    fn default() -> Self {
+        FindingsOfPdu::Newest(&[])
+    }
+}
+
+impl Deref for FindingsOfPdu<'_> {
+    type Target = [Finding];
+
+    fn deref(&self) -> &[Finding] {
+        match self {
+            FindingsOfPdu::Newest(all) => all,
+            FindingsOfPdu::Earlier(all) => all,
+        }
+    }
+}
 
 /// All findings in a capture, in the order of the PDUs.
 ///
@@ -69,10 +93,12 @@ pub type FindingsOfPdu = SmallVec<[Finding; 2]>;
 #[derive(Debug, Default)]
 pub struct Findings {
     /// The findings about the newest PDU that has any.
-    newest: FindingsOfPdu,
+    newest: Vec<Finding>,
     /// All different findings before, as if they were about the first PDU, and about nobody.
     different: Vec<Finding>,
     numbers: HashMap<Finding, u32>,
+    /// For each text, the number of the last finding that had it. Nearly always, the next one is the same.
+    last_by_text: Vec<u32>,
     /// Who has findings.
     people: Vec<Who>,
     people_numbers: HashMap<Who, u32>,
@@ -95,6 +121,14 @@ struct Occurrence {
 
 const NOBODY: u32 = u32::MAX;
 
+/// The index of a value in `all`, where it is added if it is new.
+fn number_of<T: Copy + Eq + Hash>(value: T, all: &mut Vec<T>, numbers: &mut HashMap<T, u32>) -> u32 {
+    *numbers.entry(value).or_insert_with(|| {
+        all.push(value);
+        all.len() as u32 - 1
+    })
+}
+
 impl Findings {
     /// Adds a finding about the newest PDU.
     pub fn push(&mut self, finding: Finding) {
@@ -105,22 +139,31 @@ impl Findings {
     }
 
     fn store(&mut self) {
-        let Findings { people, people_numbers, .. } = self;
-        let mut number_of = |who: Who| {
-            *people_numbers.entry(who).or_insert_with(|| {
-                people.push(who);
-                people.len() as u32 - 1
-            })
-        };
-        for finding in self.newest.drain(..) {
-            let (who, Finding { pdu, evidence, .. }) = (finding.who.map_or(NOBODY, &mut number_of), finding);
-            let finding = Finding { pdu: PduId(0), evidence: None, who: None, ..finding };
-            let number = *self.numbers.entry(finding).or_insert_with(|| {
-                self.different.push(finding);
-                self.different.len() as u32 - 1
-            });
-            self.all.push(Occurrence { pdu, number, evidence: evidence.unwrap_or(pdu), who });
+        let mut newest = std::mem::take(&mut self.newest);
+        let mut person = (None, NOBODY);
+        for finding in &mut newest {
+            let (pdu, evidence, who) = (finding.pdu, finding.evidence.take(), finding.who.take());
+            finding.pdu = PduId(0);
+            if person.0 != who {
+                person = (who, who.map_or(NOBODY, |who| number_of(who, &mut self.people, &mut self.people_numbers)));
+            }
+            let number = self.number(finding);
+            self.all.push(Occurrence { pdu, number, evidence: evidence.unwrap_or(pdu), who: person.1 });
         }
+        newest.clear();
+        self.newest = newest;
+    }
+
+    fn number(&mut self, finding: &Finding) -> u32 {
+        let text = finding.wording.index();
+        if self.last_by_text.len() <= text {
+            self.last_by_text.resize(text + 1, 0);
+        }
+        let last = &mut self.last_by_text[text];
+        if self.different.get(*last as usize) != Some(finding) {
+            *last = number_of(*finding, &mut self.different, &mut self.numbers);
+        }
+        *last
     }
 
     /// Sets who the findings about the newest PDU are about, unless their rule has said it.
@@ -129,24 +172,17 @@ impl Findings {
         newest.for_each(|finding| _ = finding.who.get_or_insert(who));
     }
 
-    /// The findings about a PDU.
-    pub fn of(&self, pdu: PduId) -> FindingsOfPdu {
-        let mut all = FindingsOfPdu::new();
-        self.copy_of(pdu, &mut all);
-        all
-    }
-
-    /// Adds the findings about a PDU to others. The newest one usually has none, and then nothing is searched.
+    /// The findings about a PDU. The newest one usually has none, and then nothing is searched.
     #[inline]
-    pub fn copy_of(&self, pdu: PduId, to: &mut impl Extend<Finding>) {
+    pub fn of(&self, pdu: PduId) -> FindingsOfPdu<'_> {
         match self.newest.first() {
-            Some(newest) if newest.pdu == pdu => to.extend(self.newest.iter().copied()),
-            Some(newest) if newest.pdu > pdu => self.search(pdu, to),
-            _ => {}
+            Some(newest) if newest.pdu == pdu => FindingsOfPdu::Newest(&self.newest),
+            Some(newest) if newest.pdu > pdu => FindingsOfPdu::Earlier(self.search(pdu)),
+            _ => FindingsOfPdu::default(),
         }
     }
 
-    fn search(&self, pdu: PduId, to: &mut impl Extend<Finding>) {
+    fn search(&self, pdu: PduId) -> SmallVec<[Finding; 2]> {
         let start = self.place.partition_point(&self.all, |known| known.pdu < pdu);
         let occurrences = self.all[start..].iter().take_while(|known| known.pdu == pdu);
         let finding = |known: &Occurrence| Finding {
@@ -155,7 +191,7 @@ impl Findings {
             who: self.people.get(known.who as usize).copied(),
             ..self.different[known.number as usize]
         };
-        to.extend(occurrences.map(finding));
+        occurrences.map(finding).collect()
     }
 }
 

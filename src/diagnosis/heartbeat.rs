@@ -8,13 +8,12 @@ use super::register::pulse::{self, Heartbeats, SessionEnd};
 use super::register::standing::State;
 use super::register::text::Text;
 use super::registration;
-use super::wording::{KafkaError, Timeout};
+use super::wording::{KafkaError, KafkaUuid, Timeout, words};
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::{Request, Response, Sequence};
 use crate::bytes::rule::Severity::{Error, Note, Warn};
 use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Place;
-use crate::bytes::text::kafka_uuid;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as REQUEST, BROKER_HEARTBEAT_RESPONSE as RESPONSE};
 use crate::schema::values;
 
@@ -130,9 +129,10 @@ fn stale_epoch(case: &Case, report: &mut Report) {
                 (case.subject, epoch),
                 found.place(),
                 Some(accepted.response),
-                format_args!(
+                words!(
                     "Heartbeat of broker {id} does not have the epoch of its registration: likely refused with \
-                     STALE_BROKER_EPOCH (77)"
+                     STALE_BROKER_EPOCH (77)",
+                    id
                 ),
                 "",
             );
@@ -145,7 +145,7 @@ fn log_dir_offline(case: &Case, report: &mut Report) {
     for found in case.message.values(FAILED_DIRS).take(MAX_DIRECTORIES) {
         let is_known = |id: &[u8; 16]| case.broker.is_some_and(|broker| broker.failed.contains(id));
         if let Some(id) = found.uuid().filter(|id| !is_known(id)) {
-            let (directory, broker) = (kafka_uuid(id), broker(case));
+            let (directory, broker) = (KafkaUuid(id), broker(case));
             let cause = format!("Log directory {directory} of broker {broker} has failed");
             report.find(found.place(), None, cause, "Check the broker's log and the disk");
         }
@@ -203,8 +203,7 @@ fn stale_broker_epoch(case: &Case, report: &mut Report) {
             cause,
             place,
             Some(given.response),
-            format_args!(
-                "The registration of broker {id} was replaced or removed: the controller no longer knows its epoch"
+            words!("The registration of broker {id} was replaced or removed: the controller no longer knows its epoch", id
             ),
             "",
         ),
@@ -212,8 +211,7 @@ fn stale_broker_epoch(case: &Case, report: &mut Report) {
             cause,
             place,
             Some(given.response),
-            format_args!(
-                "Broker {id} uses an old epoch: either an older process sent this heartbeat, or the broker missed its new epoch"
+            words!("Broker {id} uses an old epoch: either an older process sent this heartbeat, or the broker missed its new epoch", id
             ),
             "",
         ),
@@ -221,7 +219,7 @@ fn stale_broker_epoch(case: &Case, report: &mut Report) {
             cause,
             place,
             None,
-            format_args!("The controller does not know broker {id} or its epoch"),
+            words!("The controller does not know broker {id} or its epoch", id),
             "The registration was not captured",
         ),
     }
@@ -232,7 +230,7 @@ fn timed_out(case: &Case, report: &mut Report) {
     report.find(
         case.place_of_error(),
         None,
-        format_args!("Controller {server} did not process the heartbeat in time: is it overloaded?"),
+        words!("Controller {server} did not process the heartbeat in time: is it overloaded?", server),
         "If heartbeats keep failing, the broker is fenced",
     );
 }
@@ -309,9 +307,8 @@ fn shutdown_pending(case: &Case, report: &mut Report) {
         report.find(
             found.place(),
             Some(first),
-            format_args!(
-                "Broker {id} still waits to shut down: partition leaders are being moved, or another broker is behind in the \
-                 metadata log"
+            words!("Broker {id} still waits to shut down: partition leaders are being moved, or another broker is behind in the \
+                 metadata log", id
             ),
             "",
         );

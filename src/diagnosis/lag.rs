@@ -5,7 +5,7 @@ use super::raft::QuorumContent;
 use super::register::quorum::{LONG_NS, Node, Quorum};
 use super::replication::{QuorumCase, SLOW_NS, asks_itself, is_second, silent_voters, turn};
 use super::twins;
-use super::wording::{List, Located};
+use super::wording::{List, Located, words};
 use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Severity::{Error, Note, Warn};
 use crate::bytes::rule::{Rule, Until};
@@ -103,7 +103,12 @@ fn controller_id_twice(case: &Case, report: &mut Report) {
             (quorum_case.cluster, node),
             Place::WHOLE,
             None,
-            format_args!("Two nodes have node.id {node}, change one: controller {server} and a node at {client}"),
+            words!(
+                "Two nodes have node.id {node}, change one: controller {server} and a node at {client}",
+                node,
+                server,
+                client
+            ),
             "The ids of controllers and brokers must differ",
         );
     }

@@ -1,6 +1,7 @@
 //! The finding that a capture has more brokers than the plugin keeps.
 
 use super::case::{Case, Check, Report, Rules};
+use super::wording::words;
 use super::{heartbeat, registration};
 use crate::bytes::rule::Group::Sequence;
 use crate::bytes::rule::Rule;
@@ -29,7 +30,7 @@ fn too_many_brokers(case: &Case, report: &mut Report) {
             (),
             Place::WHOLE,
             None,
-            format_args!("This capture has more than {most} brokers"),
+            words!("This capture has more than {most} brokers", most),
             "Findings that need earlier messages are missing for the rest. Filter the capture first, for example by address",
         );
     }

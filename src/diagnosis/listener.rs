@@ -5,6 +5,7 @@ use super::case::{Case, Check, Facts, Report, Rules};
 use super::register::Register;
 use super::register::broker::Suspicions;
 use super::register::session::SupportedApis;
+use super::wording::words;
 use crate::bytes::rule::Group::{Request, Sequence};
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Warn;
@@ -72,7 +73,7 @@ fn raft_at_broker(case: &Case, report: &mut Report) {
             (case.server, client),
             Place::WHOLE,
             None,
-            format_args!("{name} is connected to a broker ({server}), not a controller"),
+            words!("{name} is connected to a broker ({server}), not a controller", name, server),
             "Check controller.quorum.voters or controller.quorum.bootstrap.servers",
         );
     }

@@ -8,6 +8,7 @@ use super::register::log::{Entry, LogRecord, Voters};
 use super::register::machine::Machine;
 use super::register::standing::State;
 use super::register::text::Text;
+use super::wording::words;
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::rule::Group::Sequence;
 use crate::bytes::rule::Rule;
@@ -286,11 +287,16 @@ fn fenced(case: &Case, report: &mut Report) {
         match controller(case, entry) {
             Some(controller) => {
                 let why = if has_asked { ", which had asked to be fenced or to shut down" } else { "" };
-                report.find_of(broker, seen, format_args!("Controller {controller} fenced broker {broker}{why}"), "");
+                report.find_of(
+                    broker,
+                    seen,
+                    words!("Controller {controller} fenced broker {broker}{why}", controller, broker, why),
+                    "",
+                );
             }
             None => {
                 let why = if has_asked { ", after it had asked to be fenced or to shut down" } else { "" };
-                report.find_of(broker, seen, format_args!("Broker {broker} was fenced{why}"), "");
+                report.find_of(broker, seen, words!("Broker {broker} was fenced{why}", broker, why), "");
             }
         }
     }
@@ -304,11 +310,11 @@ fn unregistered(case: &Case, report: &mut Report) {
                     report.find_of(
                         broker,
                         None,
-                        format_args!("Controller {controller} unregistered broker {broker}"),
+                        words!("Controller {controller} unregistered broker {broker}", controller, broker),
                         "",
                     );
                 }
-                None => report.find_of(broker, None, format_args!("Broker {broker} was unregistered"), ""),
+                None => report.find_of(broker, None, words!("Broker {broker} was unregistered", broker), ""),
             }
         }
     }

@@ -1,13 +1,13 @@
 //! Rules for SASL: unsupported mechanisms and failed logins. Findings never contain passwords, proofs or keys.
 
 use std::borrow::Cow;
-use std::fmt;
 
 use super::case::{Case, Check, Facts, Report, Rules};
 use super::register::Register;
 use super::register::broker::Suspicions;
 use super::register::session::Session;
 use super::register::text::Text;
+use super::wording::{Words, words};
 use crate::bytes::rule::Group::{Request, Response};
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Error, Warn};
@@ -83,21 +83,21 @@ fn mechanism_refused(case: &Case, report: &mut Report) {
     let asked = case.register.session(case.connection).and_then(|session| session.mechanism);
     let enabled = enabled(case);
     let key = (case.server, case.client, asked, enabled);
-    let mut find = |cause: fmt::Arguments, remedy| report.find_once(key, case.place_of_error(), None, cause, remedy);
+    let mut find = |cause: Words, remedy| report.find_once(key, case.place_of_error(), None, cause, remedy);
     let compare = "Compare sasl.enabled.mechanisms and sasl.mechanism";
     let [asked, only] = [asked, enabled].map(|name| name.map(|name| case.name(name)));
     match (asked, only) {
         (Some(asked), Some(only)) => {
-            find(format_args!("SASL mechanism {asked} is not enabled on the server, only {only}"), compare);
+            find(words!("SASL mechanism {asked} is not enabled on the server, only {only}", asked, only), compare);
         }
         (None, Some(only)) => {
-            find(format_args!("The SASL mechanism is not enabled on the server, only {only}"), compare);
+            find(words!("The SASL mechanism is not enabled on the server, only {only}", only), compare);
         }
         (Some(asked), None) => find(
-            format_args!("SASL mechanism {asked} is not enabled on the server, and no other is"),
+            words!("SASL mechanism {asked} is not enabled on the server, and no other is", asked),
             "Check sasl.enabled.mechanisms there",
         ),
-        (None, None) => find(format_args!("The SASL mechanism is not enabled on the server"), compare),
+        (None, None) => find(words!("The SASL mechanism is not enabled on the server"), compare),
     }
 }
 
@@ -172,7 +172,7 @@ fn login_refused(case: &Case, report: &mut Report) {
     };
     let said =
         said.map_or("See the log of the server".to_owned(), |said| format!("The server says: {}", case.name(said)));
-    report.find_once(key, place, None, cause, format_args!("{check} {said}"));
+    report.find_once(key, place, None, cause, words!("{check} {said}", check, said));
 }
 
 /// The start of what the server says, with a mark if that is not all.
@@ -207,7 +207,7 @@ fn report_expired(late_s: i64, place: Place, case: &Case, report: &mut Report) {
         (case.server, case.client),
         place,
         None,
-        format_args!("The OAUTHBEARER token had expired {late} before this login"),
+        words!("The OAUTHBEARER token had expired {late} before this login", late),
         "Check the clock of the client, and whether it gets a new token in time",
     );
 }
@@ -221,7 +221,7 @@ fn session_expired(case: &Case, report: &mut Report) {
         (case.server, case.client, session.user),
         Place::WHOLE,
         Some(seen),
-        format_args!("The SASL session{whose} is over: the server closes the connection"),
+        words!("The SASL session{whose} is over: the server closes the connection", whose),
         "The client must log in again in time (KIP-368)",
     );
 }

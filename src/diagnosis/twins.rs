@@ -8,6 +8,7 @@ use super::register::machine::Machine;
 use super::wording::Located;
 
 /// Two brokers with one id. Their text is the same, whichever of them is found.
+#[derive(Hash)]
 pub struct SameId<'a> {
     id: i32,
     machines: Option<[Located<'a>; 2]>,

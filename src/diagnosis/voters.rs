@@ -5,7 +5,7 @@ use super::raft::QuorumContent;
 use super::register::quorum::PendingChange;
 use super::register::quorum::VoterChange;
 use super::replication::{MANY_TRIES, QuorumCase};
-use super::wording::KafkaError;
+use super::wording::{KafkaError, words};
 use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Severity::{Chat, Note, Warn};
 use crate::bytes::rule::{Rule, Until};
@@ -48,7 +48,7 @@ fn changed(case: &Case, change: VoterChange) -> Option<i32> {
 
 fn added(case: &Case, report: &mut Report) {
     if let Some(voter) = changed(case, VoterChange::Add) {
-        report.find(Place::WHOLE, case.request, format_args!("Controller {voter} was added to the voters"), "");
+        report.find(Place::WHOLE, case.request, words!("Controller {voter} was added to the voters", voter), "");
     }
 }
 
@@ -77,7 +77,7 @@ fn controller_unregistered(case: &Case, report: &mut Report) {
         match error.map(KafkaError) {
             Some(error) => {
                 let cause = format!("Controller {controller} cannot register");
-                report.find(Place::WHOLE, Some(first), cause, format_args!("The last response was {error}"));
+                report.find(Place::WHOLE, Some(first), cause, words!("The last response was {error}", error));
             }
             None => {
                 let cause = format!("Controller {controller} cannot register, because it gets no response");

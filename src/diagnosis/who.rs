@@ -1,6 +1,7 @@
 //! Who has a trouble, and whether it lasts until the end of the capture.
 
 use std::fmt::{self, Display};
+use std::hash::{Hash, Hasher};
 
 use super::client::topics::is_failing;
 use super::finding::Finding;
@@ -13,7 +14,7 @@ use super::wording::Named;
 use crate::bytes::rule::Until;
 
 /// Who a finding is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Who {
     /// A broker, with its cluster.
     Broker(Text, i32),
@@ -21,6 +22,15 @@ pub enum Who {
     Node(Text, i32),
     /// Another client, by its client id or else by its address.
     Client(Text),
+}
+
+impl Hash for Who {
+    /// One word is hashed much faster than three values. It does no harm that a broker and its node have the same one.
+    #[inline]
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let (Who::Broker(Text(name), _) | Who::Node(Text(name), _) | Who::Client(Text(name))) = *self;
+        hasher.write_u64((u64::from(name) << 32) | u64::from(self.id().unwrap_or_default() as u32));
+    }
 }
 
 impl Who {

@@ -3,11 +3,17 @@
 //! A rule writes its text at the place where it finds something, with the values by their names. People read these texts in a
 //! list that is cut off after some 80 characters. So a text begins with the cause and the machines that matter; then comes what to do.
 //! The same cause has the same text each time: frames and counts are shown as items below it. Each text is stored once.
+//!
+//! A broker in trouble has the same findings for hours. So a text is recognized by its values, and only a new one is written.
 
+use std::any::type_name;
 use std::fmt::{self, Display, Write};
+use std::hash::{BuildHasher, Hash, Hasher};
 use std::rc::Rc;
+use std::sync::LazyLock;
 
 use foldhash::HashMap;
+use foldhash::fast::RandomState;
 use smallvec::SmallVec;
 
 use super::register::machine::Machine;
@@ -20,15 +26,71 @@ use crate::schema::values::{self, Names};
 /// The maximum number of texts. Findings beyond it only have the summary of their rule.
 const MAX_WORDINGS: usize = 20_000;
 
+/// A cause or a remedy. Values that are written differently must have different hashes.
+pub trait Phrase: Display + Hash {}
+
+impl<T: Display + Hash> Phrase for T {}
+
+/// A text that is only written if it is new: `words!("Broker {id} is at {host}", id, host = case.name(host))`. The compiler checks that
+/// all values are listed.
+macro_rules! words {
+    ($text:literal $(, $name:ident $(= $value:expr)?)* $(,)?) => {
+        $crate::diagnosis::wording::Words {
+            fingerprint: $crate::diagnosis::wording::fingerprint(
+                ($text.as_ptr(), $text.len(), $(&words!(@value $name $($value)?)),*)
+            ),
+            // `concat!` keeps the text from using variables that are not listed.
+            text: format_args!(concat!($text) $(, $name = words!(@value $name $($value)?))*),
+        }
+    };
+    (@value $name:ident) => { $name };
+    (@value $name:ident $value:expr) => { $value };
+}
+pub(super) use words;
+
+/// What `words!` makes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Words<'a> {
+    pub fingerprint: u64,
+    pub text: fmt::Arguments<'a>,
+}
+
+impl Display for Words<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_fmt(self.text)
+    }
+}
+
+impl Hash for Words<'_> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.fingerprint);
+    }
+}
+
+/// A number that stands for values. It is another one in each run, so no capture can be made to confuse two texts.
+#[inline]
+pub(super) fn fingerprint(values: impl Hash) -> u64 {
+    static SEEDED: LazyLock<RandomState> = LazyLock::new(RandomState::default);
+    SEEDED.hash_one(values)
+}
+
 /// The number of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Wording(u32);
+
+impl Wording {
+    /// The number itself. Texts are numbered from 0, without gaps.
+    pub const fn index(self) -> usize {
+        self.0 as usize
+    }
+}
 
 /// All texts of findings.
 #[derive(Debug, Default)]
 pub struct Wordings {
     all: Vec<Stored>,
     numbers: HashMap<Rc<str>, Wording>,
+    by_fingerprint: HashMap<u64, Wording>,
     /// A text that may be new.
     buffer: String,
 }
@@ -42,7 +104,26 @@ struct Stored {
 
 impl Wordings {
     /// The number of a text, which consists of the cause and of what to do. Either can be empty.
-    pub fn number(&mut self, cause: &dyn Display, remedy: &dyn Display) -> Wording {
+    #[inline]
+    pub fn number<C: Phrase, R: Phrase>(&mut self, cause: &C, remedy: &R) -> Wording {
+        self.recognize(fingerprint((type_name::<(C, R)>().as_ptr(), cause, remedy)), cause, remedy)
+    }
+
+    fn recognize(&mut self, fingerprint: u64, cause: &dyn Display, remedy: &dyn Display) -> Wording {
+        if let Some(&known) = self.by_fingerprint.get(&fingerprint) {
+            debug_assert_eq!(known, self.write(cause, remedy), "the hash of `{cause}` leaves out a value");
+            return known;
+        }
+        let number = self.write(cause, remedy);
+        if self.by_fingerprint.len() < MAX_WORDINGS {
+            self.by_fingerprint.insert(fingerprint, number);
+        }
+        number
+    }
+
+    /// Different rules may write the same text. It has one number then.
+    #[cold]
+    fn write(&mut self, cause: &dyn Display, remedy: &dyn Display) -> Wording {
         let text = &mut self.buffer;
         text.clear();
         let _ = write!(text, "{cause}");
@@ -127,8 +208,30 @@ impl Display for Located<'_> {
     }
 }
 
+/// Implements `Hash` for a value that is shown with the help of the register, which never changes a stored text.
+macro_rules! hash_of_value {
+    ($($shown:ident),*) => {$(
+        impl Hash for $shown<'_> {
+            fn hash<H: Hasher>(&self, hasher: &mut H) {
+                self.0.hash(hasher);
+            }
+        }
+    )*};
+}
+hash_of_value!(Named, NamedTarget, Located);
+
+/// An id, as Kafka writes it.
+#[derive(Clone, Copy, Hash)]
+pub struct KafkaUuid(pub [u8; 16]);
+
+impl Display for KafkaUuid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&text::kafka_uuid(self.0))
+    }
+}
+
 /// Ids of nodes: `3001, 3002`. Only the first ones of a long list are shown.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct List {
     first: SmallVec<[i32; MOST_LISTED]>,
     goes_on: bool,
@@ -159,7 +262,7 @@ impl Display for List {
 }
 
 /// An error by its name in Kafka and its code: `NOT_CONTROLLER (41)`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Hash)]
 pub struct KafkaError(pub i64);
 
 impl Display for KafkaError {
@@ -169,7 +272,7 @@ impl Display for KafkaError {
 }
 
 /// A level of metadata.version, with its release if that is known: `21 (3.9-IV0)`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Hash)]
 pub struct Level(pub i64);
 
 impl Display for Level {
@@ -182,7 +285,7 @@ impl Display for Level {
 }
 
 /// A session timeout in nanoseconds; 0 if only Kafka's default is known.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Hash)]
 pub struct Timeout(pub i64);
 
 impl Display for Timeout {
@@ -202,8 +305,8 @@ mod tests {
     fn the_same_text_is_stored_once() {
         let mut all = Wordings::default();
         let (id, port) = (1, 9093);
-        let one = all.number(&format_args!("Broker {id} is alone"), &"Start another");
-        let other = all.number(&format_args!("Port {port} is closed: why?"), &"Look there");
+        let one = all.number(&words!("Broker {id} is alone", id), &"Start another");
+        let other = all.number(&words!("Port {port} is closed: why?", port), &"Look there");
         assert_eq!(all.number(&"Broker 1 is alone", &"Start another"), one);
         let bare = all.number(&"Broker 1 is alone", &"");
         assert_eq!(
@@ -214,6 +317,18 @@ mod tests {
                 (Some("Broker 1 is alone"), Some("Broker 1 is alone")),
             ]
         );
+    }
+
+    #[test]
+    fn other_values_give_another_text() {
+        let mut all = Wordings::default();
+        let mut text = |(id, port): (i32, i32)| {
+            let number = all.number(&words!("Broker {id}", id), &words!("Open {port}", port));
+            all.text(number).expect("it is stored").to_owned()
+        };
+        let expected = ["Broker 1. Open 2", "Broker 2. Open 1", "Broker 1. Open 1", "Broker 1. Open 2"];
+        assert_eq!([(1, 2), (2, 1), (1, 1), (1, 2)].map(&mut text), expected);
+        assert_eq!(all.by_fingerprint.len(), 3);
     }
 
     #[test]

@@ -41,7 +41,8 @@ impl Summary {
     /// Writes the reason for the error in a response, if a rule has found one: `: the broker supports metadata.version 1-19,
     /// but the finalized level is 21 (3.9-IV0)`. Other messages get the cause of a finding with severity Error.
     fn write_reason(&self, memory: &Memory, out: &mut String) {
-        let found = self.id.map(|id| memory.findings_of(id)).unwrap_or_default();
+        let Some(id) = self.id else { return };
+        let found = memory.findings_of(id);
         let is_response = self.direction == Direction::Response;
         let reason = found.iter().find(|finding| is_response && finding.is_reason());
         let is_error = |finding: &&Finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error;

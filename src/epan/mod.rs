@@ -349,7 +349,7 @@ extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
     }
     state.findings.clear();
     if let Some(id) = summary.as_ref().and_then(|summary| summary.id) {
-        state.memory.findings.copy_of(id, &mut state.findings);
+        state.findings.extend_from_slice(&state.memory.findings_of(id));
     }
     state.summary = summary;
 }

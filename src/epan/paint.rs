@@ -176,7 +176,10 @@ pub unsafe fn paint(
         } else {
             painter.notes(tape);
         }
-        painter.add_findings_of_pdu();
+        // Otherwise, only the highest severity of the file is shown, and it cannot get higher.
+        if wanted || painter.needs_texts || packet.severity < sys::PI_ERROR as c_int {
+            painter.add_findings_of_pdu();
+        }
         painter.tell_worst();
     }
 }

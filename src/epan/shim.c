@@ -17,6 +17,7 @@
 #include <epan/expert.h>
 #include <epan/prefs-int.h>
 #include <epan/proto_data.h>
+#include <epan/show_exception.h>
 #include <epan/tap.h>
 
 /* The length of the size prefix in bytes. */
@@ -302,6 +303,32 @@ kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp)
     return segment;
 }
 
+/* Whether a segment is exactly one PDU, and was captured completely. Most are. */
+static gboolean
+is_one_pdu(const kraft_segment *segment)
+{
+    guint32 size;
+
+    if (segment->captured_length != segment->length || segment->length < SIZE_PREFIX)
+        return FALSE;
+    memcpy(&size, segment->captured, SIZE_PREFIX);
+    return GUINT32_FROM_BE(size) == segment->length - SIZE_PREFIX;
+}
+
+/* All that tcp_dissect_pdus() does for such a segment if there is no tree, at a fraction of its cost. */
+static void
+show_only_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
+{
+    take_next(pdu, tvb);
+    TRY {
+        show(pdu);
+    }
+    CATCH_NONFATAL_ERRORS {
+        show_exception(tvb, pdu->pinfo, NULL, EXCEPT_CODE, GET_MESSAGE);
+    }
+    ENDTRY;
+}
+
 /*
  * Dissects the PDUs in a segment. tcp is NULL inside TLS. If reassembly is turned off, the segment is marked as a fragment.
  * epan then does not report missing bytes as malformed.
@@ -319,12 +346,14 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     pdu.visit = visit_of(pinfo);
     pdu.first_id = pdu.visit->first_id;
     pdu.ordinal = pdu.visit->next_ordinal;
-    if (kraft_begins_pdu(&pdu, &segment)) {
-        tcp_dissect_pdus(tvb, pinfo, tree, desegment, SIZE_PREFIX, pdu_length, dissect_pdu, &pdu);
-    } else {
+    if (!kraft_begins_pdu(&pdu, &segment)) {
         take_next(&pdu, tvb);
         pdu.stray = TRUE;
         show(&pdu);
+    } else if (!tree && is_one_pdu(&segment)) {
+        show_only_pdu(&pdu, tvb);
+    } else {
+        tcp_dissect_pdus(tvb, pinfo, tree, desegment, SIZE_PREFIX, pdu_length, dissect_pdu, &pdu);
     }
     return segment.captured_length;
 }

@@ -177,7 +177,7 @@ impl Table for Story {
         self.troubles.see(seen.at);
         let mut told = None;
         for (number, change) in memory.register.journal.of(seen.id) {
-            let reason = || memory.findings_of(seen.id).into_iter().find(Finding::is_reason);
+            let reason = || memory.findings_of(seen.id).iter().copied().find(Finding::is_reason);
             let event = match change {
                 Change::Refused { process, error } => reason().map(|reason| Event::Refusal(process, error, reason)),
                 _ => None,

@@ -117,7 +117,7 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
 struct Drawing<'a> {
     said: &'a Said,
     memory: &'a Memory,
-    findings: FindingsOfPdu,
+    findings: FindingsOfPdu<'a>,
     /// For each open node, the bytes that offsets are in.
     open: Vec<&'a [u8]>,
     /// How much is open where the offsets of other bytes begin.

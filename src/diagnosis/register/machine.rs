@@ -11,7 +11,7 @@ use crate::bytes::text::beginning;
 use crate::diagnosis::wording::Located;
 
 /// A machine: `broker-1:9092` or `10.0.0.5`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Machine {
     /// Its host name or IP address.
     pub host: Text,

@@ -1,7 +1,5 @@
 //! Rules for the listeners in BrokerRegistration requests.
 
-use std::fmt;
-
 use super::duplicates::{COMPARED, Seen, for_duplicates};
 use crate::bytes::rule::Group::Request;
 use crate::bytes::rule::Severity::{Error, Note, Warn};
@@ -11,6 +9,7 @@ use crate::diagnosis::case::{Case, Check, Facts, Report};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::broker::Suspicion;
 use crate::diagnosis::register::machine::is_loopback;
+use crate::diagnosis::wording::{Words, words};
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use crate::schema::values::{Names, SECURITY_PROTOCOLS};
 
@@ -92,16 +91,19 @@ fn unusable_host(case: &Case, report: &mut Report) {
     let is_unreachable = !case.is_local && !is_reachable(case);
     for found in listeners(case, HOST).take(COMPARED) {
         let Some(host) = found.text() else { continue };
-        let mut find = |cause: fmt::Arguments| report.find(found.place(), None, cause, "");
+        let mut find = |cause: Words| report.find(found.place(), None, cause, "");
         let name = || case.name(case.register.text(host));
         match host {
-            b"" => find(format_args!("Listener has no host: check advertised.listeners")),
+            b"" => find(words!("Listener has no host: check advertised.listeners")),
             _ if is_unreachable && is_loopback(host) => {
-                find(format_args!("Clients on other machines cannot reach {}: check advertised.listeners", name()));
+                find(words!(
+                    "Clients on other machines cannot reach {host}: check advertised.listeners",
+                    host = name()
+                ));
             }
-            _ if is_wildcard(host) => find(format_args!(
-                "{} is a wildcard, which clients cannot connect to: check advertised.listeners",
-                name()
+            _ if is_wildcard(host) => find(words!(
+                "{host} is a wildcard, which clients cannot connect to: check advertised.listeners",
+                host = name()
             )),
             _ => {}
         }
@@ -133,6 +135,6 @@ fn duplicate_listener(case: &Case, report: &mut Report) {
     let names = listeners.filter_map(|listener| Some((listener.place(), listener.text(LISTENER_NAME)?)));
     for_duplicates(names, |place, name| {
         let name = case.name(case.register.text(name));
-        report.find(place, None, format_args!("Listener name {name} is used twice"), "");
+        report.find(place, None, words!("Listener name {name} is used twice", name), "");
     });
 }

@@ -3,8 +3,6 @@
 //! The controller's own checks are in Kafka's `ClusterControlManager.registerBroker`. If a rule predicts that a check will
 //! fail, it also adds a suspicion, which later explains the error in the response.
 
-use std::fmt;
-
 use super::duplicates::{COMPARED, for_duplicates};
 use super::features::{features, narrow, unsupported_level};
 use crate::bytes::pdu::PduId;
@@ -12,7 +10,6 @@ use crate::bytes::rule::Group::{Request, Sequence};
 use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
 use crate::bytes::rule::{Evidence, Rule, Until};
 use crate::bytes::tape::{Found, Place};
-use crate::bytes::text::kafka_uuid;
 use crate::diagnosis::case::{Case, Check, Facts, Report};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::broker::{
@@ -22,7 +19,7 @@ use crate::diagnosis::register::machine::Machine;
 use crate::diagnosis::register::session::Session;
 use crate::diagnosis::register::text::Text;
 use crate::diagnosis::twins::{self, SameId};
-use crate::diagnosis::wording::{KafkaError, Level};
+use crate::diagnosis::wording::{KafkaError, KafkaUuid, Level, Words, words};
 use crate::schema::Direction;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
@@ -149,9 +146,8 @@ fn no_log_dirs(case: &Case, report: &mut Report) {
         report.find(
             Place::WHOLE,
             Some(seen),
-            format_args!(
-                "The broker is too old, upgrade it: metadata.version {level} requires log directories, which registration \
-                 v{version} cannot name"
+            words!("The broker is too old, upgrade it: metadata.version {level} requires log directories, which registration \
+                 v{version} cannot name", level, version
             ),
             "Likely refused with INVALID_REGISTRATION (119)",
         );
@@ -175,11 +171,11 @@ fn reserved_log_dir(case: &Case, report: &mut Report) {
         // Kafka's DirectoryId reserves ids whose upper half is 0 and whose lower half is less than 100 (as signed numbers).
         let (high, low) = ((u128::from_be_bytes(id) >> 64) as i64, u128::from_be_bytes(id) as i64);
         if let (0, i64::MIN..100) = (high, low) {
-            let directory = kafka_uuid(id);
+            let directory = KafkaUuid(id);
             report.find(
                 found.place(),
                 None,
-                format_args!("Directory id {directory} is reserved: check directory.id in meta.properties"),
+                words!("Directory id {directory} is reserved: check directory.id in meta.properties", directory),
                 "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
             );
             report.suspect(Suspicion::ReservedDirectory { id });
@@ -193,11 +189,11 @@ fn directories<'a>(case: &Facts<'a>) -> impl Iterator<Item = (Found<'a>, [u8; 16
 
 fn duplicate_log_dir(case: &Case, report: &mut Report) {
     for_duplicates(directories(case).map(|(found, id)| (found.place(), id)), |place, id| {
-        let directory = kafka_uuid(id);
+        let directory = KafkaUuid(id);
         report.find(
             place,
             None,
-            format_args!("Log directory {directory} is listed twice: was it copied with its meta.properties?"),
+            words!("Log directory {directory} is listed twice: was it copied with its meta.properties?", directory),
             "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
         );
         report.suspect(Suspicion::DuplicateDirectory { id });
@@ -209,12 +205,14 @@ fn foreign_log_dir(case: &Case, report: &mut Report) {
     for (found, directory) in directories(case) {
         if let Some(&(owner, seen)) = cluster.directories.get(&u128::from_be_bytes(directory)) {
             if owner != broker {
-                let id = kafka_uuid(directory);
+                let id = KafkaUuid(directory);
                 report.find(
                     found.place(),
                     Some(seen),
-                    format_args!(
-                        "Log directory {id} belongs to broker {owner}: was it copied with its meta.properties?"
+                    words!(
+                        "Log directory {id} belongs to broker {owner}: was it copied with its meta.properties?",
+                        id,
+                        owner
                     ),
                     "Likely refused with INVALID_REGISTRATION (119)",
                 );
@@ -231,8 +229,9 @@ fn many_log_dirs(case: &Case, report: &mut Report) {
         report.find(
             place,
             Some(seen),
-            format_args!(
-                "Several log directories need metadata.version 3.7-IV2 (17), but the finalized level is {level}"
+            words!(
+                "Several log directories need metadata.version 3.7-IV2 (17), but the finalized level is {level}",
+                level
             ),
             "",
         );
@@ -275,7 +274,7 @@ fn level_not_supported(case: &Case, report: &mut Report) {
             report.find(
                 place,
                 Some(seen),
-                format_args!("The broker does not support {feature}, but level {level} is finalized"),
+                words!("The broker does not support {feature}, but level {level} is finalized", feature, level),
                 remedy,
             );
         }
@@ -336,7 +335,7 @@ fn rack_missing(case: &Case, report: &mut Report) {
             report.find(
                 rack.place(),
                 Some(seen),
-                format_args!("No rack, but broker {other} has one: check broker.rack"),
+                words!("No rack, but broker {other} has one: check broker.rack", other),
                 "",
             );
         }
@@ -351,30 +350,31 @@ fn last_attempt<'a>(case: &Case<'a>) -> Option<&'a Attempt> {
 
 fn retry(case: &Case, report: &mut Report) {
     let (Some(last), Some(id)) = (last_attempt(case), id(case)) else { return };
-    let mut find = |cause: fmt::Arguments, remedy: &str| report.find(Place::WHOLE, Some(last.request), cause, remedy);
+    let mut find = |cause: Words, remedy: &str| report.find(Place::WHOLE, Some(last.request), cause, remedy);
     let known = case.conversations;
     match (last.error.map(KafkaError), known.closed_by(last.connection)) {
-        (Some(error), _) => find(format_args!("Broker {id} tries to register again after {error}"), ""),
+        (Some(error), _) => find(words!("Broker {id} tries to register again after {error}", id, error), ""),
         (None, by)
             if known.is_one_sided(last.connection) || by.is_none() && !known.is_server_heard(last.connection) =>
         {
             find(
-                format_args!(
-                    "Broker {id} tries to register again: nothing from the controller was captured on the last connection"
+                words!(
+                    "Broker {id} tries to register again: nothing from the controller was captured on the last connection",
+                    id
                 ),
                 "",
             );
         }
         (None, Some(Direction::Response)) => find(
-            format_args!("Broker {id} got no answer: the server closed the last connection"),
+            words!("Broker {id} got no answer: the server closed the last connection", id),
             "Does the listener require SASL or TLS?",
         ),
         (None, Some(Direction::Request)) => find(
-            format_args!("Broker {id} got no answer and closed the last connection"),
+            words!("Broker {id} got no answer and closed the last connection", id),
             "Is the controller overloaded?",
         ),
         (None, None) => {
-            find(format_args!("Broker {id} tries to register again: its last attempt had no answer yet"), "");
+            find(words!("Broker {id} tries to register again: its last attempt had no answer yet", id), "");
         }
     }
 }
@@ -411,7 +411,7 @@ fn registered_process(case: &Case, state: RegisteredProcess) -> Option<(Accepted
 
 fn restart(case: &Case, report: &mut Report) {
     if let Some((before, place, id)) = registered_process(case, RegisteredProcess::Gone) {
-        report.find(place, Some(before.request), format_args!("Broker {id} has restarted"), "");
+        report.find(place, Some(before.request), words!("Broker {id} has restarted", id), "");
     }
 }
 
@@ -427,7 +427,7 @@ fn another_process(case: &Case, report: &mut Report) {
     report.find(
         place,
         Some(before.request),
-        format_args!("Broker {id} is still registered: is this a restart after a crash, or a second broker?"),
+        words!("Broker {id} is still registered: is this a restart after a crash, or a second broker?", id),
         "",
     );
 }
@@ -444,7 +444,7 @@ fn amended(case: &Case, report: &mut Report) {
         report.find(
             place(case, INCARNATION_ID),
             Some(before.request),
-            format_args!("Broker {id} updates its registration, without a restart"),
+            words!("Broker {id} updates its registration, without a restart", id),
             "",
         );
     }
@@ -462,7 +462,7 @@ fn unclean_shutdown(case: &Case, report: &mut Report) {
         report.find(
             place(case, PREVIOUS_EPOCH),
             Some(before.request),
-            format_args!("Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch"),
+            words!("Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch", id),
             "",
         );
     }
@@ -491,8 +491,11 @@ fn two_addresses(case: &Case, report: &mut Report) {
         report.find(
             place(case, BROKER_ID),
             Some(before.request),
-            format_args!(
-                "Broker {id} registered from {one} and {other}: do two brokers have this node.id, or has it moved?"
+            words!(
+                "Broker {id} registered from {one} and {other}: do two brokers have this node.id, or has it moved?",
+                id,
+                one,
+                other
             ),
             "",
         );

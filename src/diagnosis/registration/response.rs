@@ -11,14 +11,13 @@ use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Error, Note, Warn};
-use crate::bytes::text::kafka_uuid;
 use crate::diagnosis::case::{Case, Check, Facts, Report};
 use crate::diagnosis::register::Register;
 use crate::diagnosis::register::broker::{Broker, Origin, Suspicion, Suspicions, Waiting};
 use crate::diagnosis::register::quorum::Leader;
 use crate::diagnosis::register::text::Text;
 use crate::diagnosis::twins::{self, SameId};
-use crate::diagnosis::wording::{KafkaError, Timeout};
+use crate::diagnosis::wording::{KafkaError, KafkaUuid, Timeout, Words, words};
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
 use crate::schema::values;
 
@@ -121,8 +120,9 @@ fn timed_out(case: &Case, report: &mut Report) {
     report.find(
         case.place_of_error(),
         None,
-        format_args!(
-            "Controller {server} did not process the registration in time: is it overloaded or shutting down?"
+        words!(
+            "Controller {server} did not process the registration in time: is it overloaded or shutting down?",
+            server
         ),
         "The broker will retry",
     );
@@ -181,7 +181,7 @@ fn not_authorized(case: &Case, report: &mut Report) {
         Some(user) => report.find(
             place,
             None,
-            format_args!("SASL user {} lacks ClusterAction on the cluster", case.name(user)),
+            words!("SASL user {user} lacks ClusterAction on the cluster", user = case.name(user)),
             "Check the controller's ACLs and super.users",
         ),
         None => report.find(
@@ -205,7 +205,7 @@ pub fn not_controller(case: &Case, report: &mut Report) {
     let cause = format!("{server} is not the active controller");
     match cluster.and_then(|cluster| case.register.last_leader(cluster)) {
         Some(Leader { node, seen, .. }) => {
-            report.find(place, Some(seen), cause, format_args!("The last leader seen here was node {node}"));
+            report.find(place, Some(seen), cause, words!("The last leader seen here was node {node}", node));
         }
         None => report.find(place, None, cause, "The broker will try another one"),
     }
@@ -234,6 +234,7 @@ fn holder(case: &Case, waiting: &Waiting) -> Option<(Origin, PduId)> {
 }
 
 /// What to do if it is unknown who has a `node.id`.
+#[derive(Hash)]
 struct TakenId(Timeout);
 
 impl fmt::Display for TakenId {
@@ -265,19 +266,19 @@ fn duplicate(case: &Case, report: &mut Report) {
     }
     // After a restart, a broker may have another address, but its listener stays the same.
     let Some((other, seen)) = holder.filter(|(other, _)| other.listener.is_known() && here.listener.is_known()) else {
-        return report.find(place, None, format_args!("node.id {id} is taken"), taken);
+        return report.find(place, None, words!("node.id {id} is taken", id), taken);
     };
     match twins::pair(case, [here.listener, other.listener]) {
         Some([one, other]) => report.find(
             place,
             Some(seen),
-            format_args!("Two brokers likely have node.id {id}, change one: {one} and {other}"),
-            format_args!("After a restart, wait until the old session times out ({timeout})"),
+            words!("Two brokers likely have node.id {id}, change one: {one} and {other}", id, one, other),
+            words!("If one broker has moved, it is accepted when its old session times out ({timeout})", timeout),
         ),
         None => report.find(
             place,
             Some(seen),
-            format_args!("Broker {id} has likely restarted: wait until its old session times out ({timeout})"),
+            words!("Broker {id} has likely restarted: wait until its old session times out ({timeout})", id, timeout),
             "If it is still refused then, look for a second broker with this node.id",
         ),
     }
@@ -289,7 +290,7 @@ fn session_lingers(case: &Case, report: &mut Report) {
     report.find(
         case.place_of_error(),
         Some(answer),
-        format_args!("Broker {id} must wait until its old session times out ({timeout})"),
+        words!("Broker {id} must wait until its old session times out ({timeout})", id, timeout),
         "It has shut down and restarted, and tries again",
     );
 }
@@ -328,10 +329,10 @@ fn other_cluster(case: &Case, report: &mut Report) {
 
 fn invalid(case: &Case, report: &mut Report) {
     let place = case.place_of_error();
-    let mut find = |evidence, cause: fmt::Arguments, remedy: &str| report.find(place, evidence, cause, remedy);
+    let mut find = |evidence, cause: Words, remedy: &str| report.find(place, evidence, cause, remedy);
     let incomplete = "A log directory is missing, reserved, listed twice or registered by another broker";
     let Some((request, waiting)) = waiting(case) else {
-        return find(None, format_args!("{incomplete}"), "The request was not captured in full");
+        return find(None, words!("{incomplete}", incomplete), "The request was not captured in full");
     };
     // The suspicions are in the order of the controller's checks, except that it checks features after directories. Requests up to
     // v1 cannot contain log directories.
@@ -345,38 +346,38 @@ fn invalid(case: &Case, report: &mut Report) {
     match first.filter(|_| !names_none).or(names_none.then_some(Suspicion::NoDirectory)) {
         Some(Suspicion::NoDirectory) => find(
             Some(request),
-            format_args!("The broker has no log directories"),
+            words!("The broker has no log directories"),
             "Is it older than 3.7, or have all its directories failed? metadata.version 3.7-IV2 and later requires them",
         ),
         Some(Suspicion::ReservedDirectory { id }) => find(
             Some(request),
-            format_args!("Directory id {} is reserved", kafka_uuid(id)),
+            words!("Directory id {id} is reserved", id = KafkaUuid(id)),
             "Check directory.id in meta.properties",
         ),
         Some(Suspicion::DuplicateDirectory { id }) => {
-            find(Some(request), format_args!("Log directory {} is listed twice", kafka_uuid(id)), copied);
+            find(Some(request), words!("Log directory {id} is listed twice", id = KafkaUuid(id)), copied);
         }
         Some(Suspicion::ForeignDirectory { id, owner, seen }) => {
-            find(Some(seen), format_args!("Log directory {} belongs to broker {owner}", kafka_uuid(id)), copied);
+            find(Some(seen), words!("Log directory {id} belongs to broker {owner}", owner, id = KafkaUuid(id)), copied);
         }
         Some(Suspicion::NoMetadataVersion) => find(
             Some(request),
-            format_args!("metadata.version is missing in the request, which Kafka 4.x refuses"),
+            words!("metadata.version is missing in the request, which Kafka 4.x refuses"),
             "Is this a broker of 3.2 or older?",
         ),
         Some(Suspicion::Migrating) => find(
             Some(request),
-            format_args!(
+            words!(
                 "The migrating broker likely lacks a listener with the controller's inter.broker.listener.name (Kafka 3.4 to 3.9)"
             ),
             "",
         ),
         _ if waiting.is_whole => find(
             None,
-            format_args!("A log directory is likely registered by another broker, since before the capture"),
+            words!("A log directory is likely registered by another broker, since before the capture"),
             "The controller's log names it",
         ),
-        _ => find(None, format_args!("{incomplete}"), "The request was not captured in full"),
+        _ => find(None, words!("{incomplete}", incomplete), "The request was not captured in full"),
     }
 }
 
@@ -410,9 +411,10 @@ fn epoch_changed(case: &Case, report: &mut Report) {
             report.find(
                 found.place(),
                 Some(before.response),
-                format_args!(
+                words!(
                     "Broker {id} has a new epoch without a restart: heartbeats with the old one will be refused with \
-                     STALE_BROKER_EPOCH (77), see KAFKA-16952"
+                     STALE_BROKER_EPOCH (77), see KAFKA-16952",
+                    id
                 ),
                 "",
             );
