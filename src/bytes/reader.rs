@@ -29,6 +29,29 @@ pub struct Reader<'a> {
     end: u32,
 }
 
+/// A decoder that owns a reader.
+pub trait HasReader<'a> {
+    /// Its reader.
+    fn reader(&mut self) -> &mut Reader<'a>;
+
+    /// Lets `read` see only the next `size` bytes, as in [`Reader::part`]. Then goes on where it has stopped.
+    #[inline]
+    fn within<T>(&mut self, size: u32, read: impl FnOnce(&mut Self) -> T) -> T {
+        let end = self.reader().end;
+        *self.reader() = self.reader().part(size);
+        let result = read(self);
+        let reader = self.reader();
+        (reader.end, reader.rest) = (end, reader.between(reader.pos, end));
+        result
+    }
+}
+
+impl<'a> HasReader<'a> for Reader<'a> {
+    fn reader(&mut self) -> &mut Reader<'a> {
+        self
+    }
+}
+
 impl<'a> Reader<'a> {
     /// A reader at offset 0 of a PDU. `length` is its length on the wire; `captured` may be shorter.
     pub fn new(captured: &'a [u8], length: u32) -> Reader<'a> {
@@ -42,7 +65,7 @@ impl<'a> Reader<'a> {
         self.pos
     }
 
-    /// Bytes left in the frame (or in the tagged field that [`narrow`](Reader::narrow) set), captured or not.
+    /// Bytes left in the frame (or in the [`part`](Reader::part)), captured or not.
     #[inline]
     pub fn left(&self) -> u32 {
         self.end - self.pos
@@ -71,17 +94,11 @@ impl<'a> Reader<'a> {
         (self.pos, self.rest) = (pos, self.between(pos, self.end));
     }
 
-    /// Makes the frame end `size` bytes from here. Returns the previous end for [`widen`](Reader::widen). The caller must have
-    /// checked that `size` bytes are left.
-    pub fn narrow(&mut self, size: u32) -> u32 {
+    /// A reader for the next `size` bytes, which cannot leave them. The caller must have checked that so many are left.
+    #[inline]
+    pub fn part(&self, size: u32) -> Reader<'a> {
         debug_assert!(size <= self.left());
-        self.rest = self.rest.get(..size as usize).unwrap_or(self.rest);
-        std::mem::replace(&mut self.end, self.pos + size)
-    }
-
-    /// Undoes [`narrow`](Reader::narrow).
-    pub fn widen(&mut self, end: u32) {
-        (self.end, self.rest) = (end, self.between(self.pos, end));
+        Reader { rest: self.rest.get(..size as usize).unwrap_or(self.rest), end: self.pos + size, ..*self }
     }
 
     /// The captured bytes between two offsets.
@@ -273,11 +290,12 @@ mod tests {
     }
 
     #[test]
-    fn a_narrowed_reader_ends_where_its_tagged_field_ends() {
+    fn a_reader_cannot_leave_its_part() {
         let mut reader = Reader::new(&[1, 2, 3, 4], 4);
-        let end = reader.narrow(2);
-        assert_eq!(reader.array::<4>(), Err(StopReason::Fault(Fault::Truncated { needs: 4, left: 2 })));
-        reader.widen(end);
+        assert_eq!(
+            reader.within(2, Reader::array::<4>),
+            Err(StopReason::Fault(Fault::Truncated { needs: 4, left: 2 }))
+        );
         assert_eq!(reader.array::<4>(), Ok([1, 2, 3, 4]));
     }
 }

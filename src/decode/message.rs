@@ -7,7 +7,7 @@
 use super::plan::{Length, Read, Step, plan};
 use super::secrets;
 use crate::bytes::fault::{Fault, Part, StopReason};
-use crate::bytes::reader::{Reader, zigzag_decode};
+use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
 pub use crate::bytes::tape::MAX_EVENTS;
 use crate::bytes::tape::{FieldId, Tape, Value};
 use crate::schema::{Holds, Message, header};
@@ -158,6 +158,12 @@ pub(super) struct Walk<'w, 'a> {
     pub(super) of_consumer: bool,
     /// Whether the following batches belong to the metadata log.
     pub(super) of_metadata: bool,
+}
+
+impl<'a> HasReader<'a> for Walk<'_, 'a> {
+    fn reader(&mut self) -> &mut Reader<'a> {
+        &mut self.reader
+    }
 }
 
 impl Walk<'_, '_> {
@@ -468,13 +474,10 @@ impl Walk<'_, '_> {
             let halt = self.reader.halt(u64::from(size));
             return self.stop(header::TAG_DATA, halt);
         }
-        let end = self.reader.narrow(size);
-        let done = match known {
-            Some(step) => self.known_tagged_field(step),
-            None => self.rest(header::TAG_DATA),
-        };
-        self.reader.widen(end);
-        done
+        self.within(size, |part| match known {
+            Some(step) => part.known_tagged_field(step),
+            None => part.rest(header::TAG_DATA),
+        })
     }
 
     fn known_tagged_field(&mut self, step: &Step) -> Result<(), Stopped> {

@@ -18,8 +18,7 @@ impl Walk<'_, '_> {
             return false;
         }
         let before = self.tape.len();
-        let mut inside = self.reader;
-        inside.narrow(len);
+        let mut inside = self.reader.part(len);
         let mark = self.tape.open(step.id, at, prefix, 0);
         let fits =
             self.inside(step.holds(), &mut inside) && inside.left() == 0 && is_sound(&self.tape.events()[before..]);

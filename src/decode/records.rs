@@ -13,7 +13,7 @@ use super::crc;
 use super::message::{Chunk, Context, Walk, Wanted, decode_in};
 use super::nested::is_sound;
 use crate::bytes::fault::{Fault, Part, StopReason};
-use crate::bytes::reader::{Reader, zigzag_decode};
+use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
 use crate::bytes::tape::{Event, FieldId, Tape, Value};
 use crate::schema::messages::{
     BATCHES, BROKER_REGISTRATION_CHANGE_RECORD, CONTROL_RECORDS, END_TXN_MARKER, FEATURE_LEVEL_RECORD,
@@ -181,8 +181,7 @@ impl Walk<'_, '_> {
             Wanted::Metadata if !self.of_metadata => return false,
             Wanted::Metadata | Wanted::Faults | Wanted::All => {}
         }
-        let mut inside = self.reader;
-        inside.narrow(len);
+        let inside = self.reader.part(len);
         let mark = self.tape.open(id, at, prefix, 0);
         // Without information about the chunk, assume that the start of the first batch is missing.
         let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
@@ -287,6 +286,12 @@ struct Batches<'b, 'a> {
     is_chunk: bool,
 }
 
+impl<'a> HasReader<'a> for Batches<'_, 'a> {
+    fn reader(&mut self) -> &mut Reader<'a> {
+        &mut self.reader
+    }
+}
+
 impl Batches<'_, '_> {
     /// Decodes a chunk of a snapshot, which can start and end anywhere.
     fn chunk(&mut self, chunk: Chunk) {
@@ -375,21 +380,21 @@ impl Batches<'_, '_> {
         }
         let size = length.map_or(u64::MAX, |length| TO_LENGTH + length as u64);
         let is_cut = size > u64::from(left);
-        let end = self.reader.narrow(if is_cut { left } else { size as u32 });
-        let mark = self.tape.open(id, at, 0, index);
-        let done = read(self, is_cut);
-        match done {
-            _ if is_cut => self.tape.note(id, at, left, Fault::CutBatch),
-            Err(StopReason::Fault(fault)) => self.tape.note(REST, self.reader.pos(), self.reader.left(), fault),
-            Ok(()) if self.reader.left() > 0 => {
-                let count = self.reader.left();
-                self.tape.note(REST, self.reader.pos(), count, Fault::TrailingBytes { count });
+        self.within(if is_cut { left } else { size as u32 }, |part| {
+            let mark = part.tape.open(id, at, 0, index);
+            let done = read(part, is_cut);
+            match done {
+                _ if is_cut => part.tape.note(id, at, left, Fault::CutBatch),
+                Err(StopReason::Fault(fault)) => part.tape.note(REST, part.reader.pos(), part.reader.left(), fault),
+                Ok(()) if part.reader.left() > 0 => {
+                    let count = part.reader.left();
+                    part.tape.note(REST, part.reader.pos(), count, Fault::TrailingBytes { count });
+                }
+                _ => {}
             }
-            _ => {}
-        }
-        self.rest(if id == SET { SET_REST } else { REST });
-        self.tape.close(mark, self.reader.pos());
-        self.reader.widen(end);
+            part.rest(if id == SET { SET_REST } else { REST });
+            part.tape.close(mark, part.reader.pos());
+        });
     }
 
     fn batch(&mut self, is_cut: bool) -> Result<(), StopReason> {
@@ -609,16 +614,16 @@ impl Batches<'_, '_> {
         let Some(length) = u32::try_from(length).ok().filter(|length| *length <= self.reader.left()) else {
             return Err(StopReason::Fault(Fault::Truncated { needs: length.max(0) as u64, left: self.reader.left() }));
         };
-        let end = self.reader.narrow(length);
-        let done = self.record_fields(batch);
-        let (at, left) = (self.reader.pos(), self.reader.left());
-        match done {
-            Err(StopReason::Fault(fault)) => self.tape.note(REST, at, left, fault),
-            _ if left > 0 => self.tape.note(REST, at, left, Fault::TrailingBytes { count: left }),
-            _ => {}
-        }
-        self.rest(REST);
-        self.reader.widen(end);
+        self.within(length, |part| {
+            let done = part.record_fields(batch);
+            let (at, left) = (part.reader.pos(), part.reader.left());
+            match done {
+                Err(StopReason::Fault(fault)) => part.tape.note(REST, at, left, fault),
+                _ if left > 0 => part.tape.note(REST, at, left, Fault::TrailingBytes { count: left }),
+                _ => {}
+            }
+            part.rest(REST);
+        });
         Ok(())
     }
 
@@ -644,10 +649,11 @@ impl Batches<'_, '_> {
         if is_control && (4..=self.reader.left()).contains(&len) {
             let mark = self.tape.open(KEY, at, prefix, 0);
             let inner = self.tape.open(CONTROL, self.reader.pos(), 0, 0);
-            let end = self.reader.narrow(len);
-            let done = self.control_key();
-            self.rest(REST);
-            self.reader.widen(end);
+            let done = self.within(len, |part| {
+                let done = part.control_key();
+                part.rest(REST);
+                done
+            });
             self.tape.close(inner, self.reader.pos());
             self.tape.close(mark, self.reader.pos());
             return done.map(Some);
@@ -684,16 +690,17 @@ impl Batches<'_, '_> {
             return false;
         }
         let mark = self.tape.open(VALUE, at, prefix, 0);
-        let end = self.reader.narrow(len);
-        let known = read(self);
-        if known {
-            let left = self.reader.left();
-            if left > 0 && is_sound(&self.tape.events()[events..]) {
-                self.tape.note(REST, self.reader.pos(), left, Fault::TrailingBytes { count: left });
+        let known = self.within(len, |part| {
+            let known = read(part);
+            if known {
+                let left = part.reader.left();
+                if left > 0 && is_sound(&part.tape.events()[events..]) {
+                    part.tape.note(REST, part.reader.pos(), left, Fault::TrailingBytes { count: left });
+                }
+                part.rest(REST);
             }
-            self.rest(REST);
-        }
-        self.reader.widen(end);
+            known
+        });
         if known {
             self.tape.close(mark, self.reader.pos());
         } else {
@@ -848,12 +855,12 @@ impl Batches<'_, '_> {
             return self.bytes(VALUE_OF_SET, at, 4, len);
         }
         let mark = self.tape.open(VALUE_OF_SET, at, 4, 0);
-        let end = self.reader.narrow(len);
-        let done = self.compressed(attributes & CODEC_BITS, true, |inside| {
-            inside.all();
-            Ok(())
+        let done = self.within(len, |part| {
+            part.compressed(attributes & CODEC_BITS, true, |inside| {
+                inside.all();
+                Ok(())
+            })
         });
-        self.reader.widen(end);
         self.tape.close(mark, self.reader.pos());
         done
     }
@@ -969,7 +976,11 @@ fn unread_kind(reader: &mut Reader) -> Result<Option<(u32, u32, u32)>, StopReaso
     if length > reader.left() {
         return Ok(None);
     }
-    let end = reader.narrow(length);
+    reader.within(length, kind_of_record)
+}
+
+/// The same for a reader that ends with the record.
+fn kind_of_record(reader: &mut Reader) -> Result<Option<(u32, u32, u32)>, StopReason> {
     // Attributes, timestamp and offset. Then a null key, and the length of the value.
     reader.array::<1>()?;
     reader.varlong()?;
@@ -990,6 +1001,5 @@ fn unread_kind(reader: &mut Reader) -> Result<Option<(u32, u32, u32)>, StopReaso
         .zip(i16::try_from(version).ok())
         .is_some_and(|(message, version)| message.versions.has(version) && !READ_BY_RULES.contains(&message.id));
     reader.bytes(u64::from(reader.left()))?;
-    reader.widen(end);
     Ok(is_known.then_some((kind, at, len)))
 }
