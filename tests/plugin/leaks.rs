@@ -16,8 +16,14 @@ use kraft::schema;
 use kraft::schema::values::Names;
 
 /// Only leaks are read of its report, so it need not follow undefined values.
-const VALGRIND: &[&str] =
-    &["valgrind", "--leak-check=full", "--undef-value-errors=no", "--keep-debuginfo=yes", "--num-callers=50"];
+const VALGRIND: &[&str] = &[
+    "valgrind",
+    "--leak-check=full",
+    "--undef-value-errors=no",
+    "--keep-debuginfo=yes",
+    "--keep-stacktraces=alloc",
+    "--num-callers=50",
+];
 
 /// Items that a tree may have. It must be enough for [`BELOW`] and [`MOST`].
 const LIMIT: usize = 200;

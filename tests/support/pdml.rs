@@ -1,5 +1,6 @@
 //! Reads tshark's XML output (PDML), as far as it is about this protocol.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use roxmltree::{Document, Node};
@@ -24,8 +25,9 @@ pub struct Item {
 
 /// The items of each PDU, by the frame that shows it; within a frame in the order of the PDUs.
 pub fn pdus(pdml: &str) -> BTreeMap<u32, Vec<Vec<Item>>> {
-    let clean = pdml.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), "");
-    let document = Document::parse(&clean).expect("PDML is XML");
+    // tshark writes control characters as they are, which XML does not allow. They are rare, and it takes long to look for them.
+    let clean = LazyCell::new(|| pdml.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), ""));
+    let document = Document::parse(pdml).or_else(|_| Document::parse(&clean)).expect("PDML is XML");
     let packets = document.descendants().filter(|node| node.has_tag_name("packet"));
     packets.map(|packet| (frame_number(packet), protocols(packet))).filter(|(_, pdus)| !pdus.is_empty()).collect()
 }

@@ -85,7 +85,8 @@ impl Tshark {
     /// A tshark that finds this plugin in a home folder of this name, be it one that it will load or not.
     pub fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
         let tshark = Tshark { home: home(name), as_nobody: is_root() };
-        let version = minor_version(&tshark.run(&["--version"]));
+        static VERSION: OnceLock<String> = OnceLock::new();
+        let version = VERSION.get_or_init(|| minor_version(&tshark.run(&["--version"])));
         let folder = tshark.home.join(format!(".local/lib/wireshark/plugins/{version}/epan"));
         fs::create_dir_all(&folder).expect("the home folder can be written");
         fs::write(folder.join("kraft.so"), plugin).expect("the home folder can be written");
