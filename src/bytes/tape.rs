@@ -489,11 +489,11 @@ impl<'a> View<'a> {
     }
 
     /// The events from the given field on, if it exists.
-    #[inline]
+    #[inline(always)]
     fn from(&self, ord: u16) -> Option<&'a [Event]> {
         let at = match self.firsts.and_then(|firsts| firsts.0.get(usize::from(ord))) {
             Some(first) => *first as usize,
-            None => self.in_order(ord).or_else(|| self.search(ord))?,
+            None => self.search(ord)?,
         };
         self.events.get(at..)
     }
@@ -507,8 +507,9 @@ impl<'a> View<'a> {
         (field == FieldId { message: self.message, ord }).then_some(at)
     }
 
+    #[inline(never)]
     fn search(&self, ord: u16) -> Option<usize> {
-        Some(self.members().find(|(_, of)| *of == ord)?.0)
+        self.in_order(ord).or_else(|| Some(self.members().find(|(_, of)| *of == ord)?.0))
     }
 
     fn members(&self) -> Members<'a> {
@@ -538,7 +539,7 @@ impl<'a> View<'a> {
     }
 
     /// The value of a field.
-    #[inline]
+    #[inline(always)]
     pub fn find(&self, ord: u16) -> Option<Found<'a>> {
         self.found(self.from(ord)?.first()?)
     }
@@ -634,7 +635,7 @@ impl<'a> View<'a> {
     }
 
     /// An integer.
-    #[inline]
+    #[inline(always)]
     pub fn int(&self, ord: u16) -> Option<i64> {
         match self.from(ord)?.first()? {
             Event::Leaf { value: Value::Int(value), .. } => Some(*value),
@@ -651,7 +652,7 @@ impl<'a> View<'a> {
     }
 
     /// The bytes of a string, without its length prefix.
-    #[inline]
+    #[inline(always)]
     pub fn text(&self, ord: u16) -> Option<&'a [u8]> {
         match *self.from(ord)?.first()? {
             Event::Leaf { at, len, value: Value::Text { prefix }, .. } => {

@@ -21,8 +21,9 @@ pub const fn same(a: &[u8], b: &[u8]) -> bool {
 /// Writes text from the wire for people. Invalid UTF-8 becomes U+FFFD. Control characters become their visible pictures (U+2400
 /// and following), because a terminal would execute them.
 pub fn write_text(bytes: &[u8], out: &mut String) {
-    // In UTF-8, every control character is one of these bytes or starts with 0xc2.
-    let is_plain = |text: &&str| !text.bytes().any(|byte| matches!(byte, ..0x20 | 0x7f | 0xc2));
+    // In UTF-8, every control character is one of these bytes or starts with 0xc2. Without branches, many are tested at once.
+    let is_plain =
+        |text: &&str| !text.bytes().fold(false, |any, byte| any | (byte < 0x20) | (byte == 0x7f) | (byte == 0xc2));
     match std::str::from_utf8(bytes).ok().filter(is_plain) {
         Some(text) => out.push_str(text),
         None => write_odd_text(bytes, out),

@@ -245,16 +245,22 @@ tally(const kraft_pdu *pdu)
         queue(kraft_tap, pdu, tally);
 }
 
-static void
-show(kraft_pdu *pdu)
+/* Throws no exception, but returns it. */
+static kraft_caught
+decode_and_paint(kraft_pdu *pdu)
 {
-    kraft_caught caught;
-
     kraft_decode(pdu);
     /* Count the PDU before painting, which may throw an exception. */
     tally(pdu);
     tell(pdu);
-    caught = paint_guarded(pdu);
+    return paint_guarded(pdu);
+}
+
+static void
+show(kraft_pdu *pdu)
+{
+    const kraft_caught caught = decode_and_paint(pdu);
+
     if (caught.thrown) {
         pdu->visit->offers = NULL;
         except_throw(XCEPT_GROUP_WIRESHARK, caught.code, caught.message);
@@ -315,18 +321,19 @@ is_one_pdu(const kraft_segment *segment)
     return GUINT32_FROM_BE(size) == segment->length - SIZE_PREFIX;
 }
 
-/* All that tcp_dissect_pdus() does for such a segment if there is no tree, at a fraction of its cost. */
+/*
+ * All that tcp_dissect_pdus() and show() do for such a segment if there is no tree, at a fraction of their cost: no byte is missing, and no
+ * record is offered to other dissectors.
+ */
 static void
 show_only_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
 {
+    kraft_caught caught;
+
     take_next(pdu, tvb);
-    TRY {
-        show(pdu);
-    }
-    CATCH_NONFATAL_ERRORS {
-        show_exception(tvb, pdu->pinfo, NULL, EXCEPT_CODE, GET_MESSAGE);
-    }
-    ENDTRY;
+    caught = decode_and_paint(pdu);
+    if (caught.thrown)
+        show_exception(tvb, pdu->pinfo, NULL, caught.code, caught.message);
 }
 
 /*
