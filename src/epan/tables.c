@@ -148,7 +148,7 @@ set_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_t
     g_free(text);
 }
 
-/* Empty cells need the type of their column. Otherwise, tshark stops printing the row. An unknown number is -1. */
+/* All cells of a column need the same type: tshark would stop printing the row, and a window compares them. An unknown number is -1. */
 static void
 empty_row(const shown_table *shown, stat_tap_table *section, guint row)
 {
@@ -156,6 +156,8 @@ empty_row(const shown_table *shown, stat_tap_table *section, guint row)
         stat_tap_table_item_type cell = { 0 };
 
         cell.type = shown->columns[column].type;
+        if (cell.type == TABLE_ITEM_FLOAT && !shown->is_printed)
+            cell.type = TABLE_ITEM_STRING; /* see kraft_show_seconds() */
         if (cell.type == TABLE_ITEM_STRING)
             cell.value.string_value = g_strdup("");
         if (cell.type == TABLE_ITEM_INT)
@@ -330,11 +332,16 @@ kraft_show_seconds(const kraft_place *place, guint32 column, double seconds)
     stat_tap_table_item_type cell = { 0 };
     gchar digits[64];
 
+    if (!tables[place->table].is_printed) {
+        /* A window would show six decimals. It sorts texts by their characters, so all have the same length. */
+        snprintf(digits, sizeof digits, "%10.3f s", seconds);
+        kraft_show_text(place, column, digits);
+        return;
+    }
     cell.type = TABLE_ITEM_FLOAT;
     cell.value.float_value = seconds;
     set_cell(section, place->row, column, &cell);
-    if (tables[place->table].is_printed)
-        note_width(&tables[place->table], column, (guint)snprintf(digits, sizeof digits, "%.3f", seconds));
+    note_width(&tables[place->table], column, (guint)snprintf(digits, sizeof digits, "%.3f", seconds));
 }
 
 static void
