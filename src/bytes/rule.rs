@@ -81,6 +81,8 @@ pub struct Rule {
     pub repeats_error: bool,
     /// When it is over.
     pub until: Until,
+    /// The error code with which a registration is refused for this cause. The story tells both as one event.
+    pub leads_to: Option<i64>,
 }
 
 impl PartialEq for Rule {
@@ -95,7 +97,7 @@ impl Rule {
     /// A rule whose evidence is a cause. A refused request is over when it succeeds, and anything else lasts.
     pub const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> Rule {
         let until = if matches!(group, Group::Response) { Until::Succeeds } else { Until::Never };
-        Rule { name, severity, group, summary, evidence: Evidence::Cause, repeats_error: false, until }
+        Rule { name, severity, group, summary, evidence: Evidence::Cause, repeats_error: false, until, leads_to: None }
     }
 
     /// Whether it is a trouble if it is not over at the end of the capture. Some notes are normal, but only for a while.
@@ -106,6 +108,12 @@ impl Rule {
     /// Sets when it is over.
     pub const fn until(mut self, until: Until) -> Rule {
         self.until = until;
+        self
+    }
+
+    /// Sets the error code with which a registration is refused for this cause.
+    pub const fn leads_to(mut self, error: i64) -> Rule {
+        self.leads_to = Some(error);
         self
     }
 

@@ -162,9 +162,9 @@ pub fn write_process(incarnation: [u8; 16], out: &mut String) {
     out.push_str(&kafka_uuid(incarnation)[..SHORT]);
 }
 
-/// Writes a cluster id, if it is known.
+/// Writes a cluster id, if it is known and the capture has several.
 pub fn write_cluster(cluster: Option<Text>, memory: &Memory, out: &mut String) {
-    if let Some(cluster) = cluster {
+    if let Some(cluster) = cluster.filter(|_| memory.register.has_several_clusters()) {
         write_text(&memory.register.bytes(cluster), out);
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::hash::Hash;
+use std::ops::Range;
 
 use foldhash::HashMap;
 
@@ -120,6 +121,12 @@ pub struct Rows<R: Row> {
     places: HashMap<R::Key, usize>,
     /// The rows that have changed since they were last shown.
     changed: BTreeSet<usize>,
+    /// The rows that are not shown any more, in order.
+    removed: Vec<usize>,
+    /// The first row that has moved up since the rows were last shown.
+    moved_from: Option<usize>,
+    /// The number of rows that were last shown.
+    shown: usize,
     /// The number of events for which there was no more room.
     left_out: u32,
     /// The number of missing events that was last shown.
@@ -128,7 +135,16 @@ pub struct Rows<R: Row> {
 
 impl<R: Row> Default for Rows<R> {
     fn default() -> Rows<R> {
-        Rows { rows: Vec::new(), places: HashMap::default(), changed: BTreeSet::new(), left_out: 0, shown_missing: 0 }
+        Rows {
+            rows: Vec::new(),
+            places: HashMap::default(),
+            changed: BTreeSet::new(),
+            removed: Vec::new(),
+            shown: 0,
+            moved_from: None,
+            left_out: 0,
+            shown_missing: 0,
+        }
     }
 }
 
@@ -149,6 +165,35 @@ impl<R: Row> Rows<R> {
         };
         self.changed.insert(place);
         self.rows.get_mut(place)
+    }
+
+    /// The row with this key, to change it, if there is one.
+    pub fn get_mut(&mut self, key: &R::Key) -> Option<&mut R> {
+        let place = *self.places.get(key)?;
+        self.changed.insert(place);
+        self.rows.get_mut(place)
+    }
+
+    /// Removes a row. Those below it move up.
+    pub fn remove(&mut self, key: &R::Key) {
+        let Some(place) = self.places.remove(key) else { return };
+        self.removed.insert(self.removed.partition_point(|other| *other < place), place);
+        self.moved_from = Some(self.moved_from.map_or(place, |first| first.min(place)));
+    }
+}
+
+/// Empties rows that were shown before. A window of Wireshark cannot remove them.
+pub fn show_blank(rows: Range<usize>, section: &dyn Section, show: &mut Show) {
+    for row in rows {
+        for (name, kind) in section.columns() {
+            let cell = match kind {
+                Kind::Text => Cell::Text(""),
+                Kind::Number => Cell::Number(-1),
+                Kind::Count => Cell::Count(0),
+                Kind::Seconds => Cell::Seconds(0.0),
+            };
+            show(row, name, cell);
+        }
     }
 }
 
@@ -177,14 +222,20 @@ impl<R: Row> Section for Rows<R> {
     }
 
     fn show_changes(&mut self, memory: &Memory, text: &mut String, show: &mut Show) {
+        self.changed.extend(self.moved_from.take().map_or(0..0, |first| first..self.rows.len()));
         let missing = self.left_out.saturating_add(R::missing(memory));
         // The note stands below the last row, so a new row replaces it.
         let is_note_due = missing > 0 && (!self.changed.is_empty() || missing != self.shown_missing);
         while let Some(place) = self.changed.pop_first() {
+            let Err(removed_above) = self.removed.binary_search(&place) else { continue };
             for column in R::COLUMNS {
-                show(place, column.name, column.cell(&self.rows[place], memory, text));
+                show(place - removed_above, column.name, column.cell(&self.rows[place], memory, text));
             }
         }
+        let count = self.rows.len() - self.removed.len();
+        let end = count + usize::from(missing > 0);
+        show_blank(end..self.shown, self, show);
+        self.shown = end;
         let with_text = R::COLUMNS.iter().find(|column| column.kind() == Kind::Text);
         if let Some(column) = with_text.filter(|_| is_note_due) {
             text.clear();
@@ -192,7 +243,7 @@ impl<R: Row> Section for Rows<R> {
                 text,
                 "This is not all: {missing} later events did not fit. Use a filter, or split the capture with editcap"
             );
-            show(self.rows.len(), column.name, Cell::Text(text));
+            show(count, column.name, Cell::Text(text));
             self.shown_missing = missing;
         }
     }
@@ -232,6 +283,17 @@ mod tests {
         assert_eq!(shown(&mut rows), []);
         rows.of(8, || Counter(0)).expect("it is there").0 = 5;
         assert_eq!(shown(&mut rows), [(1, "number 5".to_owned())]);
+    }
+
+    #[test]
+    fn rows_move_up_when_one_is_removed() {
+        let mut rows = Rows::<Counter>::default();
+        (0..3).for_each(|key| _ = rows.of(key, || Counter(key)));
+        assert_eq!(shown(&mut rows).len(), 3);
+        rows.remove(&1);
+        assert_eq!(shown(&mut rows), [(1, "number 2".to_owned()), (2, String::new())]);
+        rows.of(1, || Counter(9));
+        assert_eq!(shown(&mut rows), [(2, "number 9".to_owned())]);
     }
 
     #[test]

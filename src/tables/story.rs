@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use super::attempts::Attempts;
 use super::brokers::write_process;
 use super::rows::{Column, Row, Rows, Section, count, seconds, text};
 use super::trouble::Troubles;
@@ -105,19 +106,49 @@ impl Row for Sentence {
 pub struct Story {
     troubles: Troubles,
     sentences: Rows<Sentence>,
+    attempts: Attempts,
     /// The number of events that are told each time.
     singles: u32,
 }
 
 impl Story {
-    fn tell(&mut self, event: Event, key: Option<Key>, at: At) {
+    /// Returns how often the event was told, this time included; 0 if the story is full.
+    fn tell(&mut self, event: Event, key: Option<Key>, at: At) -> u32 {
         let key = key.unwrap_or_else(|| {
             self.singles += 1;
             Key::Single(self.singles)
         });
         let sentence = self.sentences.of(key, || Sentence { at, times: 0, last_frame: 0, event });
-        if let Some(sentence) = sentence {
-            (sentence.times, sentence.last_frame) = (sentence.times + 1, at.frame);
+        let Some(sentence) = sentence else { return 0 };
+        (sentence.times, sentence.last_frame) = (sentence.times + 1, at.frame);
+        sentence.times
+    }
+
+    fn tell_change(&mut self, change: Change, key: Key, at: At, memory: &Memory) {
+        let is_new = self.tell(Event::Change(change), Some(key), at) == 1;
+        let broker = |process| memory.register.processes.get(process).and_then(|of| Some((of.cluster?, of.broker)));
+        match change {
+            Change::Registers(process) if is_new => {
+                broker(process).into_iter().for_each(|id| self.attempts.restart(id))
+            }
+            Change::Accepted(process) => broker(process).into_iter().for_each(|id| self.attempts.end(id)),
+            _ => {}
+        }
+    }
+
+    /// Tells a refusal in place of the findings that have foretold it.
+    fn tell_refusal(&mut self, process: ProcessNumber, error: i64, reason: Finding, key: Key, at: At) {
+        if self.tell(Event::Refusal(process, error, reason), Some(key), at) > 0 {
+            self.attempts.add_refusal(&reason, error, key).iter().for_each(|forecast| self.sentences.remove(forecast));
+            self.explain_anew(key, reason);
+        }
+    }
+
+    /// Later messages may prove what was only likely at the first refusal.
+    fn explain_anew(&mut self, refusal: Key, finding: Finding) {
+        let sentence = self.sentences.get_mut(&refusal).filter(|_| severity(&finding) == Severity::Error);
+        if let Some(Sentence { event: Event::Refusal(.., reason), .. }) = sentence {
+            *reason = finding;
         }
     }
 
@@ -132,12 +163,15 @@ impl Story {
             if is_told || !is_event(&finding) {
                 continue;
             }
-            // Each metadata record is different, so its findings are always told. They are not about the node that reads the record.
-            let (subject, key) = match is_of_log(&finding) {
-                true => (None, None),
-                false => (subject, Some(Key::Finding(finding.wording, subject))),
-            };
-            self.tell(Event::Finding(finding, subject), key, seen.at);
+            let key = Key::Finding(finding.wording, subject);
+            if is_of_log(&finding) {
+                // Each metadata record is different, so its findings are always told. They are not about the node that reads it.
+                self.tell(Event::Finding(finding, None), None, seen.at);
+            } else if let Some(refusal) = self.attempts.refusal_of(&finding) {
+                self.explain_anew(refusal, finding);
+            } else if self.tell(Event::Finding(finding, subject), Some(key), seen.at) == 1 {
+                self.attempts.add_finding(&finding, key);
+            }
         }
     }
 }
@@ -176,17 +210,15 @@ impl Table for Story {
     fn count(&mut self, seen: &Seen, memory: &Memory) {
         self.troubles.see(seen.at);
         let mut told = None;
+        let reason = memory.findings_of(seen.id).iter().copied().find(Finding::is_reason);
         for (number, change) in memory.register.journal.of(seen.id) {
-            let reason = || memory.findings_of(seen.id).iter().copied().find(Finding::is_reason);
-            let event = match change {
-                Change::Refused { process, error } => reason().map(|reason| Event::Refusal(process, error, reason)),
-                _ => None,
-            };
-            if let Some(Event::Refusal(.., reason)) = event {
-                told = Some(reason.wording);
-            }
-            if !is_found(&change, seen, memory) {
-                self.tell(event.unwrap_or(Event::Change(change)), Some(Key::Change(number)), seen.at);
+            match (change, reason) {
+                (Change::Refused { process, error }, Some(reason)) => {
+                    told = Some(reason.wording);
+                    self.tell_refusal(process, error, reason, Key::Change(number), seen.at);
+                }
+                _ if is_found(&change, seen, memory) => {}
+                _ => self.tell_change(change, Key::Change(number), seen.at, memory),
             }
         }
         self.tell_findings(seen, told, memory);

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use foldhash::{HashMap, HashSet};
 
 use super::At;
-use super::rows::{Cell, Kind, MAX_ROWS, Section, Show};
+use super::rows::{Cell, Kind, MAX_ROWS, Section, Show, show_blank};
 use super::story::{Subject, write_connection, write_finding};
 use super::why::is_of_log;
 use crate::bytes::rule::{Group, Rule, Severity, Until};
@@ -16,6 +16,7 @@ use crate::diagnosis::transport::{ConnectionFinding, FailedAttempts};
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wording;
 use crate::memory::Memory;
+use crate::schema::messages::BROKER_REGISTRATION_REQUEST;
 
 /// A warning or an error.
 #[derive(Clone, Copy, Debug)]
@@ -33,14 +34,19 @@ struct Trouble {
     last_frame: u32,
 }
 
+/// What distinguishes troubles: the rule, its text, and who has it.
+type TroubleKey = (&'static str, Option<Wording>, Option<Who>);
+
 /// The section *Trouble* of the story.
 #[derive(Debug, Default)]
 pub struct Troubles {
     all: Vec<Trouble>,
-    places: HashMap<(&'static str, Wording, Option<Who>), usize>,
+    places: HashMap<TroubleKey, usize>,
     /// The position of the last packet that was counted.
     end: Option<At>,
     is_shown: bool,
+    /// The number of troubles that were last shown.
+    shown: usize,
 }
 
 impl Troubles {
@@ -51,15 +57,18 @@ impl Troubles {
 
     /// Adds a finding, if it is serious.
     pub fn add_finding(&mut self, finding: Finding, at: At) {
-        self.add(Cause::Finding(finding), finding.rule, (finding.rule.name, finding.wording, finding.who), at);
+        // A broker that is refused again and again has one trouble, and its last text knows the most.
+        let is_refusal = finding.api == BROKER_REGISTRATION_REQUEST.key && finding.is_reason();
+        let wording = (!is_refusal).then_some(finding.wording);
+        self.add(Cause::Finding(finding), finding.rule, (finding.rule.name, wording, finding.who), at);
     }
 
     /// Adds a finding about a connection, if it is serious.
     pub fn add_connection(&mut self, finding: ConnectionFinding, at: At) {
-        self.add(Cause::Connection(finding), finding.rule, (finding.rule.name, finding.wording, None), at);
+        self.add(Cause::Connection(finding), finding.rule, (finding.rule.name, Some(finding.wording), None), at);
     }
 
-    fn add(&mut self, cause: Cause, rule: &Rule, key: (&'static str, Wording, Option<Who>), at: At) {
+    fn add(&mut self, cause: Cause, rule: &Rule, key: TroubleKey, at: At) {
         self.see(at);
         let has_failed = matches!(cause, Cause::Connection(_)) && rule.group != Group::Undecoded;
         if !rule.is_trouble() && !has_failed {
@@ -67,6 +76,9 @@ impl Troubles {
         }
         if let Some(known) = self.places.get(&key).and_then(|place| self.all.get_mut(*place)) {
             (known.times, known.last_frame) = (known.times + 1, at.frame);
+            if known.cause.wording() != cause.wording() {
+                known.cause = cause;
+            }
         } else if self.all.len() < MAX_ROWS {
             self.places.insert(key, self.all.len());
             self.all.push(Trouble { cause, at, times: 1, last_frame: at.frame });
@@ -187,7 +199,10 @@ impl Section for Troubles {
             let _ = write!(text, "kraft.expert.{}", trouble.cause.rule().name);
             show(row, FILTER, Cell::Text(text));
         }
-        if lasting.is_empty() {
+        let count = lasting.len();
+        show_blank(count..self.shown, self, show);
+        self.shown = count;
+        if count == 0 {
             text.clear();
             self.write_none(memory, text);
             show(0, TEXT, Cell::Text(text));

@@ -85,6 +85,34 @@ fn two_processes_with_one_id_have_a_row_each() {
 }
 
 #[test]
+fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
+    let about_directory = |error: i16| {
+        let mut talk = Talk::new();
+        let line = talk.connect(HOST_1);
+        for _ in 0..3 {
+            talk.ask(line, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
+            talk.answer(line, &refused(error));
+        }
+        let all = cells(&rows(&talk, "story", |_| true), &["Count", "What happened"]);
+        all.into_iter().filter(|sentence| sentence.contains("is reserved")).collect::<Vec<_>>()
+    };
+    for (error, beginning) in [(119, "3 | Broker 1 (process "), (104, "3 | Warning, broker 1: ")] {
+        let told = about_directory(error);
+        assert!(matches!(&told[..], [only] if only.starts_with(beginning)), "{told:?}");
+    }
+}
+
+#[test]
+fn the_cluster_is_only_named_if_there_are_several() {
+    let mut talk = Talk::new();
+    for (cluster, expected) in [("blue", &[""][..]), ("green", &["blue", "green"])] {
+        let line = talk.connect(HOST_1);
+        talk.ask(line, 4, &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)));
+        assert_eq!(cells(&rows(&talk, "brokers", |_| true), &["Cluster"]), expected);
+    }
+}
+
+#[test]
 fn two_nodes_with_one_id_have_a_row_each() {
     let read = |closes: bool| {
         let mut talk = Talk::new();

@@ -30,7 +30,7 @@ pub const ANSWERED: &[Check] = &[Check::new(
     member_silent,
 )];
 
-const FEWER: &str = "Handle fewer records at a time (max.poll.records), or raise the limit";
+const FEWER: &str = "Handle fewer records (Java: max.poll.records), or raise the limit";
 
 fn poll_too_late(case: &Case, report: &mut Report) {
     let Some(request) = Request::read(case.kind, &case.message) else { return };

@@ -274,6 +274,13 @@ impl Register {
         (!matches!(*self.bytes(cluster), [] | [0xff, ..])).then_some(cluster)
     }
 
+    /// Whether the nodes in the capture name different clusters.
+    pub fn has_several_clusters(&self) -> bool {
+        let of_quorums = self.quorums.clusters().filter_map(|(cluster, _)| self.named(cluster));
+        let mut all = self.processes.first_clusters.iter().copied().chain(of_quorums);
+        all.next().is_some_and(|first| all.any(|other| other != first))
+    }
+
     /// Whether two clusters may be the same, because the id of one is unknown.
     fn may_be_one(&self, one: Text, other: Text) -> bool {
         [one, other].into_iter().any(|cluster| self.named(cluster).is_none())

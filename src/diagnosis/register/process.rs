@@ -63,6 +63,8 @@ pub struct Processes {
     /// Registrations that wait for their response.
     waiting: HashMap<PduId, ProcessNumber>,
     by_broker: HashMap<i32, SmallVec<[ProcessNumber; 2]>>,
+    /// The first two clusters that processes have named.
+    pub(super) first_clusters: SmallVec<[Text; 2]>,
 }
 
 /// Whether an error in the response to a registration is final. If the controller was busy or is not the active one, the broker tries
@@ -115,6 +117,8 @@ impl Processes {
             accepted: None,
         });
         self.by_broker.entry(broker).or_default().push(number);
+        let is_new = |cluster: &Text| self.first_clusters.len() < 2 && !self.first_clusters.contains(cluster);
+        self.first_clusters.extend(cluster.filter(is_new));
         Some(number)
     }
 

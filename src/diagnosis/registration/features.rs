@@ -11,6 +11,7 @@ use crate::diagnosis::register::broker::{Suspicion, Unsupported};
 use crate::diagnosis::wording::Level;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::schema::values::code;
 
 const FEATURES: u16 = REQUEST.ord("Features");
 const FEATURE_NAME: u16 = REQUEST.ord("Features.Feature.Name");
@@ -21,6 +22,7 @@ const MAX: u16 = REQUEST.ord("Features.Feature.MaxSupportedVersion");
 pub const CHECKS: &[Check] = &[
     Check::new(
         Rule::new("feature_range_inverted", Error, Request, "Feature with its minimum above its maximum")
+            .leads_to(code("UNSUPPORTED_VERSION"))
             .until(Until::Succeeds),
         feature_range_inverted,
     ),

@@ -11,6 +11,7 @@ use crate::diagnosis::register::broker::Suspicion;
 use crate::diagnosis::register::machine::is_loopback;
 use crate::diagnosis::wording::{Words, words};
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::schema::values::code;
 use crate::schema::values::{Names, SECURITY_PROTOCOLS};
 
 const LISTENERS: u16 = REQUEST.ord("Listeners");
@@ -23,6 +24,7 @@ const SECURITY_PROTOCOL: u16 = REQUEST.ord("Listeners.Listener.SecurityProtocol"
 pub const CHECKS: &[Check] = &[
     Check::new(
         Rule::new("unknown_security_protocol", Error, Request, "Security protocol does not exist")
+            .leads_to(code("UNKNOWN_SERVER_ERROR"))
             .until(Until::Succeeds),
         unknown_security_protocol,
     ),

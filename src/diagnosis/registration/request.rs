@@ -23,6 +23,7 @@ use crate::diagnosis::wording::{KafkaError, KafkaUuid, Level, Words, words};
 use crate::schema::Direction;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+use crate::schema::values::code;
 
 const BROKER_ID: u16 = REQUEST.ord("BrokerId");
 const CLUSTER_ID: u16 = REQUEST.ord("ClusterId");
@@ -48,15 +49,19 @@ pub const CHECKS: &[Check] = &[
     ),
     Check::new(
         Rule::new("reserved_log_dir", Warn, Request, "Reserved directory id among the log directories")
+            .leads_to(code("INVALID_REGISTRATION"))
             .until(Until::Succeeds),
         reserved_log_dir,
     ),
     Check::new(
-        Rule::new("duplicate_log_dir", Warn, Request, "Log directory is listed twice").until(Until::Succeeds),
+        Rule::new("duplicate_log_dir", Warn, Request, "Log directory is listed twice")
+            .leads_to(code("INVALID_REGISTRATION"))
+            .until(Until::Succeeds),
         duplicate_log_dir,
     ),
     Check::new(
         Rule::new("foreign_log_dir", Warn, Request, "Log directory is registered by another broker")
+            .leads_to(code("INVALID_REGISTRATION"))
             .until(Until::Succeeds),
         foreign_log_dir,
     ),
@@ -66,6 +71,7 @@ pub const CHECKS: &[Check] = &[
     ),
     Check::new(
         Rule::new("level_not_supported", Warn, Request, "Finalized feature level outside the broker's range")
+            .leads_to(code("UNSUPPORTED_VERSION"))
             .until(Until::Succeeds),
         level_not_supported,
     ),
@@ -82,11 +88,13 @@ pub const CHECKS: &[Check] = &[
     ),
     Check::new(
         Rule::new("another_process", Note, Sequence, "Broker id is registered by another process")
+            .leads_to(code("DUPLICATE_BROKER_REGISTRATION"))
             .evidence(Evidence::PreviousRegistration),
         another_process,
     ),
     Check::new(
         Rule::new("second_process", Warn, Sequence, "Broker id is in use by another running process")
+            .leads_to(code("DUPLICATE_BROKER_REGISTRATION"))
             .evidence(Evidence::PreviousRegistration),
         second_process,
     ),
@@ -96,8 +104,16 @@ pub const CHECKS: &[Check] = &[
         amended,
     ),
     Check::new(Rule::new("unclean_shutdown", Note, Sequence, "Broker was not shut down cleanly"), unclean_shutdown),
-    Check::new(Rule::new("two_processes", Error, Sequence, "Broker id is used by two processes"), two_processes),
-    Check::new(Rule::new("two_addresses", Warn, Sequence, "Broker id is used from two addresses"), two_addresses),
+    Check::new(
+        Rule::new("two_processes", Error, Sequence, "Broker id is used by two processes")
+            .leads_to(code("DUPLICATE_BROKER_REGISTRATION")),
+        two_processes,
+    ),
+    Check::new(
+        Rule::new("two_addresses", Warn, Sequence, "Broker id is used from two addresses")
+            .leads_to(code("DUPLICATE_BROKER_REGISTRATION")),
+        two_addresses,
+    ),
 ];
 
 /// The broker that registers.
@@ -243,9 +259,9 @@ const MAX_LEVELS: usize = 8;
 
 /// If a feature is missing, the controller assumes 1-1 for metadata.version, and 0-0 for others.
 fn level_not_supported(case: &Case, report: &mut Report) {
-    let Some((_, list)) = case.message.count(FEATURES) else { return };
     let mut found = 0;
     for (name, level, seen) in finalized(case) {
+        let Some((_, list)) = case.message.count(FEATURES) else { return };
         let bytes = case.register.bytes(name);
         let offered = features(case).find(|feature| *feature.name == *bytes);
         let is_metadata_version = *bytes == *METADATA_VERSION;
@@ -278,7 +294,10 @@ fn level_not_supported(case: &Case, report: &mut Report) {
                 remedy,
             );
         }
-        report.suspect(Suspicion::Level { unsupported, seen });
+        // The response is explained with the first one.
+        if found == 1 {
+            report.suspect(Suspicion::Level { unsupported, seen });
+        }
     }
 }
 
@@ -404,9 +423,9 @@ impl RegisteredProcess {
 /// incarnation id, and the broker id.
 fn registered_process(case: &Case, state: RegisteredProcess) -> Option<(Accepted, Place, i32)> {
     let (broker, (_, id)) = case.broker.zip(case.subject)?;
-    let (before, now) = broker.accepted.zip(case.message.find(INCARNATION_ID))?;
+    let (before, now) = (broker.accepted.as_ref()?, case.message.find(INCARNATION_ID)?);
     let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(case, broker) == state;
-    is_it.then(|| (before, now.place(), id))
+    is_it.then(|| (*before, now.place(), id))
 }
 
 fn restart(case: &Case, report: &mut Report) {

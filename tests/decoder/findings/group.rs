@@ -25,7 +25,7 @@ const LEAVING: &[Pair] = &[
         at: "Members[0].Reason",
         by: Some(1),
         says: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). Handle fewer records \
-               at a time (max.poll.records), or raise the limit",
+               (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "member_in_circle",
@@ -34,7 +34,7 @@ const LEAVING: &[Pair] = &[
         at: "",
         by: None,
         says: "Consumer worker-2 leaves group billing and joins again and again: it likely calls poll() too late for \
-               max.poll.interval.ms (2.5 s). Handle fewer records at a time (max.poll.records), or raise the limit",
+               max.poll.interval.ms (2.5 s). Handle fewer records (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "member_in_circle",
@@ -43,7 +43,7 @@ const LEAVING: &[Pair] = &[
         at: "",
         by: None,
         says: "Consumer worker-2 leaves group billing and joins again and again: it likely calls poll() too late for \
-               max.poll.interval.ms (2.5 s). Handle fewer records at a time (max.poll.records), or raise the limit",
+               max.poll.interval.ms (2.5 s). Handle fewer records (Java: max.poll.records), or raise the limit",
     },
     Pair {
         rule: "member_silent",

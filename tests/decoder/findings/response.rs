@@ -236,7 +236,7 @@ const DUPLICATE: &[Pair] = &[
         unsaid: |talk| registers_elsewhere(talk, None, 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Two brokers likely have node.id 1, change one: broker-1:9092 and broker-2:9092. After a restart, wait until the old \
+        says: "Two brokers likely have node.id 1, change one: broker-1:9092 and broker-2:9092. If one broker has moved, it is accepted when its old \
                session times out (default 9 s)",
     },
     Pair {
@@ -246,8 +246,8 @@ const DUPLICATE: &[Pair] = &[
         unsaid: |talk| reads_who_is_registered(talk, 2, 0),
         at: "ErrorCode",
         by: Some(2),
-        says: "Two brokers likely have node.id 1, change one: broker-9:9092 and broker-1:9092. After a restart, wait until \
-               the old session times out (default 9 s)",
+        says: "Two brokers likely have node.id 1, change one: broker-9:9092 and broker-1:9092. If one broker has moved, it is accepted when \
+               its old session times out (default 9 s)",
     },
     Pair {
         // The log names the process itself.
