@@ -10,13 +10,13 @@ use crate::conversation::pairing::Conversations;
 use crate::conversation::recognize::Side;
 use crate::conversation::snapshots::Snapshots;
 use crate::conversation::tls;
-use crate::conversation::transport::{Event, TcpFrame, Transport, Trouble};
+use crate::conversation::transport::{TcpEvent, TcpFrame, TcpTrouble, Transport};
 use crate::diagnosis::client;
 use crate::diagnosis::client::connections::ConnectionCase;
 use crate::diagnosis::finding::{Finding, Findings, FindingsOfPdu};
 use crate::diagnosis::refused::Refused;
-use crate::diagnosis::register::Register;
 use crate::diagnosis::series::AllSeries;
+use crate::diagnosis::state::State;
 use crate::diagnosis::tls::look as look_at_tls;
 use crate::diagnosis::transport::{self, ConnectionFinding};
 use crate::diagnosis::who;
@@ -33,7 +33,7 @@ pub struct Memory {
     /// Snapshots that are being fetched.
     pub snapshots: Snapshots,
     /// Facts about clusters.
-    pub register: Register,
+    pub state: State,
     /// Findings, in the order of the PDUs.
     pub findings: Findings,
     /// The texts of all findings.
@@ -72,38 +72,38 @@ impl Memory {
 
     /// Processes a frame of TCP in the first pass. `connection` is set if Kafka messages were decoded on it.
     pub fn see(&mut self, sight: &TcpFrame, connection: Option<ConnectionId>) {
-        self.register.now_ns = sight.sighting.time_ns;
-        let login = connection.and_then(|connection| self.register.session(connection)?.login);
+        self.state.now_ns = sight.sighting.time_ns;
+        let login = connection.and_then(|connection| self.state.session(connection)?.login);
         let client = sight.client.or_else(|| self.conversations.client(connection?));
         let waiting = connection.and_then(|connection| self.conversations.waiting(connection));
         let asks_versions = waiting.is_some_and(|waiting| waiting.api.0 == API_VERSIONS_REQUEST.key);
         let sight = &TcpFrame { login, client, asks_versions, ..*sight };
-        let Memory { transport, register, conversations, offsets, wordings, connection_findings, .. } = self;
-        let case = ConnectionCase { sight, connection, conversations, offsets, register };
+        let Memory { transport, state, conversations, offsets, wordings, connection_findings, .. } = self;
+        let case = ConnectionCase { sight, connection, conversations, offsets, state };
         let (event, series) = transport.see(sight, |event| client::connections::trouble(event, &case));
         let of_client = series
-            .filter(|id| transport.series(*id).is_some_and(|series| matches!(series.trouble, Trouble::OfClient(_))));
+            .filter(|id| transport.series(*id).is_some_and(|series| matches!(series.trouble, TcpTrouble::OfClient(_))));
         if let Some(series) = of_client {
             client::connections::look(transport, series, &case, wordings, connection_findings);
         }
         if let Some(event) = event {
-            client::connections::learn(event, sight, connection, conversations, register);
+            client::connections::learn(event, sight, connection, conversations, state);
         }
         if let Some(connection) = connection {
             let seen = [Side::A, Side::B].into_iter().zip(sight.sent).filter(|(_, sent)| sent.is_some());
             seen.for_each(|(side, _)| self.conversations.see(connection, side));
             self.conversations.see(connection, sight.sender);
         }
-        if let (Some(Event::Closed), Some(connection)) = (event, connection) {
+        if let (Some(TcpEvent::Closed), Some(connection)) = (event, connection) {
             self.conversations.close(connection, sight.sender);
             let news = self.transport.handshakes.end(connection);
             self.tell_of_tls(news, sight.ends, sight.sighting);
         }
         if let Some(series) = series.filter(|_| of_client.is_none()) {
             if transport::is_cut_off(&self.transport, series) {
-                self.register.cut_off_ns = Some(sight.sighting.time_ns);
+                self.state.cut_off_ns = Some(sight.sighting.time_ns);
             }
-            let awaits_voter = || self.register.quorums.awaits_voter();
+            let awaits_voter = || self.state.quorums.awaits_voter();
             transport::look(
                 &mut self.transport,
                 series,
@@ -122,7 +122,7 @@ impl Memory {
     }
 
     /// Reports what has become clear of a TLS connection. The side is the client.
-    fn tell_of_tls(&mut self, news: Option<(Side, tls::Event)>, ends: [SocketAddr; 2], at: Sighting) {
+    fn tell_of_tls(&mut self, news: Option<(Side, tls::TlsEvent)>, ends: [SocketAddr; 2], at: Sighting) {
         let Some((client, event)) = news else { return };
         let ends = (ends[client.other() as usize], ends[client as usize].ip());
         let Memory { transport, wordings, connection_findings, .. } = self;
@@ -151,12 +151,12 @@ impl Memory {
 
     /// Whether the trouble in a finding lasts until the end of the capture.
     pub fn lasts(&self, finding: &Finding) -> bool {
-        who::lasts(finding, &self.register, &self.refused)
+        who::lasts(finding, &self.state, &self.refused)
     }
 
     /// The same for a finding about a connection.
     pub fn connection_lasts(&self, finding: &ConnectionFinding) -> bool {
-        finding.lasts(&self.transport, self.register.now_ns)
+        finding.lasts(&self.transport, self.state.now_ns)
             && !client::connections::has_arrived(finding, &self.conversations)
     }
 

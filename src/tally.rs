@@ -1,6 +1,6 @@
 //! The statistics tree: which counters a PDU increases, and how long a request took.
 //!
-//! A counter is a path of [`Label`]s below one of [`ROOTS`]. The number of counters is limited, whatever the capture contains.
+//! A counter is a path of [`RowLabel`]s below one of [`ROOTS`]. The number of counters is limited, whatever the capture contains.
 //! It depends on the tables of names, the rules, and the number of brokers that [`Memory`] distinguishes.
 
 use std::collections::{HashMap, HashSet};
@@ -19,7 +19,7 @@ use crate::schema::{self, Direction, Message};
 
 /// The name of a row in the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Label {
+pub enum RowLabel {
     /// A fixed text.
     Text(&'static str),
     /// A version, `v4`.
@@ -30,66 +30,66 @@ pub enum Label {
     Broker(i32),
 }
 
-use Label::Text;
+use RowLabel::Text;
 
 /// All messages, by API, version and direction.
-pub const MESSAGES: Label = Text("Messages");
+pub const MESSAGES: RowLabel = Text("Messages");
 /// Requests without response in the capture, by API.
-pub const UNANSWERED: Label = Text("Requests without response");
+pub const UNANSWERED: RowLabel = Text("Requests without response");
 /// Requests on connections without any captured data from the server, by API. It is unknown whether they were answered. This
 /// row exists only if there are any.
-const ONE_SIDED: Label = Text("Requests, server side not captured");
+const ONE_SIDED: RowLabel = Text("Requests, server side not captured");
 /// Responses with errors at any depth, by error and API. A response with several different errors counts for each of them. Errors that
 /// belong to the normal course of a healthy client do not count.
-pub const ERRORS: Label = Text("Errors");
+pub const ERRORS: RowLabel = Text("Errors");
 /// Requests that name a broker, by broker and API, with their results.
-pub const BROKERS: Label = Text("Brokers");
+pub const BROKERS: RowLabel = Text("Brokers");
 /// Findings, by severity and summary.
-pub const FINDINGS: Label = Text("Findings");
+pub const FINDINGS: RowLabel = Text("Findings");
 /// PDUs that are not Kafka messages.
-pub const OTHER: Label = Text("Other data");
+pub const OTHER: RowLabel = Text("Other data");
 
 /// The rows that always exist, in this order. No other row may have the same name.
-pub const ROOTS: [Label; 6] = [MESSAGES, UNANSWERED, ERRORS, BROKERS, FINDINGS, OTHER];
+pub const ROOTS: [RowLabel; 6] = [MESSAGES, UNANSWERED, ERRORS, BROKERS, FINDINGS, OTHER];
 
 /// Rules that are also counted for each broker.
-const OF_BROKERS: [(&str, Label); 2] = [("retry", Text("Retries")), ("restart", Text("Restarts"))];
+const OF_BROKERS: [(&str, RowLabel); 2] = [("retry", Text("Retries")), ("restart", Text("Restarts"))];
 
-impl fmt::Display for Label {
+impl fmt::Display for RowLabel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Text(text) => f.write_str(text),
-            Label::Version(version) => write!(f, "v{version}"),
-            Label::Error(code) => match Names::ErrorCodes.of(code.into()) {
+            RowLabel::Version(version) => write!(f, "v{version}"),
+            RowLabel::Error(code) => match Names::ErrorCodes.of(code.into()) {
                 Some(name) => write!(f, "{name} ({code})"),
                 None => write!(f, "error {code}"),
             },
-            Label::Broker(id) => write!(f, "Broker {id}"),
+            RowLabel::Broker(id) => write!(f, "Broker {id}"),
         }
     }
 }
 
-impl Label {
+impl RowLabel {
     /// An API.
-    fn api(key: i16) -> Label {
+    fn api(key: i16) -> RowLabel {
         Text(schema::api(key).map_or("unknown API key", |api| api.name))
     }
 
     /// A version of an API. Unknown versions are counted together.
-    fn version(key: i16, version: i16) -> Label {
+    fn version(key: i16, version: i16) -> RowLabel {
         let known = schema::api(key).is_some_and(|api| api.versions().has(version));
-        if known { Label::Version(version) } else { Text("unknown version") }
+        if known { RowLabel::Version(version) } else { Text("unknown version") }
     }
 
     /// An error code. Implausible ones are counted together.
-    fn error(code: i16) -> Label {
+    fn error(code: i16) -> RowLabel {
         let plausible = code == -1 || u8::try_from(code).is_ok();
-        if plausible { Label::Error(code) } else { Text("unknown error") }
+        if plausible { RowLabel::Error(code) } else { Text("unknown error") }
     }
 
-    fn broker(named: NamedBroker) -> Label {
+    fn broker(named: NamedBroker) -> RowLabel {
         match named {
-            NamedBroker::Id(id) => Label::Broker(id),
+            NamedBroker::Id(id) => RowLabel::Broker(id),
             NamedBroker::Other => Text("Other brokers"),
         }
     }
@@ -206,7 +206,7 @@ impl Tally {
 
     /// Calls `raise` for each path whose counters increase by 1. The second argument is the number of counters at the end of
     /// the path that increase. A path may occur several times.
-    pub fn count(&self, memory: &Memory, raise: &mut dyn FnMut(&[Label], usize)) {
+    pub fn count(&self, memory: &Memory, raise: &mut dyn FnMut(&[RowLabel], usize)) {
         match (self.nature, self.direction) {
             (PduKind::Message, Direction::Request) => self.count_request(memory, raise),
             (PduKind::Message, Direction::Response) => self.count_response(raise),
@@ -218,13 +218,13 @@ impl Tally {
         });
     }
 
-    fn count_request(&self, memory: &Memory, raise: &mut dyn FnMut(&[Label], usize)) {
+    fn count_request(&self, memory: &Memory, raise: &mut dyn FnMut(&[RowLabel], usize)) {
         let Some((key, version)) = self.api else {
             return raise(&[MESSAGES, Text("Requests with an unreadable header")], 2);
         };
-        let api = Label::api(key);
-        raise(&[MESSAGES, api, Label::version(key, version), Text("Requests")], 4);
-        let Some(broker) = self.broker.map(Label::broker) else { return };
+        let api = RowLabel::api(key);
+        raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Requests")], 4);
+        let Some(broker) = self.broker.map(RowLabel::broker) else { return };
         raise(&[BROKERS, broker, api], 3);
         self.findings(memory, &mut |rule, times| {
             for (_, label) in OF_BROKERS.into_iter().filter(|(name, _)| *name == rule.name) {
@@ -233,16 +233,16 @@ impl Tally {
         });
     }
 
-    fn count_response(&self, raise: &mut dyn FnMut(&[Label], usize)) {
+    fn count_response(&self, raise: &mut dyn FnMut(&[RowLabel], usize)) {
         let Some((key, version)) = self.api else {
             return raise(&[MESSAGES, Text("Responses without request")], 2);
         };
-        let (api, refused) = (Label::api(key), self.error.filter(|code| *code != 0).map(Label::error));
-        raise(&[MESSAGES, api, Label::version(key, version), Text("Responses")], 4);
+        let (api, refused) = (RowLabel::api(key), self.error.filter(|code| *code != 0).map(RowLabel::error));
+        raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Responses")], 4);
         for code in self.errors.into_iter().filter(|code| *code != 0) {
-            raise(&[ERRORS, Label::error(code), api], 3);
+            raise(&[ERRORS, RowLabel::error(code), api], 3);
         }
-        let Some(broker) = self.broker.map(Label::broker) else { return };
+        let Some(broker) = self.broker.map(RowLabel::broker) else { return };
         match refused {
             // A timeout of the controller does not count as a refusal.
             Some(error) if self.error == Some(REQUEST_TIMED_OUT) => {
@@ -267,7 +267,7 @@ impl Tally {
 }
 
 /// The severity as in Wireshark's Expert Information window.
-fn severity(severity: Severity) -> Label {
+fn severity(severity: Severity) -> RowLabel {
     Text(match severity {
         Severity::Chat => "Chat",
         Severity::Note => "Note",
@@ -278,21 +278,21 @@ fn severity(severity: Severity) -> Label {
 
 /// The path to a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Row {
-    labels: [Label; Row::DEPTH],
+struct RowPath {
+    labels: [RowLabel; RowPath::DEPTH],
     depth: usize,
 }
 
-impl Row {
+impl RowPath {
     const DEPTH: usize = 4;
 
-    fn new(path: &[Label]) -> Row {
-        let mut labels = [Text(""); Row::DEPTH];
+    fn new(path: &[RowLabel]) -> RowPath {
+        let mut labels = [Text(""); RowPath::DEPTH];
         labels[..path.len()].copy_from_slice(path);
-        Row { labels, depth: path.len() }
+        RowPath { labels, depth: path.len() }
     }
 
-    fn path(&self) -> &[Label] {
+    fn path(&self) -> &[RowLabel] {
         &self.labels[..self.depth]
     }
 }
@@ -306,7 +306,7 @@ pub struct Unanswered {
     requests: HashSet<PduId>,
     /// Those on connections without any captured data from the server.
     one_sided: HashMap<ConnectionId, Vec<CountedRequest>>,
-    counts: HashMap<Row, u32>,
+    counts: HashMap<RowPath, u32>,
 }
 
 /// What determines the rows of a request: its API and the broker that it names.
@@ -323,20 +323,20 @@ impl CountedRequest {
     }
 
     /// The rows that count unanswered requests like this one.
-    fn rows(self, is_one_sided: bool) -> impl Iterator<Item = Row> {
+    fn rows(self, is_one_sided: bool) -> impl Iterator<Item = RowPath> {
         let (root, of_broker) = match is_one_sided {
             true => (ONE_SIDED, Text("Server side not captured")),
             false => (UNANSWERED, Text("Without response")),
         };
-        let api = Label::api(self.key);
-        let broker = self.broker.map(|broker| Row::new(&[BROKERS, Label::broker(broker), api, of_broker]));
-        [Some(Row::new(&[root])), Some(Row::new(&[root, api])), broker].into_iter().flatten()
+        let api = RowLabel::api(self.key);
+        let broker = self.broker.map(|broker| RowPath::new(&[BROKERS, RowLabel::broker(broker), api, of_broker]));
+        [Some(RowPath::new(&[root])), Some(RowPath::new(&[root, api])), broker].into_iter().flatten()
     }
 }
 
 impl Unanswered {
     /// Counts a request. Calls `show` for each changed row with its new value.
-    pub fn ask(&mut self, tally: &Tally, memory: &Memory, show: &mut dyn FnMut(&[Label], u32)) {
+    pub fn ask(&mut self, tally: &Tally, memory: &Memory, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let is_request = tally.direction == Direction::Request && tally.nature == PduKind::Message && !tally.is_one_way;
         let Some((id, asked)) = tally.id.filter(|_| is_request).zip(CountedRequest::of(tally)) else { return };
         let is_one_sided = memory.conversations.is_one_sided(tally.connection);
@@ -356,7 +356,7 @@ impl Unanswered {
     }
 
     /// Processes any response, even if it is not counted itself. Calls `show` as [`ask`](Unanswered::ask) does.
-    pub fn answer(&mut self, tally: &Tally, show: &mut dyn FnMut(&[Label], u32)) {
+    pub fn answer(&mut self, tally: &Tally, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let Some(((request, _), asked)) = tally.answers.zip(CountedRequest::of(tally)) else { return };
         self.hear(tally.connection, show);
         if self.requests.remove(&request) {
@@ -365,14 +365,14 @@ impl Unanswered {
     }
 
     /// Data from the server was captured, so requests on this connection can count as unanswered.
-    fn hear(&mut self, connection: ConnectionId, show: &mut dyn FnMut(&[Label], u32)) {
+    fn hear(&mut self, connection: ConnectionId, show: &mut dyn FnMut(&[RowLabel], u32)) {
         for asked in self.one_sided.remove(&connection).into_iter().flatten() {
             self.show(asked, true, -1, show);
             self.show(asked, false, 1, show);
         }
     }
 
-    fn show(&mut self, asked: CountedRequest, is_one_sided: bool, change: i32, show: &mut dyn FnMut(&[Label], u32)) {
+    fn show(&mut self, asked: CountedRequest, is_one_sided: bool, change: i32, show: &mut dyn FnMut(&[RowLabel], u32)) {
         for row in asked.rows(is_one_sided) {
             let count = self.counts.entry(row).or_default();
             *count = count.saturating_add_signed(change);
@@ -391,7 +391,7 @@ mod tests {
     use crate::dissect::{Pass, Pdu, dissect};
 
     /// A connection and its statistics tree.
-    struct Talk {
+    struct CountedTalk {
         memory: Memory,
         connection: ConnectionId,
         frame: u32,
@@ -399,11 +399,11 @@ mod tests {
         unanswered: Unanswered,
     }
 
-    impl Talk {
-        fn new() -> Talk {
+    impl CountedTalk {
+        fn new() -> CountedTalk {
             let mut memory = Memory::new();
             let connection = memory.conversations.connect();
-            Talk { memory, connection, frame: 0, tree: BTreeMap::new(), unanswered: Unanswered::default() }
+            CountedTalk { memory, connection, frame: 0, tree: BTreeMap::new(), unanswered: Unanswered::default() }
         }
 
         /// Dissects a message, to which the size prefix is added. A response also updates the unanswered requests.
@@ -428,7 +428,7 @@ mod tests {
             let mut tape = Tape::new();
             let summary = dissect(&pdu, Pass::First, &mut self.memory, &mut tape);
             let tally = Tally::of(&summary, self.connection, &bytes, &tape, &self.memory);
-            let Talk { tree, unanswered, .. } = self;
+            let CountedTalk { tree, unanswered, .. } = self;
             unanswered.answer(&tally, &mut |path, count| _ = tree.insert(written(path), count));
             tally
         }
@@ -443,7 +443,7 @@ mod tests {
         }
 
         fn count(&mut self, tally: &Tally) {
-            let Talk { memory, tree, unanswered, .. } = self;
+            let CountedTalk { memory, tree, unanswered, .. } = self;
             tally.count(memory, &mut |path, raised| {
                 for depth in path.len() - raised..path.len() {
                     *tree.entry(written(&path[..=depth])).or_default() += 1;
@@ -453,19 +453,19 @@ mod tests {
         }
 
         /// The rows of a root, including itself.
-        fn rows(&self, root: Label) -> Vec<String> {
+        fn rows(&self, root: RowLabel) -> Vec<String> {
             let rows = self.tree.iter().filter(|(path, _)| path.split('/').next() == Some(&root.to_string()));
             rows.map(|(path, count)| format!("{path} {count}")).collect()
         }
     }
 
-    fn written(path: &[Label]) -> String {
-        path.iter().map(Label::to_string).collect::<Vec<_>>().join("/")
+    fn written(path: &[RowLabel]) -> String {
+        path.iter().map(RowLabel::to_string).collect::<Vec<_>>().join("/")
     }
 
     #[test]
     fn a_request_and_its_answer_count_by_api_and_by_broker() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         let said = [talk.heartbeat(1, 3), talk.beaten(1, 0, true), talk.heartbeat(2, 3), talk.beaten(2, 77, false)];
         said.iter().for_each(|tally| talk.count(tally));
         assert_eq!(said[1].response_to(), Some((63, 1000)));
@@ -501,7 +501,7 @@ mod tests {
 
     #[test]
     fn each_error_counts_once_per_response() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         // DeleteTopics v0 with three topics. Two have the same error.
         talk.say(Side::A, &[&[0, 20, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0; 8]]);
         let refused = |topic: u8, error: u8| [0, 1, topic, 0, error];
@@ -516,7 +516,7 @@ mod tests {
 
     #[test]
     fn a_producer_that_wants_no_response_does_not_wait_for_one() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         // Produce v3 without topics, from client c.
         let produce =
             |id: u8, acks: [u8; 2]| [&[0, 0, 0, 3, 0, 0, 0, id, 0, 1, b'c', 0xff, 0xff][..], &acks, &[0; 8]].concat();
@@ -529,7 +529,7 @@ mod tests {
 
     #[test]
     fn a_long_poll_is_told_apart_from_the_time_of_the_server() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         // Fetch v0 that lets the server wait for a millisecond, which is a thousand frames here. The answer takes one.
         talk.say(Side::A, &[&[0, 1, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0xff; 4], &[0, 0, 0, 1], &[0; 8]]);
         let answer = talk.say(Side::B, &[&[0, 0, 0, 1], &[0; 4]]);
@@ -542,8 +542,8 @@ mod tests {
     const A_BEAT_WAITS: [&str; 2] = ["Requests without response 1", "Requests without response/BrokerHeartbeat 1"];
 
     #[test]
-    fn a_request_is_unanswered_until_its_answer_comes_even_one_that_is_not_counted() {
-        let mut talk = Talk::new();
+    fn a_filtered_response_still_answers_its_request() {
+        let mut talk = CountedTalk::new();
         let asked = talk.heartbeat(1, 3);
         talk.count(&asked);
         assert_eq!(talk.rows(UNANSWERED), A_BEAT_WAITS);
@@ -556,7 +556,7 @@ mod tests {
 
     #[test]
     fn requests_without_captured_server_are_counted_separately() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         talk.memory.conversations.see(talk.connection, Side::A);
         let asked = talk.heartbeat(1, 3);
         talk.count(&asked);
@@ -572,7 +572,7 @@ mod tests {
 
     #[test]
     fn a_response_without_counted_request_changes_nothing() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         let counted = talk.heartbeat(1, 3);
         talk.count(&counted);
         talk.heartbeat(2, 3);
@@ -583,7 +583,7 @@ mod tests {
 
     #[test]
     fn a_waiting_request_can_be_counted_twice() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         let asked = talk.heartbeat(1, 3);
         (0..2).for_each(|_| talk.count(&asked));
         assert_eq!(talk.rows(UNANSWERED), A_BEAT_WAITS);
@@ -591,7 +591,7 @@ mod tests {
 
     #[test]
     fn a_response_without_request_has_no_api() {
-        let mut talk = Talk::new();
+        let mut talk = CountedTalk::new();
         let stray = talk.beaten(9, 0, false);
         talk.count(&stray);
         assert_eq!(talk.rows(MESSAGES), ["Messages 1", "Messages/Responses without request 1"]);
@@ -600,9 +600,9 @@ mod tests {
     #[test]
     fn the_number_of_rows_is_limited() {
         let all = || i16::MIN..=i16::MAX;
-        let apis: HashSet<Label> = all().map(Label::api).collect();
-        let versions: HashSet<Label> = all().map(|version| Label::version(62, version)).collect();
-        let errors: HashSet<Label> = all().map(Label::error).collect();
+        let apis: HashSet<RowLabel> = all().map(RowLabel::api).collect();
+        let versions: HashSet<RowLabel> = all().map(|version| RowLabel::version(62, version)).collect();
+        let errors: HashSet<RowLabel> = all().map(RowLabel::error).collect();
         assert_eq!((apis.len(), versions.len(), errors.len()), (schema::APIS.len() + 1, 5 + 1, 257 + 1));
     }
 

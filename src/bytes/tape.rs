@@ -409,13 +409,13 @@ impl Firsts {
 /// The direct fields of a message or struct, as pairs of event position and `ord`. The content of arrays and structs is
 /// skipped, but tagged fields are included.
 #[derive(Clone, Debug)]
-struct Members<'a> {
+struct DirectFields<'a> {
     events: &'a [Event],
     message: u16,
     at: usize,
 }
 
-impl Iterator for Members<'_> {
+impl Iterator for DirectFields<'_> {
     type Item = (usize, u16);
 
     fn next(&mut self) -> Option<(usize, u16)> {
@@ -512,8 +512,8 @@ impl<'a> View<'a> {
         self.in_order(ord).or_else(|| Some(self.members().find(|(_, of)| *of == ord)?.0))
     }
 
-    fn members(&self) -> Members<'a> {
-        Members { events: self.events, message: self.message, at: 0 }
+    fn members(&self) -> DirectFields<'a> {
+        DirectFields { events: self.events, message: self.message, at: 0 }
     }
 
     /// Whether it is a message with an error code other than 0, or one that tells the client to pause. Most messages refuse nothing, so

@@ -15,9 +15,9 @@ const LARGE: u32 = 10_000;
 
 /// The largest batch of each recent request.
 #[derive(Debug, Default)]
-pub struct Batches(HashMap<ConnectionId, [(PduId, u32); MOST]>);
+pub struct LargestBatches(HashMap<ConnectionId, [(PduId, u32); MOST]>);
 
-impl Batches {
+impl LargestBatches {
     /// Whether a request may contain a large batch.
     pub fn may_matter(message: u16, length: u32) -> bool {
         message == PRODUCE.id && length >= LARGE

@@ -24,7 +24,7 @@ pub fn is_follower(name: &[u8]) -> bool {
 
 /// The client ids of all connections.
 #[derive(Debug, Default)]
-pub struct Clients {
+pub struct ClientIds {
     /// The different ids, and the index of each.
     names: Vec<Box<[u8]>>,
     places: HashMap<Box<[u8]>, u32>,
@@ -34,7 +34,7 @@ pub struct Clients {
     connections: HashMap<(u32, u64), SmallVec<[ConnectionId; MOST_CONNECTIONS]>>,
 }
 
-impl Clients {
+impl ClientIds {
     /// Records the client id of a request from a machine. A damaged one names nobody.
     pub fn record_client_id(&mut self, connection: ConnectionId, request: PduId, name: &[u8], machine: u64) {
         let place = connection.0 as usize;
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn only_the_last_connections_of_a_client_are_kept() {
-        let mut clients = Clients::default();
+        let mut clients = ClientIds::default();
         (0..20).for_each(|id| clients.record_client_id(ConnectionId(id), PduId(id), b"shop", 7));
         let last = clients.connections(ClientName(0), 7);
         assert_eq!((last.len(), last[0]), (MOST_CONNECTIONS, ConnectionId(19)));
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_damaged_client_id_is_not_that_of_the_request_before() {
-        let (mut clients, connection) = (Clients::default(), ConnectionId(0));
+        let (mut clients, connection) = (ClientIds::default(), ConnectionId(0));
         clients.record_client_id(connection, PduId(1), b"shop", 0);
         clients.record_client_id(connection, PduId(2), b"sh\0p", 0);
         clients.record_client_id(connection, PduId(3), b"shop", 0);
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_connection_keeps_its_client_id_until_a_request_has_another() {
-        let mut clients = Clients::default();
+        let mut clients = ClientIds::default();
         let [a, b] = [ConnectionId(0), ConnectionId(2)];
         clients.record_client_id(b, PduId(1), b"shop", 0);
         clients.record_client_id(a, PduId(2), b"admin", 0);

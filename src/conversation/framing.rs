@@ -49,7 +49,7 @@ pub struct Segment<'a> {
 
 /// How certain it is that a PDU starts here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Start {
+enum Certainty {
     /// Certain: a typical request, an expected response, or size prefixes that lead exactly to the end of the segment.
     Sure,
     /// There are too few bytes to decide, or nothing contradicts it.
@@ -143,12 +143,12 @@ impl Flow {
         let begins = match self.framing {
             // Other protocols are shown undecoded, not as an invalid size prefix.
             _ if from_client == Some(false) && !inside && foreign(segment.captured).is_some() => false,
-            Framing::Held if inside => start(segment, from_client, awaited) == Start::Sure,
+            Framing::Held if inside => start(segment, from_client, awaited) == Certainty::Sure,
             Framing::Held if !gap => true,
             // The first size prefix is always shown, even if it is invalid, because it may be an error of the sender.
             Framing::New if has_implausible_size(segment) => true,
-            Framing::Held | Framing::New => start(segment, from_client, awaited) != Start::No,
-            Framing::Lost => start(segment, from_client, awaited) == Start::Sure,
+            Framing::Held | Framing::New => start(segment, from_client, awaited) != Certainty::No,
+            Framing::Lost => start(segment, from_client, awaited) == Certainty::Sure,
         };
         let went_on = if begins { None } else { self.open.and_then(|(_, end)| end).filter(|_| inside) };
         self.framing = Framing::Held;
@@ -194,10 +194,10 @@ fn unfinished_pdu(segment: &Segment, first: u32) -> Option<(u32, Option<u32>)> {
 }
 
 /// How certain it is that a PDU starts with the segment. For the arguments, see [`Flow::advance`].
-fn start(segment: &Segment, from_client: Option<bool>, awaited: impl Fn(i32) -> bool) -> Start {
-    let Some(size) = size_prefix(segment.captured) else { return Start::Possible };
+fn start(segment: &Segment, from_client: Option<bool>, awaited: impl Fn(i32) -> bool) -> Certainty {
+    let Some(size) = size_prefix(segment.captured) else { return Certainty::Possible };
     if has_implausible_size(segment) {
-        return Start::No;
+        return Certainty::No;
     }
     let likeness = match from_client {
         Some(false) => Likeness::None,
@@ -207,11 +207,11 @@ fn start(segment: &Segment, from_client: Option<bool>, awaited: impl Fn(i32) -> 
         && size >= CORRELATION_ID
         && size_prefix(&segment.captured[4..]).is_some_and(|id| awaited(id as i32));
     if is_answer || likeness == Likeness::Strong || ends_with_segment(segment) {
-        Start::Sure
+        Certainty::Sure
     } else if likeness == Likeness::Weak || segment.captured.len() < HEADER_TO_CLIENT_ID as usize {
-        Start::Possible
+        Certainty::Possible
     } else {
-        Start::No
+        Certainty::No
     }
 }
 

@@ -22,7 +22,7 @@ const MAX_PARTITIONS: usize = 1_000_000;
 const MAX_LAGS: usize = 10_000_000;
 
 /// The `ord`s of the fields that name a partition, and of the offset that matters.
-struct Layout {
+struct OffsetFields {
     topics: u16,
     name: u16,
     id: u16,
@@ -31,7 +31,7 @@ struct Layout {
     offset: u16,
 }
 
-const ASKED: Layout = Layout {
+const ASKED: OffsetFields = OffsetFields {
     topics: FETCH_REQUEST.ord("Topics"),
     name: FETCH_REQUEST.ord("Topics.Topic.Topic"),
     id: FETCH_REQUEST.ord("Topics.Topic.TopicId"),
@@ -39,7 +39,7 @@ const ASKED: Layout = Layout {
     number: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.Partition"),
     offset: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.FetchOffset"),
 };
-const ANSWERED: Layout = Layout {
+const ANSWERED: OffsetFields = OffsetFields {
     topics: FETCH_RESPONSE.ord("Responses"),
     name: FETCH_RESPONSE.ord("Responses.Response.Topic"),
     id: FETCH_RESPONSE.ord("Responses.Response.TopicId"),
@@ -52,12 +52,12 @@ const ANSWERED: Layout = Layout {
 const WAITS: [FieldId; 2] = [FETCH_REQUEST.id_of("MaxWaitMs"), SHARE_FETCH_REQUEST.id_of("MaxWaitMs")];
 
 /// A partition, by a hash of its topic, on a connection.
-type Partition = (ConnectionId, u64, i64);
+type PartitionKey = (ConnectionId, u64, i64);
 
 /// The offsets of all readers.
 #[derive(Debug, Default)]
 pub struct Offsets {
-    asked: HashMap<Partition, i64>,
+    asked: HashMap<PartitionKey, i64>,
     /// For each connection up to the last one with Fetch requests: how long the server may wait for new records before it answers, in
     /// milliseconds. Clients do not change this.
     waits: Vec<i32>,
@@ -112,7 +112,7 @@ impl Offsets {
     }
 }
 
-impl Layout {
+impl OffsetFields {
     /// Calls `take` for each partition: with a hash of its topic, its number, and the place and value of the offset.
     fn read(&self, view: &View, hasher: impl BuildHasher, mut take: impl FnMut(u64, i64, u32, i64)) {
         for topic in view.structs(self.topics) {

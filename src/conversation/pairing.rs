@@ -11,8 +11,8 @@ use std::collections::hash_map::Entry;
 use foldhash::{HashMap, HashSet};
 
 pub use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
-use crate::conversation::batches::Batches;
-use crate::conversation::clients::Clients;
+use crate::conversation::batches::LargestBatches;
+use crate::conversation::clients::ClientIds;
 use crate::conversation::follow::Follower;
 use crate::conversation::framing::{Flow, Segment};
 use crate::conversation::recognize::Side;
@@ -108,7 +108,7 @@ const MOST_PIPELINED: u32 = 16;
 
 /// The record of a PDU.
 #[derive(Clone, Copy, Debug)]
-struct Record {
+struct PduRecord {
     time_ns: i64,
     frame: u32,
     /// The request or response that belongs to it, or `NOBODY`.
@@ -127,7 +127,7 @@ const API_VERSIONS: i16 = 18;
 const SEARCHES: u128 = 1 << 3 | 1 << 10 | 1 << 17 | 1 << 18 | 1 << 22 | 1 << 36 | 1 << 60 | 1 << 71 | 1 << 72;
 const NOBODY: u32 = u32::MAX;
 const NO_BROKER: u16 = u16::MAX;
-const _: () = assert!(size_of::<Record>() <= 24);
+const _: () = assert!(size_of::<PduRecord>() <= 24);
 
 /// The state of a connection.
 #[derive(Clone, Copy, Debug, Default)]
@@ -170,7 +170,7 @@ struct Connection {
 #[derive(Debug, Default)]
 pub struct Conversations {
     connections: Vec<Connection>,
-    records: Vec<Record>,
+    records: Vec<PduRecord>,
     /// The first PDU of each frame.
     firsts: Vec<PduId>,
     /// Where the last search in `firsts` ended.
@@ -181,9 +181,9 @@ pub struct Conversations {
     /// Address and port of servers that have answered a request.
     servers: HashSet<(u64, u16)>,
     /// The client ids of requests.
-    pub clients: Clients,
+    pub clients: ClientIds,
     /// The sizes of recent Produce requests.
-    pub batches: Batches,
+    pub batches: LargestBatches,
     /// Whether any client has sent a request that is not in [`SEARCHES`].
     is_any_at_work: bool,
     /// The requests inside Envelope requests.
@@ -464,7 +464,7 @@ impl Conversations {
                 }
             }
         }
-        let mut record = Record {
+        let mut record = PduRecord {
             time_ns: sighting.time_ns,
             frame: sighting.frame,
             partner: NOBODY,

@@ -64,7 +64,7 @@ pub enum Start {
 
 /// The state of a snapshot that is being fetched.
 #[derive(Debug)]
-struct Progress {
+struct Transfer {
     /// The expected position of the next chunk.
     next: i64,
     /// The bytes of the incomplete batch; `None` if it is too large.
@@ -76,7 +76,7 @@ struct Progress {
 /// The snapshots of one capture file.
 #[derive(Debug, Default)]
 pub struct Snapshots {
-    fetches: HashMap<Fetch, Progress>,
+    fetches: HashMap<Fetch, Transfer>,
     starts: HashMap<PduId, Start>,
     /// The number of stored bytes, for responses and incomplete batches.
     kept: usize,
@@ -132,12 +132,12 @@ impl Snapshots {
             self.forget_one();
         }
         let next = position.saturating_add(bytes.len() as i64);
-        self.fetches.insert(fetch, Progress { next, tail, last: (position, bytes.len(), start.clone()) });
+        self.fetches.insert(fetch, Transfer { next, tail, last: (position, bytes.len(), start.clone()) });
         start
     }
 
     /// Keeps the previous state.
-    fn keep_state(&mut self, fetch: Fetch, before: Progress, start: Start) -> Start {
+    fn keep_state(&mut self, fetch: Fetch, before: Transfer, start: Start) -> Start {
         self.kept += before.tail.as_ref().map_or(0, Vec::len);
         self.fetches.insert(fetch, before);
         start

@@ -34,11 +34,11 @@ pub struct TlsSegment {
 
 /// What becomes clear on a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum TlsEvent {
     /// The handshake works.
     Works,
     /// The handshake fails.
-    Fails(Failure),
+    Fails(TlsFailure),
     /// Requests were sent and answered, but nobody could read them.
     Unreadable {
         /// Whether the handshake was captured. Without it, secrets do not help.
@@ -48,9 +48,9 @@ pub enum Event {
 
 /// Why a handshake fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
+pub struct TlsFailure {
     /// The cause.
-    pub cause: Cause,
+    pub cause: TlsCause,
     /// The number of the alert, if it was readable.
     pub alert: Option<u8>,
     /// The refused certificate, if it was readable.
@@ -61,7 +61,7 @@ pub struct Failure {
 
 /// The cause of a failed handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Cause {
+pub enum TlsCause {
     /// The client refuses the server's certificate.
     ServerCertificate,
     /// The server refuses the client's certificate.
@@ -72,9 +72,13 @@ pub enum Cause {
     NothingInCommon,
 }
 
-impl Cause {
-    const ALL: [Cause; 4] =
-        [Cause::ServerCertificate, Cause::ClientCertificate, Cause::NoClientCertificate, Cause::NothingInCommon];
+impl TlsCause {
+    const ALL: [TlsCause; 4] = [
+        TlsCause::ServerCertificate,
+        TlsCause::ClientCertificate,
+        TlsCause::NoClientCertificate,
+        TlsCause::NothingInCommon,
+    ];
 }
 
 /// Alerts that are used here (RFC 8446, 6).
@@ -110,29 +114,31 @@ mod message {
 
 /// A record. The body may be cut off in the capture.
 #[derive(Clone, Copy, Debug)]
-struct Record<'a> {
+struct TlsRecord<'a> {
     kind: u8,
     length: usize,
     body: &'a [u8],
 }
 
-impl<'a> Record<'a> {
+impl<'a> TlsRecord<'a> {
     const HEADER: usize = 5;
     /// The maximum length: 16 KiB of data and 2 KiB for the encryption.
     const MAX_LENGTH: usize = (16 + 2) * 1024;
 
     /// The complete records of a segment. One that continues in the next segment comes again as a whole.
-    fn all(segment: &Segment<'a>) -> impl Iterator<Item = Record<'a>> + use<'a> {
+    fn all(segment: &Segment<'a>) -> impl Iterator<Item = TlsRecord<'a>> + use<'a> {
         let (captured, mut left, mut at) = (segment.captured, segment.length as usize, 0);
         std::iter::from_fn(move || {
-            let &[kind, 3, _, high, low] = captured.get(at..at + Record::HEADER)?.first_chunk()? else { return None };
+            let &[kind, 3, _, high, low] = captured.get(at..at + TlsRecord::HEADER)?.first_chunk()? else {
+                return None;
+            };
             let length = usize::from(u16::from_be_bytes([high, low]));
-            left = left.checked_sub(Record::HEADER + length)?;
-            let start = at + Record::HEADER;
+            left = left.checked_sub(TlsRecord::HEADER + length)?;
+            let start = at + TlsRecord::HEADER;
             at = start + length;
             let body = &captured[start..at.min(captured.len())];
-            let is_one = (kind::CHANGE_CIPHER..=kind::DATA).contains(&kind) && length <= Record::MAX_LENGTH;
-            is_one.then_some(Record { kind, length, body })
+            let is_one = (kind::CHANGE_CIPHER..=kind::DATA).contains(&kind) && length <= TlsRecord::MAX_LENGTH;
+            is_one.then_some(TlsRecord { kind, length, body })
         })
     }
 
@@ -166,7 +172,7 @@ const FINISHED: [usize; 2] = [4 + 32, 4 + 48];
 
 /// The state of a connection.
 #[derive(Debug)]
-enum State {
+enum TlsState {
     New,
     Begun(Box<Handshake>),
     /// Data is exchanged.
@@ -220,13 +226,13 @@ impl Handshake {
         }
     }
 
-    fn hear(&mut self, sender: Side, record: &Record) -> Option<Event> {
+    fn hear(&mut self, sender: Side, record: &TlsRecord) -> Option<TlsEvent> {
         let by_client = sender == self.client;
         let side = sender as usize;
         match record.kind {
             kind::DATA if self.is_1_3 == Some(true) && by_client => self.hear_client(record),
             kind::DATA if self.is_1_3 == Some(true) => self.hear_server(record),
-            kind::DATA => Some(Event::Works),
+            kind::DATA => Some(TlsEvent::Works),
             kind::CHANGE_CIPHER => {
                 self.is_sealed[side] = self.is_1_3 != Some(true);
                 None
@@ -234,7 +240,7 @@ impl Handshake {
             kind::ALERT if !self.is_sealed[side] => self.alerted(by_client, record),
             kind::HANDSHAKE if self.is_sealed[side] => {
                 self.has_finished[side] = true;
-                (self.has_finished == [true; 2]).then_some(Event::Works)
+                (self.has_finished == [true; 2]).then_some(TlsEvent::Works)
             }
             kind::HANDSHAKE => {
                 self.read(sender, record.body, record.length);
@@ -245,65 +251,65 @@ impl Handshake {
     }
 
     /// An encrypted record of the client in TLS 1.3.
-    fn hear_client(&mut self, record: &Record) -> Option<Event> {
+    fn hear_client(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
         match self.shown {
-            SentByClient::Nothing if record.is_alert() => Some(self.fails(Cause::ServerCertificate, None)),
-            SentByClient::Nothing if record.is_finished() => Some(Event::Works),
+            SentByClient::Nothing if record.is_alert() => Some(self.fails(TlsCause::ServerCertificate, None)),
+            SentByClient::Nothing if record.is_finished() => Some(TlsEvent::Works),
             SentByClient::Nothing => {
                 self.shown = if record.is_empty_list() { SentByClient::EmptyList } else { SentByClient::Certificate };
                 None
             }
             // The client says goodbye, so nothing has failed.
-            _ => record.is_alert().then_some(Event::Works),
+            _ => record.is_alert().then_some(TlsEvent::Works),
         }
     }
 
     /// An encrypted record of the server in TLS 1.3.
-    fn hear_server(&mut self, record: &Record) -> Option<Event> {
+    fn hear_server(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
         let goes_on = self.shown != SentByClient::Nothing && (self.is_alerted || !record.is_alert());
         self.is_alerted = self.shown != SentByClient::Nothing;
-        goes_on.then_some(Event::Works)
+        goes_on.then_some(TlsEvent::Works)
     }
 
     /// The connection ends.
-    fn end(&mut self) -> Option<Event> {
+    fn end(&mut self) -> Option<TlsEvent> {
         let cause = self.refused_client()?;
         self.is_alerted.then(|| self.fails(cause, None))
     }
 
     /// Why the server refuses the client, if it has asked for a certificate.
-    const fn refused_client(&self) -> Option<Cause> {
+    const fn refused_client(&self) -> Option<TlsCause> {
         match self.shown {
             SentByClient::Nothing => None,
-            SentByClient::EmptyList => Some(Cause::NoClientCertificate),
-            SentByClient::Certificate => Some(Cause::ClientCertificate),
+            SentByClient::EmptyList => Some(TlsCause::NoClientCertificate),
+            SentByClient::Certificate => Some(TlsCause::ClientCertificate),
         }
     }
 
     /// A readable alert.
-    fn alerted(&mut self, by_client: bool, record: &Record) -> Option<Event> {
+    fn alerted(&mut self, by_client: bool, record: &TlsRecord) -> Option<TlsEvent> {
         const FATAL: u8 = 2;
         let &[FATAL, alert] = record.body else { return None };
         let is_of_choice =
             matches!(alert, alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY);
         let is_of_certificate = alert::is_of_certificate(alert);
         let cause = match (by_client, self.refused_client()) {
-            (true, _) if is_of_certificate => Cause::ServerCertificate,
+            (true, _) if is_of_certificate => TlsCause::ServerCertificate,
             (false, Some(cause)) if is_of_certificate || alert == alert::HANDSHAKE_FAILURE => cause,
-            _ if is_of_choice => Cause::NothingInCommon,
+            _ if is_of_choice => TlsCause::NothingInCommon,
             _ => return None,
         };
         Some(self.fails(cause, Some(alert)))
     }
 
-    fn fails(&mut self, cause: Cause, alert: Option<u8>) -> Event {
+    fn fails(&mut self, cause: TlsCause, alert: Option<u8>) -> TlsEvent {
         let owner = match cause {
-            Cause::ServerCertificate => Some(self.client.other()),
-            Cause::ClientCertificate => Some(self.client),
-            Cause::NoClientCertificate | Cause::NothingInCommon => None,
+            TlsCause::ServerCertificate => Some(self.client.other()),
+            TlsCause::ClientCertificate => Some(self.client),
+            TlsCause::NoClientCertificate | TlsCause::NothingInCommon => None,
         };
         let certificate = owner.and_then(|owner| self.certificates[owner as usize].take());
-        Event::Fails(Failure { cause, alert, certificate, host: self.host.take() })
+        TlsEvent::Fails(TlsFailure { cause, alert, certificate, host: self.host.take() })
     }
 
     /// Reads the handshake messages in a record of this length.
@@ -399,34 +405,34 @@ impl<'a> Rest<'a> {
     }
 }
 
-impl State {
-    fn hear(&mut self, sight: &TlsSegment, record: &Record) -> Option<(Side, Event)> {
+impl TlsState {
+    fn hear(&mut self, sight: &TlsSegment, record: &TlsRecord) -> Option<(Side, TlsEvent)> {
         let TlsSegment { sender, is_readable, .. } = *sight;
-        if matches!(self, State::New) {
+        if matches!(self, TlsState::New) {
             let is_hello = record.kind == kind::HANDSHAKE && record.body.first() == Some(&message::CLIENT_HELLO);
             *self = match sight.client {
-                _ if is_hello => State::Begun(Box::new(Handshake::new(sender))),
-                Some(client) => State::Open { client, has_start: false, has_asked: false },
-                None => State::Done,
+                _ if is_hello => TlsState::Begun(Box::new(Handshake::new(sender))),
+                Some(client) => TlsState::Open { client, has_start: false, has_asked: false },
+                None => TlsState::Done,
             };
         }
         match self {
-            State::Begun(handshake) => {
+            TlsState::Begun(handshake) => {
                 let (client, event) = (handshake.client, handshake.hear(sender, record)?);
                 *self = match event {
-                    Event::Works => State::Open { client, has_start: true, has_asked: false },
-                    _ => State::Done,
+                    TlsEvent::Works => TlsState::Open { client, has_start: true, has_asked: false },
+                    _ => TlsState::Done,
                 };
                 Some((client, event))
             }
             // Sides that only say goodbye have no messages that could be read.
-            State::Open { client, has_start, has_asked } if record.kind == kind::DATA && !record.is_alert() => {
+            TlsState::Open { client, has_start, has_asked } if record.kind == kind::DATA && !record.is_alert() => {
                 let (client, has_start, is_answered) = (*client, *has_start, *has_asked && sender != *client);
                 *has_asked |= sender == client;
                 if is_readable || is_answered {
-                    *self = State::Done;
+                    *self = TlsState::Done;
                 }
-                (is_answered && !is_readable).then_some((client, Event::Unreadable { has_start }))
+                (is_answered && !is_readable).then_some((client, TlsEvent::Unreadable { has_start }))
             }
             _ => None,
         }
@@ -460,10 +466,10 @@ pub struct RepetitionId(u32);
 
 /// What a [`Repetition`] is about: a cause, or encrypted connections without secrets (`None`). The causes that only a client can
 /// remove are counted for each client.
-type Subject = (SocketAddr, Option<Cause>, Option<IpAddr>);
+type RepetitionKey = (SocketAddr, Option<TlsCause>, Option<IpAddr>);
 
-fn subject(server: SocketAddr, client: IpAddr, cause: Option<Cause>) -> Subject {
-    let is_of_client = matches!(cause, Some(Cause::ClientCertificate | Cause::NoClientCertificate));
+fn subject(server: SocketAddr, client: IpAddr, cause: Option<TlsCause>) -> RepetitionKey {
+    let is_of_client = matches!(cause, Some(TlsCause::ClientCertificate | TlsCause::NoClientCertificate));
     (server, cause, is_of_client.then_some(client))
 }
 
@@ -473,9 +479,9 @@ const MAX: usize = 100_000;
 /// All TLS connections of a capture to the ports of Kafka.
 #[derive(Debug, Default)]
 pub struct Handshakes {
-    connections: HashMap<ConnectionId, State>,
+    connections: HashMap<ConnectionId, TlsState>,
     repetitions: Vec<Repetition>,
-    numbers: HashMap<Subject, RepetitionId>,
+    numbers: HashMap<RepetitionKey, RepetitionId>,
     has_unreadable: bool,
     /// How many handshakes of a client with a server have failed in a row.
     in_a_row: HashMap<(SocketAddr, IpAddr), u32>,
@@ -483,25 +489,25 @@ pub struct Handshakes {
 
 impl Handshakes {
     /// Reads the records of a segment that begins with one. Returns what becomes clear, and the client.
-    pub fn read(&mut self, sight: &TlsSegment, segment: &Segment) -> Option<(Side, Event)> {
+    pub fn read(&mut self, sight: &TlsSegment, segment: &Segment) -> Option<(Side, TlsEvent)> {
         if self.connections.len() >= MAX && !self.connections.contains_key(&sight.connection) {
             return None;
         }
-        let state = self.connections.entry(sight.connection).or_insert(State::New);
+        let state = self.connections.entry(sight.connection).or_insert(TlsState::New);
         // A segment never has two events: after a handshake, both sides have to send something.
-        Record::all(segment).filter_map(|record| state.hear(sight, &record)).last()
+        TlsRecord::all(segment).filter_map(|record| state.hear(sight, &record)).last()
     }
 
     /// Whether more records of a connection could tell something.
     pub fn needs(&self, connection: ConnectionId) -> bool {
-        !matches!(self.connections.get(&connection), None | Some(State::Done))
+        !matches!(self.connections.get(&connection), None | Some(TlsState::Done))
     }
 
     /// A connection ends. Returns what becomes clear, and the client.
-    pub fn end(&mut self, connection: ConnectionId) -> Option<(Side, Event)> {
+    pub fn end(&mut self, connection: ConnectionId) -> Option<(Side, TlsEvent)> {
         let state = self.connections.get_mut(&connection)?;
-        match std::mem::replace(state, State::Done) {
-            State::Begun(mut handshake) => handshake.end().map(|event| (handshake.client, event)),
+        match std::mem::replace(state, TlsState::Done) {
+            TlsState::Begun(mut handshake) => handshake.end().map(|event| (handshake.client, event)),
             _ => None,
         }
     }
@@ -511,7 +517,7 @@ impl Handshakes {
         if self.in_a_row.remove(&(server, client)).is_none() {
             return;
         }
-        for cause in Cause::ALL {
+        for cause in TlsCause::ALL {
             let id = self.numbers.get(&subject(server, client, Some(cause)));
             let repetition = id.and_then(|id| self.repetitions.get_mut(id.0 as usize));
             if let Some(repetition) = repetition.filter(|repetition| repetition.last_client == client) {
@@ -526,7 +532,7 @@ impl Handshakes {
         &mut self,
         server: SocketAddr,
         client: IpAddr,
-        cause: Option<Cause>,
+        cause: Option<TlsCause>,
         at: Sighting,
     ) -> Option<(RepetitionId, u32)> {
         self.has_unreadable |= cause.is_none();
@@ -633,7 +639,7 @@ mod tests {
     }
 
     /// What becomes clear after the hellos: with these segments, and at the end of the connection.
-    fn after_hellos(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<Event> {
+    fn after_hellos(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<TlsEvent> {
         let mut all = Handshakes::default();
         let hellos = [(CLIENT, client_hello()), (SERVER, server_hello(is_1_3))];
         let read = |(sender, bytes): &(Side, Vec<u8>)| all.read(&sight(*sender, false), &segment(bytes));
@@ -643,9 +649,9 @@ mod tests {
         news.into_iter().map(|(_, event)| event).collect()
     }
 
-    fn causes(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<Option<Cause>> {
+    fn causes(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<Option<TlsCause>> {
         let cause = |event| match event {
-            Event::Fails(failure) => Some(failure.cause),
+            TlsEvent::Fails(failure) => Some(failure.cause),
             _ => None,
         };
         after_hellos(is_1_3, segments).into_iter().map(cause).collect()
@@ -655,12 +661,16 @@ mod tests {
     fn a_client_that_refuses_the_certificate_sends_an_alert_first() {
         let flight = (SERVER, sealed(1327));
         for alert in [19, 35] {
-            let failure =
-                Failure { cause: Cause::ServerCertificate, alert: None, certificate: None, host: Some("host".into()) };
-            assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]), [Event::Fails(failure)]);
+            let failure = TlsFailure {
+                cause: TlsCause::ServerCertificate,
+                alert: None,
+                certificate: None,
+                host: Some("host".into()),
+            };
+            assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]), [TlsEvent::Fails(failure)]);
         }
-        assert_eq!(causes(true, &[flight.clone(), (CLIENT, fatal(45))]), [Some(Cause::ServerCertificate)]);
-        assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]), [Event::Works]);
+        assert_eq!(causes(true, &[flight.clone(), (CLIENT, fatal(45))]), [Some(TlsCause::ServerCertificate)]);
+        assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]), [TlsEvent::Works]);
         assert_eq!(after_hellos(true, &[flight]), [], "a probe that leaves");
     }
 
@@ -672,9 +682,9 @@ mod tests {
         };
         let alert = (SERVER, sealed(35));
         for empty in [25, 41, 61, 93] {
-            assert_eq!(after(empty, std::slice::from_ref(&alert)), [Some(Cause::NoClientCertificate)]);
+            assert_eq!(after(empty, std::slice::from_ref(&alert)), [Some(TlsCause::NoClientCertificate)]);
         }
-        assert_eq!(after(900, &[(CLIENT, sealed(86)), alert.clone()]), [Some(Cause::ClientCertificate)]);
+        assert_eq!(after(900, &[(CLIENT, sealed(86)), alert.clone()]), [Some(TlsCause::ClientCertificate)]);
         assert_eq!(after(900, &[alert.clone(), (SERVER, sealed(200))]), [None], "a short answer");
         assert_eq!(after(900, &[(SERVER, sealed(200)), alert.clone()]), [None], "it ends later");
         assert_eq!(after(93, &[(CLIENT, sealed(35)), alert]), [None], "the client ends it");
@@ -687,11 +697,11 @@ mod tests {
         let finished =
             |sender| (sender, [record(kind::CHANGE_CIPHER, &[1]), record(kind::HANDSHAKE, &[7; 40])].concat());
         let refused = |shown: &[u8], alert| causes(false, &[(CLIENT, shown.to_vec()), (SERVER, fatal(alert))]);
-        assert_eq!(refused(&empty, 42), [Some(Cause::NoClientCertificate)]);
-        assert_eq!(refused(&full, 48), [Some(Cause::ClientCertificate)]);
-        assert_eq!(causes(false, &[(SERVER, full), (CLIENT, fatal(46))]), [Some(Cause::ServerCertificate)]);
-        assert_eq!(causes(false, &[(SERVER, fatal(40))]), [Some(Cause::NothingInCommon)]);
-        assert_eq!(after_hellos(false, &[finished(CLIENT), finished(SERVER)]), [Event::Works]);
+        assert_eq!(refused(&empty, 42), [Some(TlsCause::NoClientCertificate)]);
+        assert_eq!(refused(&full, 48), [Some(TlsCause::ClientCertificate)]);
+        assert_eq!(causes(false, &[(SERVER, full), (CLIENT, fatal(46))]), [Some(TlsCause::ServerCertificate)]);
+        assert_eq!(causes(false, &[(SERVER, fatal(40))]), [Some(TlsCause::NothingInCommon)]);
+        assert_eq!(after_hellos(false, &[finished(CLIENT), finished(SERVER)]), [TlsEvent::Works]);
         assert_eq!(after_hellos(false, &[(CLIENT, record(kind::ALERT, &[1, 0]))]), [], "it says goodbye");
     }
 
@@ -703,12 +713,12 @@ mod tests {
             let read = |(sender, bytes): &(Side, Vec<u8>)| all.read(&sight(*sender, is_readable), &segment(bytes));
             segments.iter().filter_map(read).map(|(_, event)| event).next()
         };
-        let unreadable = |has_start| Some(Event::Unreadable { has_start });
+        let unreadable = |has_start| Some(TlsEvent::Unreadable { has_start });
         assert_eq!(last(&[request.clone(), answer.clone()], false), unreadable(false));
         assert_eq!(last(&[request, answer.clone()], true), None);
         assert_eq!(last(&[(CLIENT, bye), answer], false), None);
         let works = [(SERVER, sealed(1327)), (CLIENT, sealed(53)), (CLIENT, sealed(200)), (SERVER, sealed(300))];
-        assert_eq!(after_hellos(true, &works), [Event::Works, Event::Unreadable { has_start: true }]);
+        assert_eq!(after_hellos(true, &works), [TlsEvent::Works, TlsEvent::Unreadable { has_start: true }]);
     }
 
     #[test]
@@ -717,7 +727,7 @@ mod tests {
         let (first, rest) = hello[5..].split_at(40);
         let split = [record(kind::HANDSHAKE, first), record(kind::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat())];
         let mut handshake = Handshake::new(CLIENT);
-        for record in Record::all(&segment(&split.concat())) {
+        for record in TlsRecord::all(&segment(&split.concat())) {
             assert_eq!(handshake.hear(CLIENT, &record), None);
         }
         assert_eq!(handshake.continues, [0; 2]);
@@ -748,7 +758,8 @@ mod tests {
             if works {
                 all.record_success(server, client);
             }
-            let (id, in_a_row) = all.count(server, client, Some(Cause::ServerCertificate), at).expect("there is room");
+            let (id, in_a_row) =
+                all.count(server, client, Some(TlsCause::ServerCertificate), at).expect("there is room");
             (in_a_row, all.repetition(id).map(|repetition| (repetition.count, repetition.client)))
         };
         assert_eq!(fail(one, false), (1, Some((1, Some(one)))));

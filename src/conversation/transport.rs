@@ -1,8 +1,8 @@
 //! What TCP reveals about connections besides their data: failed connection attempts, and which side closes a connection.
 //!
 //! The facts come from Wireshark's TCP analysis: the bits of `tcp.completeness`, which tell what has been seen of a connection,
-//! and the number of bytes that each side has sent. A [`TcpFrame`] is that state after a frame, and an [`Event`] is what the frame
-//! has changed. Events of the same kind and server form a [`Series`], because a broker may try to connect twice per second, but
+//! and the number of bytes that each side has sent. A [`TcpFrame`] is that state after a frame, and a [`TcpEvent`] is what the frame
+//! has changed. Events of the same kind and server form a [`TcpSeries`], because a broker may try to connect twice per second, but
 //! the cause should be reported only once.
 //!
 //! Only servers that may be controllers count: those that have answered like one, those on a port that the user has configured,
@@ -93,7 +93,7 @@ pub enum NextInLogin {
 
 /// What has changed with a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum TcpEvent {
     /// The client tries to open the connection.
     Asked {
         /// Whether this is a repeated SYN.
@@ -111,7 +111,7 @@ pub enum Event {
 
 /// A problem that can occur repeatedly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum TcpTrouble {
     /// The server refuses connections.
     Refused,
     /// Connection attempts are not answered.
@@ -122,7 +122,7 @@ pub enum Trouble {
     ClosesAtOnce,
     /// The client gives up, because the server does not answer.
     Silent,
-    /// The same as [`Trouble::Closes`], but the client uses TLS.
+    /// The same as [`TcpTrouble::Closes`], but the client uses TLS.
     Tls,
     /// The client gives up, since the server does not answer its SASL login.
     LoginSilent,
@@ -163,31 +163,31 @@ pub enum ClientTrouble {
 }
 
 /// The number of kinds of trouble.
-const TROUBLES: usize = Trouble::OfClient(ClientTrouble::UsedOnce).place() + 1;
+const TROUBLES: usize = TcpTrouble::OfClient(ClientTrouble::UsedOnce).place() + 1;
 
 /// The troubles that are over when the server accepts a connection.
-const UNREACHED: [Trouble; 5] = [
-    Trouble::Refused,
-    Trouble::Unanswered,
-    Trouble::OfClient(ClientTrouble::Refused),
-    Trouble::OfClient(ClientTrouble::Unanswered),
-    Trouble::OfClient(ClientTrouble::NoBroker),
+const UNREACHED: [TcpTrouble; 5] = [
+    TcpTrouble::Refused,
+    TcpTrouble::Unanswered,
+    TcpTrouble::OfClient(ClientTrouble::Refused),
+    TcpTrouble::OfClient(ClientTrouble::Unanswered),
+    TcpTrouble::OfClient(ClientTrouble::NoBroker),
 ];
 
-impl Trouble {
+impl TcpTrouble {
     /// Its place in [`Server::series`].
     const fn place(self) -> usize {
         match self {
-            Trouble::Refused => 0,
-            Trouble::Unanswered => 1,
-            Trouble::Closes => 2,
-            Trouble::Silent => 3,
-            Trouble::Tls => 4,
-            Trouble::LoginSilent => 5,
-            Trouble::LoginCut => 6,
-            Trouble::LoginLeft => 7,
-            Trouble::ClosesAtOnce => 8,
-            Trouble::OfClient(trouble) => 9 + trouble as usize,
+            TcpTrouble::Refused => 0,
+            TcpTrouble::Unanswered => 1,
+            TcpTrouble::Closes => 2,
+            TcpTrouble::Silent => 3,
+            TcpTrouble::Tls => 4,
+            TcpTrouble::LoginSilent => 5,
+            TcpTrouble::LoginCut => 6,
+            TcpTrouble::LoginLeft => 7,
+            TcpTrouble::ClosesAtOnce => 8,
+            TcpTrouble::OfClient(trouble) => 9 + trouble as usize,
         }
     }
 }
@@ -234,9 +234,9 @@ fn is_near(port: u16, controllers: u16) -> bool {
 
 /// Consecutive events of the same kind and server.
 #[derive(Clone, Copy, Debug)]
-pub struct Series {
+pub struct TcpSeries {
     /// The kind of problem.
-    pub trouble: Trouble,
+    pub trouble: TcpTrouble,
     /// The server.
     pub server: SocketAddr,
     /// Why the server may be a controller.
@@ -257,7 +257,7 @@ pub struct Series {
     told: [bool; 2],
 }
 
-impl Series {
+impl TcpSeries {
     /// The number of events, and the time from the first to the last in nanoseconds.
     pub const fn extent(&self) -> (u32, i64) {
         (self.count, self.last.time_ns - self.first.time_ns)
@@ -318,7 +318,7 @@ pub struct Transport {
     /// The last two servers that answered like controllers, the newest first, and when. Two are enough to know when any server
     /// other than a given one has last answered.
     answering: [Option<(SocketAddr, i64)>; 2],
-    series: Vec<Series>,
+    series: Vec<TcpSeries>,
     /// What the records of TLS reveal.
     pub handshakes: Handshakes,
 }
@@ -349,7 +349,7 @@ impl Transport {
         self.answering[0] = Some((address, time_ns));
         if let Some(known) = self.server_mut(address) {
             (known.is_controller, known.is_plain, known.is_up) = (true, known.is_plain | is_plain, true);
-            known.series[Trouble::Silent.place()] = None;
+            known.series[TcpTrouble::Silent.place()] = None;
         }
     }
 
@@ -358,7 +358,7 @@ impl Transport {
         let Some(address) = self.ends.get(&connection).map(|ends| ends[server as usize]) else { return };
         if let Some(known) = self.server_mut(address) {
             (known.is_kafka, known.is_plain, known.is_up) = (true, known.is_plain | is_plain, true);
-            let silences = [ClientTrouble::Hangs, ClientTrouble::Lost].map(Trouble::OfClient);
+            let silences = [ClientTrouble::Hangs, ClientTrouble::Lost].map(TcpTrouble::OfClient);
             UNREACHED.iter().chain(&silences).for_each(|trouble| known.series[trouble.place()] = None);
         }
     }
@@ -378,15 +378,15 @@ impl Transport {
     pub fn see(
         &mut self,
         sight: &TcpFrame,
-        explain: impl FnOnce(Event) -> Option<ClientTrouble>,
-    ) -> (Option<Event>, Option<SeriesId>) {
+        explain: impl FnOnce(TcpEvent) -> Option<ClientTrouble>,
+    ) -> (Option<TcpEvent>, Option<SeriesId>) {
         let event = self.event(sight);
         let server = sight.server().and_then(|server| self.servers.get(&server));
         let is_controller = server.is_some_and(|server| server.is_controller);
         let is_meant = |trouble: &ClientTrouble| !is_controller || *trouble == ClientTrouble::OnlySmall;
         match event {
-            Some(Event::Accepted) => self.record_accepted(sight),
-            Some(Event::Refused | Event::Asked { again: true }) => self.record_down(sight),
+            Some(TcpEvent::Accepted) => self.record_accepted(sight),
+            Some(TcpEvent::Refused | TcpEvent::Asked { again: true }) => self.record_down(sight),
             _ => {}
         }
         let series = event.and_then(|event| match explain(event).filter(is_meant) {
@@ -397,7 +397,7 @@ impl Transport {
     }
 
     /// A series.
-    pub fn series(&self, id: SeriesId) -> Option<&Series> {
+    pub fn series(&self, id: SeriesId) -> Option<&TcpSeries> {
         self.series.get(id.0 as usize)
     }
 
@@ -409,7 +409,7 @@ impl Transport {
 
     /// Whether another server has answered like a controller since the series started, and within `lately_ns` before its last
     /// event.
-    pub fn another_answers(&self, series: &Series, lately_ns: i64) -> bool {
+    pub fn another_answers(&self, series: &TcpSeries, lately_ns: i64) -> bool {
         let since_ns = series.first.time_ns.max(series.last.time_ns - lately_ns);
         self.answering.iter().flatten().any(|(address, ns)| *address != series.server && *ns > since_ns)
     }
@@ -423,11 +423,11 @@ impl Transport {
         let Some(server) = self.servers.get(&series.server) else { return false };
         let is_recent = now_ns - series.last.time_ns < PAUSE_NS / 2;
         match series.trouble {
-            trouble if UNREACHED.contains(&trouble) || matches!(trouble, Trouble::OfClient(Hangs | Lost)) => {
+            trouble if UNREACHED.contains(&trouble) || matches!(trouble, TcpTrouble::OfClient(Hangs | Lost)) => {
                 server.series[trouble.place()] == Some(id)
             }
-            Trouble::OfClient(Dropped | TooLarge | TooOld | UsedOnce) => true,
-            Trouble::OfClient(NoLogin) | Trouble::Tls => is_recent || server.accepted_frame <= series.last.frame,
+            TcpTrouble::OfClient(Dropped | TooLarge | TooOld | UsedOnce) => true,
+            TcpTrouble::OfClient(NoLogin) | TcpTrouble::Tls => is_recent || server.accepted_frame <= series.last.frame,
             _ => is_recent,
         }
     }
@@ -440,16 +440,16 @@ impl Transport {
 
     /// Whether only small packets reach a server, or come from it.
     pub fn carries_only_small(&self, server: SocketAddr) -> bool {
-        self.current(server, Trouble::OfClient(ClientTrouble::OnlySmall)).is_some_and(|series| series.is_reached)
+        self.current(server, TcpTrouble::OfClient(ClientTrouble::OnlySmall)).is_some_and(|series| series.is_reached)
     }
 
     /// The last series of a server with this trouble, unless it is over.
-    fn current(&self, server: SocketAddr, trouble: Trouble) -> Option<&Series> {
+    fn current(&self, server: SocketAddr, trouble: TcpTrouble) -> Option<&TcpSeries> {
         self.series(self.servers.get(&server)?.series[trouble.place()]?)
     }
 
     /// Whether all connections that a server has accepted have this trouble.
-    pub fn always_fails(&self, series: &Series) -> bool {
+    pub fn always_fails(&self, series: &TcpSeries) -> bool {
         self.servers.get(&series.server).is_some_and(|server| server.accepted <= series.count)
     }
 
@@ -459,7 +459,7 @@ impl Transport {
     }
 
     /// How long a server has failed although there were controllers, or how long there have been none.
-    pub fn failing_ns(&self, series: &Series) -> i64 {
+    pub fn failing_ns(&self, series: &TcpSeries) -> i64 {
         series.last.time_ns - series.first.time_ns.max(self.controllers_since_ns.unwrap_or(i64::MIN))
     }
 
@@ -480,7 +480,7 @@ impl Transport {
     }
 
     /// What has changed with a frame.
-    fn event(&mut self, sight: &TcpFrame) -> Option<Event> {
+    fn event(&mut self, sight: &TcpFrame) -> Option<TcpEvent> {
         let place = sight.stream as usize;
         if self.streams.len() <= place {
             self.streams.resize(place + 1, 0);
@@ -495,15 +495,15 @@ impl Transport {
             let time_ns = sight.sighting.time_ns;
             let last = self.last_syn.replace((sight.stream, time_ns));
             let is_copy = last.is_some_and(|(of, last_ns)| of == sight.stream && time_ns - last_ns < COPY_NS);
-            by_client.then_some(Event::Asked { again: before == seen::SYN && !is_copy })
+            by_client.then_some(TcpEvent::Asked { again: before == seen::SYN && !is_copy })
         } else if new & seen::SYN_ACK != 0 && sight.bits & seen::SYN != 0 {
-            Some(Event::Accepted)
+            Some(TcpEvent::Accepted)
         } else if new & seen::RST != 0 && is_open && sight.bits & seen::DATA == 0 {
-            (!by_client).then_some(Event::Refused)
+            (!by_client).then_some(TcpEvent::Refused)
         } else if new == 0 && by_client && sight.lost[sight.sender as usize] > 0 {
-            Some(Event::Repeats)
+            Some(TcpEvent::Repeats)
         } else {
-            (new & (seen::FIN | seen::RST) != 0 && before & (seen::FIN | seen::RST) == 0).then_some(Event::Closed)
+            (new & (seen::FIN | seen::RST) != 0 && before & (seen::FIN | seen::RST) == 0).then_some(TcpEvent::Closed)
         }
     }
 
@@ -519,16 +519,16 @@ impl Transport {
     /// A server does not accept a connection. So it has lost its idle ones itself, and nothing in between has dropped them.
     fn record_down(&mut self, sight: &TcpFrame) {
         if let Some(server) = sight.server().and_then(|server| self.servers.get_mut(&server)) {
-            server.series[Trouble::OfClient(ClientTrouble::Dropped).place()] = None;
+            server.series[TcpTrouble::OfClient(ClientTrouble::Dropped).place()] = None;
         }
     }
 
     /// Updates the state of the server, and adds a problem to its series.
-    fn count(&mut self, event: Event, sight: &TcpFrame) -> Option<SeriesId> {
+    fn count(&mut self, event: TcpEvent, sight: &TcpFrame) -> Option<SeriesId> {
         // Without the start of a connection, nobody knows what the server has said on it.
         let client = sight.client.filter(|_| sight.bits & (seen::SYN | seen::SYN_ACK) != 0)?;
         let address = sight.server()?;
-        let is_tls = event == Event::Closed && self.tls.remove(&sight.stream).is_some();
+        let is_tls = event == TcpEvent::Closed && self.tls.remove(&sight.stream).is_some();
         let is_tls_to_kafka = is_tls && is_of_examples(address.port());
         let of_login = sight.login.map(|_| ServerKind::Login);
         let is_kafka = sight.asks_versions || self.servers.get(&address).is_some_and(|known| known.is_kafka);
@@ -541,23 +541,25 @@ impl Transport {
             return None;
         }
         let server = self.server_mut(address)?;
-        if event == Event::Accepted && !server.is_up {
+        if event == TcpEvent::Accepted && !server.is_up {
             self.record_accepted(sight);
         }
         let trouble = trouble(event, sight, client, is_tls)?;
         // Some clients ask for the versions only on their first connection.
-        let no_login = Trouble::OfClient(ClientTrouble::NoLogin);
-        let is_recent = |series: &Series| sight.sighting.time_ns - series.last.time_ns <= PAUSE_NS;
-        if trouble == Trouble::Closes && sight.is_kafka && self.current(address, no_login).is_some_and(is_recent) {
+        let no_login = TcpTrouble::OfClient(ClientTrouble::NoLogin);
+        let is_recent = |series: &TcpSeries| sight.sighting.time_ns - series.last.time_ns <= PAUSE_NS;
+        if trouble == TcpTrouble::Closes && sight.is_kafka && self.current(address, no_login).is_some_and(is_recent) {
             return self.add(no_login, address, ServerKind::Kafka, sight);
         }
         // Other programs may use such a port, so only refused connections count.
         let may_be_meant = match (standing, trouble) {
             // That a broker is restarted or slow is no problem of its clients' configuration.
-            (ServerKind::Kafka, trouble) => matches!(trouble, Trouble::Closes | Trouble::ClosesAtOnce | Trouble::Tls),
-            (ServerKind::Controller | ServerKind::Port | ServerKind::Login, _) | (_, Trouble::Refused) => true,
+            (ServerKind::Kafka, trouble) => {
+                matches!(trouble, TcpTrouble::Closes | TcpTrouble::ClosesAtOnce | TcpTrouble::Tls)
+            }
+            (ServerKind::Controller | ServerKind::Port | ServerKind::Login, _) | (_, TcpTrouble::Refused) => true,
             (ServerKind::Beside(known), _) => is_near(address.port(), known),
-            (ServerKind::Custom, trouble) => trouble == Trouble::Tls && is_tls_to_kafka,
+            (ServerKind::Custom, trouble) => trouble == TcpTrouble::Tls && is_tls_to_kafka,
         };
         may_be_meant.then(|| self.add(trouble, address, standing, sight))?
     }
@@ -566,7 +568,7 @@ impl Transport {
     fn add_of_client(&mut self, trouble: ClientTrouble, sight: &TcpFrame) -> Option<SeriesId> {
         let address = sight.server()?;
         self.server_mut(address)?;
-        self.add(Trouble::OfClient(trouble), address, ServerKind::Kafka, sight)
+        self.add(TcpTrouble::OfClient(trouble), address, ServerKind::Kafka, sight)
     }
 
     /// Why a server may be a controller, if it may. Port 9092 and the like are ignored, because brokers use them.
@@ -595,7 +597,7 @@ impl Transport {
     /// Adds an event to the current series, or starts a new one.
     fn add(
         &mut self,
-        trouble: Trouble,
+        trouble: TcpTrouble,
         server: SocketAddr,
         standing: ServerKind,
         sight: &TcpFrame,
@@ -605,9 +607,9 @@ impl Transport {
         let place = &mut known.series[trouble.place()];
         let open = place.and_then(|id| self.series.get_mut(id.0 as usize));
         let pause_ns = match trouble {
-            Trouble::Refused => REFUSED_PAUSE_NS,
+            TcpTrouble::Refused => REFUSED_PAUSE_NS,
             // Connections are dropped after minutes or hours.
-            Trouble::OfClient(ClientTrouble::Dropped) => i64::MAX,
+            TcpTrouble::OfClient(ClientTrouble::Dropped) => i64::MAX,
             _ => PAUSE_NS,
         };
         if let Some(open) = open.filter(|open| last.time_ns - open.last.time_ns <= pause_ns) {
@@ -621,31 +623,42 @@ impl Transport {
         *place = Some(SeriesId(self.series.len() as u32));
         let (was_up, told) = (known.is_up, [false; 2]);
         let (first, count, is_reached) = (last, 1, false);
-        self.series.push(Series { trouble, server, standing, was_up, first, last, count, is_kafka, is_reached, told });
+        self.series.push(TcpSeries {
+            trouble,
+            server,
+            standing,
+            was_up,
+            first,
+            last,
+            count,
+            is_kafka,
+            is_reached,
+            told,
+        });
         *place
     }
 }
 
 /// The kind of problem that an event indicates. A side that has sent at most one byte (the FIN counts as one) has not said
 /// anything.
-fn trouble(event: Event, sight: &TcpFrame, client: Side, is_tls: bool) -> Option<Trouble> {
+fn trouble(event: TcpEvent, sight: &TcpFrame, client: Side, is_tls: bool) -> Option<TcpTrouble> {
     let [said_by_client, said_by_server] =
         [sight.sent[client as usize], sight.sent[1 - client as usize]].map(|sent| sent.map(|bytes| bytes > 1));
     match event {
-        Event::Refused => Some(Trouble::Refused),
-        Event::Asked { again: true } => Some(Trouble::Unanswered),
-        Event::Closed if sight.login.is_some() => Some(match sight.login {
-            Some(NextInLogin::Server) if sight.sender == client => Trouble::LoginSilent,
-            Some(NextInLogin::Server) => Trouble::LoginCut,
-            _ => Trouble::LoginLeft,
+        TcpEvent::Refused => Some(TcpTrouble::Refused),
+        TcpEvent::Asked { again: true } => Some(TcpTrouble::Unanswered),
+        TcpEvent::Closed if sight.login.is_some() => Some(match sight.login {
+            Some(NextInLogin::Server) if sight.sender == client => TcpTrouble::LoginSilent,
+            Some(NextInLogin::Server) => TcpTrouble::LoginCut,
+            _ => TcpTrouble::LoginLeft,
         }),
-        Event::Closed if sight.sender != client && sight.is_greeted => Some(Trouble::Closes),
-        Event::Closed if said_by_client == Some(true) && said_by_server == Some(false) => {
+        TcpEvent::Closed if sight.sender != client && sight.is_greeted => Some(TcpTrouble::Closes),
+        TcpEvent::Closed if said_by_client == Some(true) && said_by_server == Some(false) => {
             Some(match sight.sender == client {
-                true => Trouble::Silent,
-                false if is_tls => Trouble::Tls,
-                false if sight.asks_versions => Trouble::ClosesAtOnce,
-                false => Trouble::Closes,
+                true => TcpTrouble::Silent,
+                false if is_tls => TcpTrouble::Tls,
+                false if sight.asks_versions => TcpTrouble::ClosesAtOnce,
+                false => TcpTrouble::Closes,
             })
         }
         _ => None,
@@ -660,7 +673,7 @@ mod tests {
     const SERVER: Side = Side::A;
 
     /// What is seen of connections to one server.
-    struct Watch {
+    struct OneServer {
         transport: Transport,
         server: SocketAddr,
         frame: u32,
@@ -669,13 +682,13 @@ mod tests {
         time_ns: Option<i64>,
     }
 
-    impl Watch {
-        fn of(server: &str) -> Watch {
+    impl OneServer {
+        fn of(server: &str) -> OneServer {
             let server = server.parse().expect("an address");
-            Watch { transport: Transport::default(), server, frame: 0, login: None, time_ns: None }
+            OneServer { transport: Transport::default(), server, frame: 0, login: None, time_ns: None }
         }
 
-        fn see(&mut self, stream: u32, bits: u8, sender: Side, said: [u32; 2]) -> (Option<Event>, Option<SeriesId>) {
+        fn see(&mut self, stream: u32, bits: u8, sender: Side, said: [u32; 2]) -> (Option<TcpEvent>, Option<SeriesId>) {
             self.frame += 1;
             let client: SocketAddr = "10.0.0.9:40000".parse().expect("an address");
             let time_ns = self.time_ns.unwrap_or(i64::from(self.frame) * 1_000_000_000);
@@ -704,22 +717,22 @@ mod tests {
 
     #[test]
     fn refusals_of_one_server_are_a_series_until_it_accepts() {
-        let mut watch = Watch::of("10.0.0.1:9093");
-        let refused = |watch: &mut Watch, stream| {
-            assert_eq!(watch.see(stream, seen::SYN, CLIENT, [0; 2]), (Some(Event::Asked { again: false }), None));
+        let mut watch = OneServer::of("10.0.0.1:9093");
+        let refused = |watch: &mut OneServer, stream| {
+            assert_eq!(watch.see(stream, seen::SYN, CLIENT, [0; 2]), (Some(TcpEvent::Asked { again: false }), None));
             watch.see(stream, seen::SYN | seen::RST, SERVER, [0; 2])
         };
         assert_eq!([0, 1].map(|stream| refused(&mut watch, stream).1), [Some(SeriesId(0)); 2]);
         watch.see(2, seen::SYN, CLIENT, [0; 2]);
-        assert_eq!(watch.see(2, seen::SYN | seen::SYN_ACK, SERVER, [0; 2]), (Some(Event::Accepted), None));
-        assert_eq!(refused(&mut watch, 3), (Some(Event::Refused), Some(SeriesId(1))));
+        assert_eq!(watch.see(2, seen::SYN | seen::SYN_ACK, SERVER, [0; 2]), (Some(TcpEvent::Accepted), None));
+        assert_eq!(refused(&mut watch, 3), (Some(TcpEvent::Refused), Some(SeriesId(1))));
         let series = [0, 1].map(|id| *watch.transport.series(SeriesId(id)).expect("it is there"));
         assert_eq!(series.map(|series| (series.count, series.was_up)), [(2, false), (1, true)]);
     }
 
     #[test]
     fn only_repeated_attempts_are_unanswered() {
-        let mut watch = Watch::of("10.0.0.1:9093");
+        let mut watch = OneServer::of("10.0.0.1:9093");
         let asked: Vec<_> = (0..3).map(|_| watch.see(7, seen::SYN, CLIENT, [0; 2]).1).collect();
         assert_eq!(asked, [None, Some(SeriesId(0)), Some(SeriesId(0))]);
         let (again, accepted) = (seen::SYN, seen::SYN | seen::SYN_ACK);
@@ -730,28 +743,31 @@ mod tests {
 
     #[test]
     fn a_packet_that_was_captured_twice_is_no_second_attempt() {
-        let mut watch = Watch::of("10.0.0.1:9093");
+        let mut watch = OneServer::of("10.0.0.1:9093");
         let asked =
             [(1, 0), (1, 4_000), (2, 500_000_000), (2, 500_004_000), (2, 1_500_000_000)].map(|(stream, at_ns)| {
                 watch.time_ns = Some(at_ns);
                 watch.see(stream, seen::SYN, CLIENT, [0; 2]).0
             });
-        assert_eq!(asked.map(|event| event == Some(Event::Asked { again: true })), [false, false, false, false, true]);
+        assert_eq!(
+            asked.map(|event| event == Some(TcpEvent::Asked { again: true })),
+            [false, false, false, false, true]
+        );
     }
 
     #[test]
     fn the_side_that_closes_an_unanswered_connection_matters() {
         let open = seen::SYN | seen::SYN_ACK | seen::DATA;
         let closed = |sender, said| {
-            let mut watch = Watch::of("10.0.0.1:9093");
+            let mut watch = OneServer::of("10.0.0.1:9093");
             watch.see(0, open, CLIENT, said);
             let (event, series) = watch.see(0, open | seen::FIN, sender, said);
-            assert_eq!(event, Some(Event::Closed));
+            assert_eq!(event, Some(TcpEvent::Closed));
             assert_eq!(watch.see(0, open | seen::FIN | seen::RST, SERVER, said), (None, None), "it is closed");
             series.and_then(|id| watch.transport.series(id)).map(|series| series.trouble)
         };
-        assert_eq!(closed(SERVER, [1, 50]), Some(Trouble::Closes));
-        assert_eq!(closed(CLIENT, [0, 50]), Some(Trouble::Silent));
+        assert_eq!(closed(SERVER, [1, 50]), Some(TcpTrouble::Closes));
+        assert_eq!(closed(CLIENT, [0, 50]), Some(TcpTrouble::Silent));
         assert_eq!(closed(SERVER, [30, 50]), None);
         assert_eq!(closed(SERVER, [1, 0]), None);
     }
@@ -761,21 +777,21 @@ mod tests {
         let open = seen::SYN | seen::SYN_ACK | seen::DATA;
         let closed = |login, sender| {
             // No port of controllers: that somebody logs in is enough.
-            let mut watch = Watch::of("10.0.0.1:7777");
+            let mut watch = OneServer::of("10.0.0.1:7777");
             watch.login = Some(login);
             watch.see(0, open, CLIENT, [30, 50]);
             let (_, series) = watch.see(0, open | seen::FIN, sender, [30, 50]);
             series.and_then(|id| watch.transport.series(id)).map(|series| series.trouble)
         };
-        assert_eq!(closed(NextInLogin::Server, CLIENT), Some(Trouble::LoginSilent));
-        assert_eq!(closed(NextInLogin::Server, SERVER), Some(Trouble::LoginCut));
-        assert_eq!([CLIENT, SERVER].map(|side| closed(NextInLogin::Client, side)), [Some(Trouble::LoginLeft); 2]);
+        assert_eq!(closed(NextInLogin::Server, CLIENT), Some(TcpTrouble::LoginSilent));
+        assert_eq!(closed(NextInLogin::Server, SERVER), Some(TcpTrouble::LoginCut));
+        assert_eq!([CLIENT, SERVER].map(|side| closed(NextInLogin::Client, side)), [Some(TcpTrouble::LoginLeft); 2]);
     }
 
     #[test]
     fn other_servers_have_no_findings() {
-        let mut watch = Watch::of("10.0.0.1:8099");
-        let refused = |watch: &mut Watch| watch.see(0, seen::SYN | seen::RST, SERVER, [0; 2]).1;
+        let mut watch = OneServer::of("10.0.0.1:8099");
+        let refused = |watch: &mut OneServer| watch.see(0, seen::SYN | seen::RST, SERVER, [0; 2]).1;
         assert_eq!(refused(&mut watch), None);
         let controller: SocketAddr = "10.0.0.1:8093".parse().expect("an address");
         watch.transport.record_addresses(ConnectionId(0), [controller, watch.server]);

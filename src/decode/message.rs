@@ -40,7 +40,7 @@ pub struct Context {
     /// Whether the message is a record. Its batch determines how many events there may be.
     pub is_record: bool,
     /// For a response with a snapshot chunk: what is at the start of the chunk.
-    pub chunk: Option<Chunk>,
+    pub chunk: Option<ChunkBeginning>,
     /// The nested message.
     pub inner: Option<Inner>,
     /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
@@ -63,7 +63,7 @@ impl Default for Context {
 
 /// What is at the start of a snapshot chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Chunk {
+pub enum ChunkBeginning {
     /// The start of a batch.
     Batch,
     /// The end of a batch. The complete batch is in a buffer of the tape.

@@ -10,7 +10,7 @@
 
 use super::compression::{Codec, Limit, Outcome, decompress};
 use super::crc;
-use super::message::{Chunk, Context, Walk, Wanted, decode_in};
+use super::message::{ChunkBeginning, Context, Walk, Wanted, decode_in};
 use super::nested::is_sound;
 use crate::bytes::fault::{Fault, Part, StopReason};
 use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
@@ -185,8 +185,8 @@ impl Walk<'_, '_> {
         let mark = self.tape.open(id, at, prefix, 0);
         // Without information about the chunk, assume that the start of the first batch is missing.
         let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
-        let chunk = is_snapshot.then(|| self.context.chunk.take().unwrap_or(Chunk::Part(Part::Unknown)));
-        let mut batches = Batches {
+        let chunk = is_snapshot.then(|| self.context.chunk.take().unwrap_or(ChunkBeginning::Part(Part::Unknown)));
+        let mut batches = BatchDecoder {
             reader: inside,
             tape: self.tape,
             wanted,
@@ -275,7 +275,7 @@ struct Batch {
     attributes: i64,
 }
 
-struct Batches<'b, 'a> {
+struct BatchDecoder<'b, 'a> {
     reader: Reader<'a>,
     tape: &'b mut Tape,
     wanted: Wanted,
@@ -286,23 +286,23 @@ struct Batches<'b, 'a> {
     is_chunk: bool,
 }
 
-impl<'a> HasReader<'a> for Batches<'_, 'a> {
+impl<'a> HasReader<'a> for BatchDecoder<'_, 'a> {
     fn reader(&mut self) -> &mut Reader<'a> {
         &mut self.reader
     }
 }
 
-impl Batches<'_, '_> {
+impl BatchDecoder<'_, '_> {
     /// Decodes a chunk of a snapshot, which can start and end anywhere.
-    fn chunk(&mut self, chunk: Chunk) {
+    fn chunk(&mut self, chunk: ChunkBeginning) {
         match chunk {
-            Chunk::Batch => self.all(),
-            Chunk::End { buffer, taken } => {
+            ChunkBeginning::Batch => self.all(),
+            ChunkBeginning::End { buffer, taken } => {
                 self.put_together(buffer, taken);
                 self.each(1);
             }
-            Chunk::Part(Part::Unknown) if is_batch(self.reader.rest()) => self.all(),
-            Chunk::Part(part) => self.part(part),
+            ChunkBeginning::Part(Part::Unknown) if is_batch(self.reader.rest()) => self.all(),
+            ChunkBeginning::Part(part) => self.part(part),
         }
     }
 
@@ -319,8 +319,8 @@ impl Batches<'_, '_> {
         let len = buffer.len() as u32;
         self.tape.enter(number, len);
         let reader = Reader::new(&buffer, len);
-        let Batches { wanted, of_metadata, .. } = *self;
-        let mut inside = Batches { reader, tape: self.tape, wanted, of_metadata, unpacked: None, is_chunk: false };
+        let BatchDecoder { wanted, of_metadata, .. } = *self;
+        let mut inside = BatchDecoder { reader, tape: self.tape, wanted, of_metadata, unpacked: None, is_chunk: false };
         match inside.batch(false) {
             Err(StopReason::Fault(fault)) => inside.tape.note(REST, inside.reader.pos(), inside.reader.left(), fault),
             _ if inside.reader.left() > 0 => {
@@ -353,10 +353,10 @@ impl Batches<'_, '_> {
             }
             let magic = self.reader.rest().get(TO_MAGIC as usize - 1).map(|magic| *magic as i8);
             match magic.or_else(|| self.magic_of_cut()) {
-                Some(0 | 1) => self.one(SET, index, LEAST_MESSAGE, Batches::message),
-                Some(2) | None => self.one(BATCH, index, LEAST_BATCH, Batches::batch),
+                Some(0 | 1) => self.one(SET, index, LEAST_MESSAGE, BatchDecoder::message),
+                Some(2) | None => self.one(BATCH, index, LEAST_BATCH, BatchDecoder::batch),
                 // The length field is at the same position in all formats, and probably in future ones.
-                Some(_) => self.one(BATCH, index, LEAST_MESSAGE, Batches::unknown),
+                Some(_) => self.one(BATCH, index, LEAST_MESSAGE, BatchDecoder::unknown),
             }
             index += 1;
         }
@@ -471,7 +471,7 @@ impl Batches<'_, '_> {
         &mut self,
         codec: i64,
         legacy: bool,
-        read: impl FnOnce(&mut Batches) -> Result<(), StopReason>,
+        read: impl FnOnce(&mut BatchDecoder) -> Result<(), StopReason>,
     ) -> Result<(), StopReason> {
         let (at, payload) = (self.reader.pos(), self.reader.rest());
         let (number, outcome) = match self.decompress(codec, legacy, payload) {
@@ -489,9 +489,9 @@ impl Batches<'_, '_> {
         let len = buffer.len() as u32;
         self.tape.enter(number, len);
         let reader = Reader::new(&buffer, len);
-        let Batches { wanted, of_metadata, .. } = *self;
+        let BatchDecoder { wanted, of_metadata, .. } = *self;
         let unpacked = self.unpacked.or(Some(at));
-        let mut inside = Batches { reader, tape: self.tape, wanted, of_metadata, unpacked, is_chunk: false };
+        let mut inside = BatchDecoder { reader, tape: self.tape, wanted, of_metadata, unpacked, is_chunk: false };
         let done = read(&mut inside);
         match (done, outcome) {
             (_, Outcome::Bounded(_)) => {
@@ -672,7 +672,7 @@ impl Batches<'_, '_> {
         let (is_metadata, left) = (control.is_none() && self.of_metadata, self.reader.left());
         let read = match control {
             Some(kind) => self.inside(at, prefix, len, |batches| batches.control_value(kind)),
-            None => is_metadata && self.inside(at, prefix, len, Batches::metadata_value),
+            None => is_metadata && self.inside(at, prefix, len, BatchDecoder::metadata_value),
         };
         if read {
             return Ok(());

@@ -8,14 +8,14 @@ use super::client::refusals::Refusals;
 use super::finding::{Finding, Findings};
 use super::group::lag::Lag;
 use super::raft::QuorumMessage;
-use super::register::broker::{Address, Broker, MAX_SUSPICIONS, Origin, Suspicion, Suspicions};
-use super::register::client::MAX_NAME;
-use super::register::log::Entry;
-use super::register::machine::Machine;
-use super::register::text::Text;
-use super::register::topics::Target;
-use super::register::{Cluster, Register};
 use super::series::{AllSeries, Reported};
+use super::state::broker::{Address, Broker, MAX_SUSPICIONS, Origin, Suspicion, Suspicions};
+use super::state::client::MAX_NAME;
+use super::state::log::Entry;
+use super::state::machine::Machine;
+use super::state::text::Text;
+use super::state::topics::Target;
+use super::state::{Cluster, State};
 use super::who::Who;
 use super::wording::{Located, Named, Phrase, Wording, Wordings};
 use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
@@ -59,10 +59,10 @@ impl Check {
 }
 
 /// Returns the cluster and the broker that a message is about.
-pub type Subject = fn(&Facts, &Register) -> Option<(Text, i32)>;
+pub type FindSubject = fn(&Facts, &State) -> Option<(Text, i32)>;
 
-/// Updates the register with the facts from a message. `suspicions` come from the rules of the same message.
-pub type Learn = fn(&Facts, &mut Register, &Suspicions);
+/// Updates the state with the facts from a message. `suspicions` come from the rules of the same message.
+pub type Learn = fn(&Facts, &mut State, &Suspicions);
 
 /// All rules for a type of message.
 #[derive(Debug)]
@@ -70,12 +70,12 @@ pub struct Rules {
     /// The ids of the messages.
     pub messages: &'static [u16],
     /// Finds the cluster and the broker that the message is about.
-    pub subject: Option<Subject>,
+    pub subject: Option<FindSubject>,
     /// A quick test whether any rule can apply.
-    pub gate: Option<fn(&Facts, &Register) -> bool>,
+    pub gate: Option<fn(&Facts, &State) -> bool>,
     /// The rules.
     pub checks: &'static [Check],
-    /// Updates the register.
+    /// Updates the state.
     pub learn: Option<Learn>,
     /// Whether they are only for responses that refuse something to a client.
     pub of_refusals: bool,
@@ -93,13 +93,13 @@ impl Rules {
     }
 
     /// Sets `subject`.
-    pub const fn subject(mut self, subject: Subject) -> Rules {
+    pub const fn subject(mut self, subject: FindSubject) -> Rules {
         self.subject = Some(subject);
         self
     }
 
     /// Sets `gate`.
-    pub const fn only_if(mut self, gate: fn(&Facts, &Register) -> bool) -> Rules {
+    pub const fn only_if(mut self, gate: fn(&Facts, &State) -> bool) -> Rules {
         self.gate = Some(gate);
         self
     }
@@ -159,7 +159,7 @@ pub struct Case<'a> {
     /// The message.
     pub facts: &'a Facts<'a>,
     /// What was known before it.
-    pub register: &'a Register,
+    pub state: &'a State,
     /// What TCP knows about connections.
     pub transport: &'a Transport,
     /// The cluster and the broker that it is about.
@@ -174,33 +174,33 @@ impl<'a> Case<'a> {
     /// Combines a message with what was known about its subject.
     pub fn new(
         facts: &'a Facts<'a>,
-        register: &'a Register,
+        state: &'a State,
         transport: &'a Transport,
         subject: Option<(Text, i32)>,
     ) -> Case<'a> {
         Case {
             facts,
-            register,
+            state,
             transport,
             subject,
-            broker: subject.and_then(|(cluster, broker)| register.broker(cluster, broker)),
-            cluster: subject.and_then(|(cluster, _)| register.cluster(cluster)),
+            broker: subject.and_then(|(cluster, broker)| state.broker(cluster, broker)),
+            cluster: subject.and_then(|(cluster, _)| state.cluster(cluster)),
         }
     }
 
     /// A text from the capture, for the text of a finding.
     pub fn name(&self, text: Text) -> Named<'a> {
-        Named(text, self.register)
+        Named(text, self.state)
     }
 
     /// The address of a machine, for the text of a finding.
     pub fn locate(&self, machine: Machine) -> Located<'a> {
-        Located(machine, self.register)
+        Located(machine, self.state)
     }
 
     /// The address of the server.
     pub fn server_address(&self) -> Located<'a> {
-        let server = self.server_end().map(|end| Machine::at(end.ip(), end.port(), self.register));
+        let server = self.server_end().map(|end| Machine::at(end.ip(), end.port(), self.state));
         self.locate(server.unwrap_or(Machine::UNKNOWN))
     }
 
@@ -216,7 +216,7 @@ impl<'a> Case<'a> {
     /// The address that a registration came from.
     pub fn address(&self, origin: Origin) -> Machine {
         let end = origin.client.and_then(|(connection, side)| Some(self.transport.ends(connection)?[side as usize]));
-        end.map_or(Machine::UNKNOWN, |end| Machine::at(end.ip(), 0, self.register))
+        end.map_or(Machine::UNKNOWN, |end| Machine::at(end.ip(), 0, self.state))
     }
 
     /// The address of the client on another connection to the same server.
@@ -228,7 +228,7 @@ impl<'a> Case<'a> {
                 _ => None,
             }
         };
-        client().map_or(Machine::UNKNOWN, |end| Machine::at(end.ip(), 0, self.register))
+        client().map_or(Machine::UNKNOWN, |end| Machine::at(end.ip(), 0, self.state))
     }
 }
 
@@ -286,19 +286,19 @@ pub struct Facts<'a> {
 impl Facts<'_> {
     /// The client id of the request. If a request has none, it is that of the request before it on the connection. A damaged one names
     /// nobody.
-    pub fn client_id(&self, register: &Register) -> Option<Text> {
+    pub fn client_id(&self, state: &State) -> Option<Text> {
         let name = match self.forwarded() {
             Some(request) => request.client_id.as_deref()?,
             None => self.conversations.clients.name(self.connection, self.request.unwrap_or(self.id))?,
         };
-        Some(register.text(beginning(name, MAX_NAME)))
+        Some(state.text(beginning(name, MAX_NAME)))
     }
 
     /// The SASL user who sends the request, if it is known.
-    pub fn user(&self, register: &Register) -> Option<Text> {
+    pub fn user(&self, state: &State) -> Option<Text> {
         match self.forwarded() {
-            Some(request) => request.user.as_deref().map(|user| register.text(user)),
-            None => register.session(self.connection)?.user,
+            Some(request) => request.user.as_deref().map(|user| state.text(user)),
+            None => state.session(self.connection)?.user,
         }
     }
 

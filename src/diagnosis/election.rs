@@ -3,9 +3,9 @@
 use super::case::{Case, Check, Report, Rules};
 use super::endpoints::unreachable_controller;
 use super::raft::{self, LeaderOfEpoch, QuorumContent};
-use super::register::quorum::Vote;
-use super::register::quorum::{Leader, LeaderNews, Leaderless, Node, PendingChange, Quorum};
 use super::replication::{QuorumCase, follows_another, given_up, leader, lost};
+use super::state::quorum::Vote;
+use super::state::quorum::{Leader, LeaderNews, Leaderless, Node, PendingChange, Quorum};
 use super::wording::{List, Words, words};
 use crate::bytes::rule::Group::{Request, Response, Sequence};
 use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
@@ -250,7 +250,7 @@ fn leader_changes_often(case: &Case, report: &mut Report) {
 /// Reported once per epoch.
 fn leader_gave_up(case: &Case, report: &mut Report) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let Some((node, epoch)) = given_up(case, quorum_case.quorum_message, case.register) else { return };
+    let Some((node, epoch)) = given_up(case, quorum_case.quorum_message, case.state) else { return };
     let led = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| (leader.node, leader.epoch) == (node, epoch));
     if let Some(led) = led.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_resigned(epoch))) {
         let cause = format!("Node {node} has resigned as leader");
@@ -262,7 +262,7 @@ fn leader_gave_up(case: &Case, report: &mut Report) {
 /// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
 fn two_leaders(case: &Case, report: &mut Report) {
     let Some((new, quorum)) = named(case) else { return };
-    let is_named = QuorumCase::of(case).is_some_and(|quorum_case| !case.register.bytes(quorum_case.cluster).is_empty());
+    let is_named = QuorumCase::of(case).is_some_and(|quorum_case| !case.state.bytes(quorum_case.cluster).is_empty());
     let is_new = quorum.contradicted != Some(new.epoch);
     if let (LeaderNews::Contradiction(known), true) = (quorum.compare_leader(new), is_named && is_new) {
         let (one, other) = (known.node.min(new.node), known.node.max(new.node));
@@ -275,7 +275,7 @@ fn two_leaders(case: &Case, report: &mut Report) {
 /// Reported once for each period without a leader, and only if the current message shows that it still lasts.
 fn no_leader(case: &Case, report: &mut Report) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let Some(lost) = lost(case, quorum_case.quorum_message, quorum_case.cluster, case.register) else { return };
+    let Some(lost) = lost(case, quorum_case.quorum_message, quorum_case.cluster, case.state) else { return };
     let Leaderless { since, first_epoch, last_epoch, .. } = lost.since;
     if !lost.silent.is_empty() {
         let silent = List::of(lost.silent.iter().copied());

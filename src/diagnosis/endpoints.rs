@@ -1,8 +1,8 @@
 //! Rules for the addresses at which controllers can be reached, and which responses name.
 
 use super::case::{Case, Check, Report, Rules};
-use super::register::machine::{Machine, is_loopback};
 use super::replication::QuorumCase;
+use super::state::machine::{Machine, is_loopback};
 use super::wording::words;
 use crate::bytes::rule::Group::Response;
 use crate::bytes::rule::Severity::{Note, Warn};
@@ -28,7 +28,7 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The message, and the `ord`s of the endpoints, their node ids, hosts and ports.
-type Layout = (u16, [u16; 4]);
+type EndpointFields = (u16, [u16; 4]);
 
 /// The layout of a message. All of them use the same names.
 macro_rules! layout {
@@ -45,7 +45,8 @@ macro_rules! layout {
     };
 }
 
-const LAYOUTS: [Layout; 5] = [layout!(FETCHED), layout!(LOADED), layout!(VOTED), layout!(BEGUN), layout!(ENDED)];
+const LAYOUTS: [EndpointFields; 5] =
+    [layout!(FETCHED), layout!(LOADED), layout!(VOTED), layout!(BEGUN), layout!(ENDED)];
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
 pub fn unreachable_controller(case: &Case) -> Option<(i64, Machine, Place)> {
@@ -55,7 +56,7 @@ pub fn unreachable_controller(case: &Case) -> Option<(i64, Machine, Place)> {
     all.find_map(|endpoint| {
         let (found, port) = (endpoint.find(*host)?, endpoint.int(*port)?.try_into().ok()?);
         let host = found.text().filter(|host| is_loopback(host))?;
-        let machine = Machine { host: case.register.text(host), port };
+        let machine = Machine { host: case.state.text(host), port };
         Some((endpoint.int(*node)?, machine, found.place()))
     })
 }
@@ -78,7 +79,7 @@ fn shared_address(case: &Case, report: &mut Report) {
     let Some(quorum_case) = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0) else {
         return;
     };
-    let known = case.register.peers.at(case.server).and_then(|number| case.register.members.get(number));
+    let known = case.state.peers.at(case.server).and_then(|number| case.state.members.get(number));
     let now = quorum_case.quorum_message.claim.and_then(|claim| claim.node);
     let Some((known, now)) = known.map(|known| known.node).zip(now).filter(|(known, now)| known != now) else { return };
     let is_answer = case.kind.id == FETCHED.id || case.kind.id == LOADED.id;

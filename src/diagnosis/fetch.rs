@@ -5,10 +5,10 @@
 //! changes.
 
 use super::case::{Case, Check, Facts, Report, Rules};
-use super::register::Register;
-use super::register::broker::{Address, Suspicions};
-use super::register::quorum::PendingRequest;
 use super::replication::UNKNOWN_SERVER_ERROR;
+use super::state::State;
+use super::state::broker::{Address, Suspicions};
+use super::state::quorum::PendingQuorumRequest;
 use super::wording::{KafkaError, KafkaUuid, words};
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::{Response, Sequence};
@@ -126,13 +126,13 @@ struct Answer {
     leader: Option<i64>,
     epoch: Option<i64>,
     /// The request, if it was captured.
-    question: PendingRequest,
+    question: PendingQuorumRequest,
 }
 
 /// Reads a response from the quorum. Returns `None` for a Fetch response about other topics.
-fn answer(facts: &Facts, register: &Register) -> Option<Answer> {
+fn answer(facts: &Facts, state: &State) -> Option<Answer> {
     let (quorum_message, _) = facts.quorum_message?;
-    let question = facts.request.and_then(|request| register.asked(request)).unwrap_or_default();
+    let question = facts.request.and_then(|request| state.asked(request)).unwrap_or_default();
     Some(Answer {
         code: quorum_message.error,
         place: quorum_message.place,
@@ -143,13 +143,13 @@ fn answer(facts: &Facts, register: &Register) -> Option<Answer> {
 }
 
 /// A quick test, because most Fetch responses are about other topics.
-fn is_of_quorum(facts: &Facts, _: &Register) -> bool {
+fn is_of_quorum(facts: &Facts, _: &State) -> bool {
     facts.quorum_message.is_some()
 }
 
 /// The response, if it has one of these errors.
 fn refused(case: &Case, codes: &[i64]) -> Option<Answer> {
-    answer(case.facts, case.register).filter(|answer| codes.contains(&answer.code))
+    answer(case.facts, case.state).filter(|answer| codes.contains(&answer.code))
 }
 
 /// Distinguishes causes by server and node.
@@ -159,7 +159,8 @@ fn server_and_node(case: &Case, answer: &Answer) -> (Address, Option<i32>) {
 
 fn wrong_cluster(case: &Case, report: &mut Report) {
     let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else { return };
-    let (place, PendingRequest { node, cluster, .. }, server) = (answer.place, answer.question, case.server_address());
+    let (place, PendingQuorumRequest { node, cluster, .. }, server) =
+        (answer.place, answer.question, case.server_address());
     let key = (server_and_node(case, &answer), cluster);
     let compare = "Compare cluster.id in meta.properties";
     let Some((node, cluster)) = node.zip(cluster) else {
@@ -168,7 +169,7 @@ fn wrong_cluster(case: &Case, report: &mut Report) {
     };
     let sent = case.name(cluster);
     let differ = format!("Node {node} and controller {server} belong to different clusters");
-    match case.register.cluster_at(case.server) {
+    match case.state.cluster_at(case.server) {
         Some((known, seen)) if known != cluster => {
             let remedy = format!("{compare}: the controller has {}", case.name(known));
             report.find_once((key, "other"), place, Some(seen), differ, remedy);
@@ -183,7 +184,7 @@ fn wrong_cluster(case: &Case, report: &mut Report) {
 
 fn not_authorized(case: &Case, report: &mut Report) {
     let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else { return };
-    let (place, user) = (answer.place, case.user(case.register).map(|user| case.name(user)));
+    let (place, user) = (answer.place, case.user(case.state).map(|user| case.name(user)));
     let key = (server_and_node(case, &answer), user.is_some());
     let lacks = "lacks ClusterAction on the cluster";
     let acls = "Check the controller's ACLs and super.users";
@@ -231,7 +232,7 @@ fn wrong_listener(case: &Case, report: &mut Report) {
 
 /// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
 fn brokers_listener(case: &Case) -> Option<PduId> {
-    let offer = case.register.session(case.connection)?.offer?;
+    let offer = case.state.session(case.connection)?.offer?;
     offer.has(PRODUCE_REQUEST.key).then_some(offer.seen)
 }
 
@@ -261,7 +262,7 @@ const NO_DIRECTORY: [u8; 16] = [0; 16];
 fn voter_key(case: &Case, report: &mut Report) {
     let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else { return };
     let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server_address());
-    if let Some([one, other]) = case.register.peers.voters_at(case.server) {
+    if let Some([one, other]) = case.state.peers.voters_at(case.server) {
         let cause = format!("{server} is the address of several controllers: {one} and {other}");
         let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
         return report.find_once(key, place, None, cause, remedy);
@@ -297,7 +298,7 @@ fn out_of_range(case: &Case, report: &mut Report) {
 }
 
 fn otherwise_refused(case: &Case, report: &mut Report) {
-    let Some(answer) = answer(case.facts, case.register) else { return };
+    let Some(answer) = answer(case.facts, case.state) else { return };
     // A controller that restarts may be a candidate for a moment, in an epoch that already has a leader. It follows that one soon.
     let is_late_vote = case.kind.id == VOTE.id && answer.code == INVALID_REQUEST && answer.leader.is_some();
     if !EXPLAINED.contains(&answer.code) && !is_late_vote && !is_before_leader(case, &answer) {
@@ -310,14 +311,14 @@ fn otherwise_refused(case: &Case, report: &mut Report) {
 
 /// Whether a controller fails on a request before there has been any leader.
 fn is_before_leader(case: &Case, answer: &Answer) -> bool {
-    let quorum = case.quorum_message.and_then(|(_, cluster)| case.register.quorums.of(cluster));
+    let quorum = case.quorum_message.and_then(|(_, cluster)| case.state.quorums.of(cluster));
     answer.code == UNKNOWN_SERVER_ERROR && quorum.is_none_or(|quorum| quorum.leader().is_none())
 }
 
 /// The authorizer reads its rules in the metadata log, which it cannot read before there is a leader. Until then, it only knows the
 /// super users (Kafka's `AuthorizerNotReadyException`).
 fn authorizer_not_ready(case: &Case, report: &mut Report) {
-    let answer = answer(case.facts, case.register).filter(|answer| is_before_leader(case, answer));
+    let answer = answer(case.facts, case.state).filter(|answer| is_before_leader(case, answer));
     if let Some(answer) = answer {
         let cause =
             format!("Controller {} likely cannot authorize requests before there is a leader", case.server_address());
@@ -373,8 +374,8 @@ fn fenced_epoch(case: &Case, report: &mut Report) {
 }
 
 fn never_registers(case: &Case, report: &mut Report) {
-    let node = case.request.and_then(|request| case.register.asked(request)).and_then(|question| question.node);
-    let Some((node, reader)) = node.and_then(|node| Some((node, case.register.reader(node)?))) else { return };
+    let node = case.request.and_then(|request| case.state.asked(request)).and_then(|question| question.node);
+    let Some((node, reader)) = node.and_then(|node| Some((node, case.state.reader(node)?))) else { return };
     if case.sighting.time_ns - reader.since_ns >= LONG_NS {
         let cause = format!("Node {node} reads the metadata log but does not register");
         let remedy = "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
@@ -383,25 +384,25 @@ fn never_registers(case: &Case, report: &mut Report) {
 }
 
 /// Records which cluster id a server accepts, which node may read its log, and that the leader is a controller.
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    let answer = answer(facts, register);
-    let Some(PendingRequest { node, cluster, .. }) = facts.request.and_then(|request| register.answered(request))
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
+    let answer = answer(facts, state);
+    let Some(PendingQuorumRequest { node, cluster, .. }) = facts.request.and_then(|request| state.answered(request))
     else {
         return;
     };
     let Some(Answer { code, leader, .. }) = answer else { return };
-    register.quorum_heard_ns = Some(facts.sighting.time_ns);
+    state.quorum_heard_ns = Some(facts.sighting.time_ns);
     if let Some(cluster) = cluster.filter(|_| AFTER_THE_CLUSTER.contains(&code)) {
-        register.accepts(facts.server, cluster, facts.id);
+        state.accepts(facts.server, cluster, facts.id);
     }
     if let Some(leader) = leader.and_then(|id| id.try_into().ok()) {
-        register.shows(leader);
+        state.shows(leader);
     }
     let Some(node) = node.filter(|_| code == NONE) else { return };
-    let known = facts.quorum_message.and_then(|(_, cluster)| register.quorums.node(cluster, node));
-    match known.is_some_and(|known| known.turns.began_before()) && !register.is_reader(node) {
+    let known = facts.quorum_message.and_then(|(_, cluster)| state.quorums.node(cluster, node));
+    match known.is_some_and(|known| known.turns.began_before()) && !state.is_reader(node) {
         // It has registered before the capture.
-        true => register.shows(node),
-        false => register.reads(node, facts.id, facts.sighting.time_ns),
+        true => state.shows(node),
+        false => state.reads(node, facts.id, facts.sighting.time_ns),
     }
 }

@@ -10,7 +10,7 @@ use crate::bytes::pdu::PduId;
 use crate::bytes::rule::{Group, Rule, Severity};
 use crate::bytes::tape::Place;
 use crate::conversation::follow::Follower;
-use crate::diagnosis::register::topics::Target;
+use crate::diagnosis::state::topics::Target;
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wording;
 

@@ -2,9 +2,9 @@
 //! and change configurations that way.
 
 use super::case::{Case, Check, Facts, Report, Rules};
-use super::register::Register;
-use super::register::broker::Suspicions;
-use super::register::forward::RefusedForward;
+use super::state::State;
+use super::state::broker::Suspicions;
+use super::state::forward::RefusedForward;
 use crate::bytes::rule::Group::Sequence;
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Warn;
@@ -17,7 +17,7 @@ use crate::schema::values;
 pub static FORWARDED: Rules = Rules::of(&ANSWERED).learn(learn);
 
 /// A broker that sends heartbeats knows who leads.
-pub static KNOWS_LEADER: Rules = Rules::of(&BEATS).only_if(|_, register| !register.forwards.is_empty()).checks(CHECKS);
+pub static KNOWS_LEADER: Rules = Rules::of(&BEATS).only_if(|_, state| !state.forwards.is_empty()).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
     Rule::new("forwarding_stuck", Warn, Sequence, "Broker does not forward requests to the new leader"),
@@ -28,8 +28,8 @@ const CHECKS: &[Check] = &[Check::new(
 const STUCK_NS: i64 = 10_000_000_000;
 
 fn forwarding_stuck(case: &Case, report: &mut Report) {
-    let who = RefusedForward::sender(case.facts, case.register);
-    let (Some(forward), Some(id)) = (case.register.forwards.get(&who), case.message.int(BEATS.ord("BrokerId"))) else {
+    let who = RefusedForward::sender(case.facts, case.state);
+    let (Some(forward), Some(id)) = (case.state.forwards.get(&who), case.message.int(BEATS.ord("BrokerId"))) else {
         return;
     };
     if case.sighting.time_ns - forward.since_ns >= STUCK_NS && forward.server != case.server {
@@ -41,14 +41,14 @@ fn forwarding_stuck(case: &Case, report: &mut Report) {
     }
 }
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
     const NOT_CONTROLLER: i64 = values::code("NOT_CONTROLLER");
-    let who = RefusedForward::sender(facts, register);
+    let who = RefusedForward::sender(facts, state);
     match (facts.message.int(ANSWERED.ord("ErrorCode")), facts.request) {
         (Some(NOT_CONTROLLER), Some(request)) => {
             let forward = RefusedForward { request, server: facts.server, since_ns: facts.sighting.time_ns };
-            register.refuse_forward(who, forward);
+            state.refuse_forward(who, forward);
         }
-        _ => _ = register.forwards.remove(&who),
+        _ => _ = state.forwards.remove(&who),
     }
 }

@@ -1,13 +1,13 @@
 //! Rules for BrokerHeartbeat.
 
 use super::case::{Case, Check, Facts, Report, Rules};
-use super::register::Register;
-use super::register::broker::{Fenced, Heartbeat, MAX_DIRECTORIES, PendingHeartbeat, Suspicions};
-use super::register::journal::{BrokerChange, Change};
-use super::register::pulse::{self, Heartbeats, SessionEnd};
-use super::register::standing::State;
-use super::register::text::Text;
 use super::registration;
+use super::state::State;
+use super::state::broker::{Fenced, LastHeartbeat, MAX_DIRECTORIES, PendingHeartbeat, Suspicions};
+use super::state::journal::{BrokerChange, Change};
+use super::state::pulse::{self, Heartbeats, SessionEnd};
+use super::state::standing::Standing;
+use super::state::text::Text;
 use super::wording::{KafkaError, KafkaUuid, Timeout, words};
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::{Request, Response, Sequence};
@@ -81,8 +81,8 @@ const SHOULD_SHUT_DOWN: u16 = RESPONSE.ord("ShouldShutDown");
 
 /// The cluster and id of the broker that sends a heartbeat. The cluster id comes from an earlier message on the connection. If
 /// the registration was not captured, the cluster is unknown, and brokers are distinguished by connection.
-pub fn sender(facts: &Facts, register: &Register) -> Option<(Text, i32)> {
-    let cluster = register.cluster_of(facts.connection).unwrap_or_else(|| register.unnamed_cluster(facts.connection));
+pub fn sender(facts: &Facts, state: &State) -> Option<(Text, i32)> {
+    let cluster = state.cluster_of(facts.connection).unwrap_or_else(|| state.unnamed_cluster(facts.connection));
     Some((cluster, facts.message.int(BROKER_ID)?.try_into().ok()?))
 }
 
@@ -90,22 +90,22 @@ const PAUSED: &str = "Was it paused, or the controller overloaded?";
 
 fn heartbeat_gap(case: &Case, report: &mut Report) {
     let Some((broker, (cluster, id))) = case.broker.zip(case.subject) else { return };
-    let Some(Heartbeat { request, pulse }) = broker.heartbeat else { return };
+    let Some(LastHeartbeat { request, pulse }) = broker.heartbeat else { return };
     // If the epoch has changed, the broker has restarted in between.
     if case.message.int(BROKER_EPOCH) != Some(pulse.last.epoch) {
         return;
     }
-    let (register, now_ns) = (case.register, case.sighting.time_ns);
+    let (state, now_ns) = (case.state, case.sighting.time_ns);
     // A controller that restarts starts new sessions, so no broker is fenced.
-    let was_cut_off = register.cut_off_ns.is_some_and(|cut_off_ns| cut_off_ns > pulse.last.time_ns);
-    match pulse.session_end(now_ns, &register.timeout(cluster), register.session_timeout_ns) {
+    let was_cut_off = state.cut_off_ns.is_some_and(|cut_off_ns| cut_off_ns > pulse.last.time_ns);
+    match pulse.session_end(now_ns, &state.timeout(cluster), state.session_timeout_ns) {
         Some(SessionEnd::Logged(_)) => {
             let cause = format!("Broker {id} was fenced, because it sent no heartbeat in time");
             report.find(Place::WHOLE, Some(request), cause, PAUSED);
         }
         Some(SessionEnd::Silent(_)) if was_cut_off => {}
         Some(SessionEnd::Silent(_)) => {
-            let timeout = Timeout(register.named_timeout(cluster));
+            let timeout = Timeout(state.named_timeout(cluster));
             let cause = format!(
                 "Broker {id} was likely fenced, because it sent no heartbeat within the session timeout ({timeout})"
             );
@@ -153,50 +153,51 @@ fn log_dir_offline(case: &Case, report: &mut Report) {
 }
 
 /// Records the time of the heartbeat.
-fn learn_request(case: &Facts, register: &mut Register, _: &Suspicions) {
-    let (Some((cluster, id)), Some(epoch)) = (sender(case, register), case.message.int(BROKER_EPOCH)) else { return };
+fn learn_request(case: &Facts, state: &mut State, _: &Suspicions) {
+    let (Some((cluster, id)), Some(epoch)) = (sender(case, state), case.message.int(BROKER_EPOCH)) else { return };
     let (request, time_ns) = (case.id, case.sighting.time_ns);
     let wants_shutdown = case.message.boolean(WANT_SHUT_DOWN) == Some(true);
     let wants_fence = case.message.boolean(WANT_FENCE) == Some(true);
     let offset = case.message.int(CURRENT_OFFSET).unwrap_or(-1);
     let mut before = None;
-    if register.cluster_of(case.connection).is_none() {
-        before = register.nameless_state(id, epoch);
-        register.learn_nameless(id, cluster);
+    if state.cluster_of(case.connection).is_none() {
+        before = state.nameless_state(id, epoch);
+        state.learn_nameless(id, cluster);
     }
-    let mut timeout = register.timeout(cluster);
-    let Some(broker) = register.broker_mut(cluster, id) else { return };
+    let mut timeout = state.timeout(cluster);
+    let Some(broker) = state.broker_mut(cluster, id) else { return };
     let beat = pulse::Heartbeat { time_ns, epoch, offset, is_leaving: wants_fence || wants_shutdown };
     let is_unregistered = broker.heartbeat.is_none() && broker.accepted.is_none() && before.is_none();
     if let Some(before) = before.filter(|_| broker.heartbeat.is_none()) {
-        broker.state = before;
+        broker.standing = before;
     }
     let mut pulse = broker.heartbeat.map_or(Heartbeats::new(beat), |known| known.pulse);
     pulse.beats(beat, &mut timeout);
-    broker.heartbeat = Some(Heartbeat { request, pulse });
+    broker.heartbeat = Some(LastHeartbeat { request, pulse });
     broker.failed.clear();
     broker.failed.extend(case.message.values(FAILED_DIRS).take(MAX_DIRECTORIES).filter_map(|found| found.uuid()));
     if wants_shutdown {
         (broker.fenced, broker.fenced_said) = (None, false);
         broker.shutting_down.get_or_insert((request, time_ns));
     }
-    let asks = if wants_shutdown && broker.state != State::Gone { broker.enter(State::ShuttingDown) } else { None };
+    let asks =
+        if wants_shutdown && broker.standing != Standing::Gone { broker.enter(Standing::ShuttingDown) } else { None };
     for change in is_unregistered.then_some(BrokerChange::Beats { epoch }).into_iter().chain(asks) {
-        register.journal.note(request, Some(Change::Broker(id, change)));
+        state.journal.note(request, Some(Change::Broker(id, change)));
     }
-    register.change_timeout(cluster, |known| *known = timeout);
-    register.beat(request, PendingHeartbeat { cluster, broker: id, epoch, offset, wants_fence, wants_shutdown });
+    state.change_timeout(cluster, |known| *known = timeout);
+    state.beat(request, PendingHeartbeat { cluster, broker: id, epoch, offset, wants_fence, wants_shutdown });
 }
 
 /// The broker whose heartbeat is answered.
-fn answered(facts: &Facts, register: &Register) -> Option<(Text, i32)> {
-    register.beating(facts.request?).map(|beat| (beat.cluster, beat.broker))
+fn answered(facts: &Facts, state: &State) -> Option<(Text, i32)> {
+    state.beating(facts.request?).map(|beat| (beat.cluster, beat.broker))
 }
 
 fn stale_broker_epoch(case: &Case, report: &mut Report) {
     let (place, id) = (case.place_of_error(), broker(case));
     let given = case.broker.and_then(|broker| broker.accepted);
-    let sent = case.request.and_then(|request| case.register.beating(request)).map(|beat| beat.epoch);
+    let sent = case.request.and_then(|request| case.state.beating(request)).map(|beat| beat.epoch);
     let cause = (case.subject, sent, given.map(|given| Some(given.epoch) == sent));
     match (given, sent) {
         (Some(given), Some(sent)) if given.epoch == sent => report.find_once(
@@ -246,7 +247,7 @@ fn heartbeat_refused(case: &Case, report: &mut Report) {
 /// time counts from the first response that leaves it fenced, whatever the broker asks for.
 fn still_fenced(case: &Case, report: &mut Report) {
     let fenced = case.broker.filter(|broker| !broker.fenced_said).and_then(|broker| broker.fenced);
-    let beat = case.request.and_then(|request| case.register.beating(request));
+    let beat = case.request.and_then(|request| case.state.beating(request));
     let (Some(fenced), Some(beat), Some(found)) = (fenced, beat, case.message.find(IS_FENCED)) else { return };
     let fenced_for = case.sighting.time_ns - fenced.since_ns;
     if fenced_for >= LONG_NS && is_fenced(case, &beat) && beat.epoch == fenced.epoch {
@@ -272,14 +273,14 @@ fn still_fenced(case: &Case, report: &mut Report) {
 
 /// Whether the metadata log is known to go on after what the broker has read.
 fn is_log_longer(case: &Case, beat: &PendingHeartbeat) -> bool {
-    let quorum = case.register.quorum_of(beat.cluster).and_then(|cluster| case.register.quorums.of(cluster));
+    let quorum = case.state.quorum_of(beat.cluster).and_then(|cluster| case.state.quorums.of(cluster));
     quorum.and_then(|quorum| quorum.end()).is_some_and(|end| end > beat.offset)
 }
 
 /// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
 fn stuck(case: &Case, beat: &PendingHeartbeat) -> (&'static str, &'static str) {
-    let quorums = &case.register.quorums;
-    let node = case.register.quorum_of(beat.cluster).and_then(|cluster| quorums.node(cluster, beat.broker));
+    let quorums = &case.state.quorums;
+    let node = case.state.quorum_of(beat.cluster).and_then(|cluster| quorums.node(cluster, beat.broker));
     let is_stuck = ": it is stuck in the metadata log";
     // A Fetch request contains the offset after the last record.
     match node.and_then(|node| node.end) {
@@ -316,12 +317,12 @@ fn shutdown_pending(case: &Case, report: &mut Report) {
 }
 
 /// Records whether the broker is fenced, and whether it may shut down.
-fn learn_response(case: &Facts, register: &mut Register, _: &Suspicions) {
-    let Some(beat) = case.request.and_then(|request| register.take_heartbeat(request)) else { return };
+fn learn_response(case: &Facts, state: &mut State, _: &Suspicions) {
+    let Some(beat) = case.request.and_then(|request| state.take_heartbeat(request)) else { return };
     let (answered, is_fenced) = (case.error.map(|(code, _)| code), is_fenced(case, &beat));
-    register.controller_answered(beat.cluster, case.server, case.id, answered != Some(NOT_CONTROLLER));
+    state.controller_answered(beat.cluster, case.server, case.id, answered != Some(NOT_CONTROLLER));
     let granted = case.message.boolean(SHOULD_SHUT_DOWN) == Some(true);
-    let Some(broker) = register.broker_mut(beat.cluster, beat.broker) else { return };
+    let Some(broker) = state.broker_mut(beat.cluster, beat.broker) else { return };
     let long_since = |since: Option<(PduId, i64)>| since.is_some_and(|(_, ns)| case.sighting.time_ns - ns >= LONG_NS);
     if answered != Some(0) {
         return;
@@ -330,14 +331,14 @@ fn learn_response(case: &Facts, register: &mut Register, _: &Suspicions) {
         heartbeat.pulse.answer(case.sighting.time_ns, case.message.boolean(IS_FENCED) == Some(false));
     }
     broker.answered = Some((case.id, case.sighting.time_ns));
-    let state = match case.message.boolean(IS_FENCED) == Some(true) {
-        _ if granted => State::Gone,
-        _ if beat.wants_shutdown => State::ShuttingDown,
-        false => State::Running,
-        true if case.message.boolean(IS_CAUGHT_UP) == Some(true) => State::Fenced,
-        true => State::CatchingUp,
+    let standing = match case.message.boolean(IS_FENCED) == Some(true) {
+        _ if granted => Standing::Gone,
+        _ if beat.wants_shutdown => Standing::ShuttingDown,
+        false => Standing::Running,
+        true if case.message.boolean(IS_CAUGHT_UP) == Some(true) => Standing::Fenced,
+        true => Standing::CatchingUp,
     };
-    let change = broker.enter(state);
+    let change = broker.enter(standing);
     broker.shutting_down_said |= long_since(broker.shutting_down);
     match broker.fenced.filter(|fenced| is_fenced && fenced.epoch == beat.epoch) {
         Some(fenced) => broker.fenced_said |= long_since(Some((fenced.response, fenced.since_ns))),
@@ -351,5 +352,5 @@ fn learn_response(case: &Facts, register: &mut Register, _: &Suspicions) {
         (broker.shutting_down, broker.shutting_down_said) = (None, false);
         broker.left = Some((beat.epoch, case.id));
     }
-    register.journal.note(case.id, change.map(|change| Change::Broker(beat.broker, change)));
+    state.journal.note(case.id, change.map(|change| Change::Broker(beat.broker, change)));
 }

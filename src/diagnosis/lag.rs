@@ -2,8 +2,8 @@
 
 use super::case::{Case, Check, Report, Rules};
 use super::raft::QuorumContent;
-use super::register::quorum::{LONG_NS, Node, Quorum};
 use super::replication::{QuorumCase, SLOW_NS, asks_itself, is_second, silent_voters, turn};
+use super::state::quorum::{LONG_NS, Node, Quorum};
 use super::twins;
 use super::wording::{List, Located, words};
 use crate::bytes::rule::Group::{Response, Sequence};
@@ -100,9 +100,7 @@ fn controller_id_twice(case: &Case, report: &mut Report) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let QuorumContent::Fetches { replica: Some(node), .. } = quorum_case.quorum_message.what else { return };
     let id = (quorum_case.cluster, node);
-    if asks_itself(case.facts, id, case.register)
-        && is_second(case.facts, quorum_case.quorum_message, id, case.register)
-    {
+    if asks_itself(case.facts, id, case.state) && is_second(case.facts, quorum_case.quorum_message, id, case.state) {
         let (server, client) = (case.server_address(), case.locate(case.client_of(case.connection)));
         report.find_once(
             (quorum_case.cluster, node),
@@ -124,7 +122,7 @@ fn stops_at_leader(case: &Case, report: &mut Report) {
     let Some(quorum_case) = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error != 0) else {
         return;
     };
-    let replica = case.register.session(case.connection).and_then(|session| session.replica);
+    let replica = case.state.session(case.connection).and_then(|session| session.replica);
     let leader = quorum_case.quorum_message.claim.and_then(|claim| claim.node);
     let Some((node, leader)) = replica.zip(leader) else { return };
     if quorum_case.node(case, node).and_then(|known| known.stopped_at) == Some(leader) {
@@ -154,7 +152,7 @@ fn snapshot_again(case: &Case, report: &mut Report) {
 
 /// The addresses of two processes that have registered, or tried to, as the same broker.
 fn registered<'a>(case: &Case<'a>, id: i32) -> Option<[Located<'a>; 2]> {
-    let broker = case.register.broker(QuorumCase::of(case)?.cluster, id)?;
+    let broker = case.state.broker(QuorumCase::of(case)?.cluster, id)?;
     let (accepted, last) = (broker.accepted?, broker.last?);
     (accepted.incarnation != last.incarnation).then(|| twins::locate(case, accepted.origin, last.origin))?
 }
@@ -176,7 +174,7 @@ fn replica_stalled(case: &Case, report: &mut Report) {
 /// disconnected.
 fn fetch_gap(case: &Case, report: &mut Report) {
     let Some((replica, _, node, quorum)) = asking(case) else { return };
-    let is_known = case.register.session(case.connection).and_then(|session| session.replica) == Some(replica);
+    let is_known = case.state.session(case.connection).and_then(|session| session.replica) == Some(replica);
     let Some(reading) = node.reading.filter(|_| is_known) else { return };
     let (Some(answered), Some(_)) = (reading.answered_ns, reading.growth(quorum)) else { return };
     let silent = case.sighting.time_ns - answered;
@@ -202,7 +200,7 @@ fn majority_silent(case: &Case, report: &mut Report) {
     if quorum_case.quorum.is_none_or(|quorum| quorum.silence_said) {
         return;
     }
-    let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.sighting.time_ns, case.register);
+    let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.sighting.time_ns, case.state);
     let Some((silent, last)) = silent else { return };
     let voters = List::of(silent.iter().copied());
     let cause = format!("No majority, because voters {voters} have stopped fetching");
@@ -213,7 +211,7 @@ fn majority_silent(case: &Case, report: &mut Report) {
 fn snapshot_slow(case: &Case, report: &mut Report) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let QuorumContent::Loaded { read, size } = quorum_case.quorum_message.what else { return };
-    let Some(replica) = case.register.session(case.connection).and_then(|session| session.replica) else { return };
+    let Some(replica) = case.state.session(case.connection).and_then(|session| session.replica) else { return };
     let Some(node) = quorum_case.node(case, replica).filter(|node| !node.loading_said) else { return };
     let Some((_, since, since_ns)) = node.loading else { return };
     let lasted = case.sighting.time_ns - since_ns;

@@ -12,12 +12,12 @@ use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQU
 /// Rules for registrations.
 pub static REGISTERS: Rules = Rules::of(&BROKER_REGISTRATION_REQUEST)
     .subject(registration::asks)
-    .only_if(|_, register| register.has_all_brokers())
+    .only_if(|_, state| state.has_all_brokers())
     .checks(CHECKS);
 /// Rules for heartbeats.
 pub static BEATS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST)
     .subject(heartbeat::sender)
-    .only_if(|_, register| register.has_all_brokers())
+    .only_if(|_, state| state.has_all_brokers())
     .checks(CHECKS);
 
 const CHECKS: &[Check] =
@@ -25,7 +25,7 @@ const CHECKS: &[Check] =
 
 fn too_many_brokers(case: &Case, report: &mut Report) {
     if case.broker.is_none() {
-        let most = case.register.most_brokers;
+        let most = case.state.most_brokers;
         report.find_once(
             (),
             Place::WHOLE,

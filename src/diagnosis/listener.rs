@@ -2,9 +2,9 @@
 //! round. The APIs in the ApiVersions response show which one it is.
 
 use super::case::{Case, Check, Facts, Report, Rules};
-use super::register::Register;
-use super::register::broker::Suspicions;
-use super::register::session::SupportedApis;
+use super::state::State;
+use super::state::broker::Suspicions;
+use super::state::session::SupportedApis;
 use super::wording::words;
 use crate::bytes::rule::Group::{Request, Sequence};
 use crate::bytes::rule::Rule;
@@ -66,8 +66,8 @@ fn is_kafka_4(facts: &Facts) -> bool {
 }
 
 fn raft_at_broker(case: &Case, report: &mut Report) {
-    let Some(client) = case.client_id(case.register) else { return };
-    if keys(case) >> PRODUCE_REQUEST.key & 1 == 1 && case.register.bytes(client).starts_with(RAFT_CLIENT) {
+    let Some(client) = case.client_id(case.state) else { return };
+    if keys(case) >> PRODUCE_REQUEST.key & 1 == 1 && case.state.bytes(client).starts_with(RAFT_CLIENT) {
         let (name, server) = (case.name(client), case.server_address());
         report.find_once(
             (case.server, client),
@@ -80,7 +80,7 @@ fn raft_at_broker(case: &Case, report: &mut Report) {
 }
 
 fn api_not_offered(case: &Case, report: &mut Report) {
-    let offer = case.register.session(case.connection).and_then(|session| session.offer);
+    let offer = case.state.session(case.connection).and_then(|session| session.offer);
     let key = case.kind.key;
     let Some(offer) = offer.filter(|offer| !offer.has(key)) else { return };
     let (server, is_broker) = (case.server_address(), offer.has(PRODUCE_REQUEST.key));
@@ -96,11 +96,11 @@ fn api_not_offered(case: &Case, report: &mut Report) {
 
 /// If the server does not support the version of the request, its response contains only ApiVersions. The next response is
 /// complete.
-fn learn_offer(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn_offer(facts: &Facts, state: &mut State, _: &Suspicions) {
     let is_offer = facts.is_whole && facts.message.int(OFFERED.ord("ErrorCode")) == Some(0);
     let (offer, connection) =
         (SupportedApis { seen: facts.id, keys: keys(facts), is_kafka_4: is_kafka_4(facts) }, facts.connection);
-    if let Some(session) = register.session_mut(connection).filter(|_| is_offer) {
+    if let Some(session) = state.session_mut(connection).filter(|_| is_offer) {
         session.offer = Some(offer);
     }
 }

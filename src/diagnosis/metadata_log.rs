@@ -1,13 +1,13 @@
 //! Facts from the metadata log: brokers, feature levels, topics and elections.
 
 use super::case::{Case, Check, Report, Rules};
-use super::register::Register;
-use super::register::broker::MAX_DIRECTORIES;
-use super::register::journal::{BrokerChange, Change};
-use super::register::log::{Entry, LogRecord, Voters};
-use super::register::machine::Machine;
-use super::register::standing::State;
-use super::register::text::Text;
+use super::state::State;
+use super::state::broker::MAX_DIRECTORIES;
+use super::state::journal::{BrokerChange, Change};
+use super::state::log::{Entry, LogRecord, Voters};
+use super::state::machine::Machine;
+use super::state::standing::Standing;
+use super::state::text::Text;
 use super::wording::words;
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::rule::Group::Sequence;
@@ -30,7 +30,7 @@ const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partit
 const MAX_ENTRIES: usize = 100_000;
 
 /// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
-pub fn entries(tape: &Tape, captured: &[u8], register: &Register) -> Vec<Entry> {
+pub fn entries(tape: &Tape, captured: &[u8], state: &State) -> Vec<Entry> {
     let mut found = Vec::new();
     if !tape.body().iter().any(|event| matches!(event, Event::Open { field, .. } if may_tell(*field))) {
         return found;
@@ -42,7 +42,7 @@ pub fn entries(tape: &Tape, captured: &[u8], register: &Register) -> Vec<Entry> 
             Event::Open { field, .. } => {
                 let source = sources.last().copied().unwrap_or_default();
                 if found.len() < MAX_ENTRIES {
-                    let told = content(field, &tape.events()[i..], source, register);
+                    let told = content(field, &tape.events()[i..], source, state);
                     let offset = end.map_or(offset, |end: i64| end.saturating_sub(1));
                     found.extend(told.map(|told| Entry { told, offset, epoch, time_ms, in_snapshot: end.is_some() }));
                 }
@@ -70,10 +70,10 @@ fn may_tell(field: FieldId) -> bool {
 }
 
 /// What the node at the start of `events` tells, if it is a record.
-fn content(field: FieldId, events: &[Event], source: &[u8], register: &Register) -> Option<LogRecord> {
+fn content(field: FieldId, events: &[Event], source: &[u8], state: &State) -> Option<LogRecord> {
     if field == records::METADATA_RECORD {
         let (message, view) = record(events, source)?;
-        return log_record(message, &view, register);
+        return log_record(message, &view, state);
     }
     may_tell(field).then(|| of_quorum(field.message, &View::new(node(events), source, field.message)))?
 }
@@ -89,27 +89,27 @@ fn record<'a>(events: &'a [Event], source: &'a [u8]) -> Option<(u16, View<'a>)> 
     Some((message, View::inside(within, source, message)?))
 }
 
-fn log_record(message: u16, view: &View, register: &Register) -> Option<LogRecord> {
+fn log_record(message: u16, view: &View, state: &State) -> Option<LogRecord> {
     let broker = |ord| view.int(ord)?.try_into().ok();
     match message {
-        id if id == REGISTER.id => registered(view, register),
+        id if id == REGISTER.id => registered(view, state),
         id if id == FENCE.id => Some(LogRecord::Fenced { broker: broker(FENCE.ord("Id"))?, fenced: true }),
         id if id == UNFENCE.id => Some(LogRecord::Fenced { broker: broker(UNFENCE.ord("Id"))?, fenced: false }),
         id if id == CHANGE.id => fencing_change(view),
         id if id == UNREGISTER.id => Some(LogRecord::Unregistered { broker: broker(UNREGISTER.ord("BrokerId"))? }),
         id if id == LEVEL.id => Some(LogRecord::Level {
-            feature: register.text(view.text(LEVEL.ord("Name"))?),
+            feature: state.text(view.text(LEVEL.ord("Name"))?),
             level: view.int(LEVEL.ord("FeatureLevel"))?.try_into().ok()?,
         }),
         id if id == MIGRATION.id => {
             const PRE_MIGRATION: Option<&str> = Some("PRE_MIGRATION");
-            let state = view.int(MIGRATION.ord("ZkMigrationState"))?;
+            let phase = view.int(MIGRATION.ord("ZkMigrationState"))?;
             Some(LogRecord::Migration {
-                waits: Names::Enumeration(values::MIGRATION_STATES).of(state) == PRE_MIGRATION,
+                waits: Names::Enumeration(values::MIGRATION_STATES).of(phase) == PRE_MIGRATION,
             })
         }
         id if id == TOPIC.id => Some(LogRecord::Topic {
-            name: register.text(view.text(TOPIC.ord("Name"))?),
+            name: state.text(view.text(TOPIC.ord("Name"))?),
             id: view.uuid(TOPIC.ord("TopicId"))?,
         }),
         _ => None,
@@ -132,14 +132,14 @@ fn of_quorum(message: u16, view: &View) -> Option<LogRecord> {
     })
 }
 
-fn registered(view: &View, register: &Register) -> Option<LogRecord> {
+fn registered(view: &View, state: &State) -> Option<LogRecord> {
     const LISTENER: [u16; 3] =
         [REGISTER.ord("EndPoints"), REGISTER.ord("EndPoints.EndPoint.Host"), REGISTER.ord("EndPoints.EndPoint.Port")];
     Some(LogRecord::Registered {
         broker: view.int(REGISTER.ord("BrokerId"))?.try_into().ok()?,
         incarnation: view.uuid(REGISTER.ord("IncarnationId"))?,
         epoch: view.int(REGISTER.ord("BrokerEpoch"))?,
-        listener: Machine::of_broker(view, LISTENER, register),
+        listener: Machine::of_broker(view, LISTENER, state),
         fenced: view.boolean(REGISTER.ord("Fenced"))?,
         directories: view
             .values(REGISTER.ord("LogDirs"))
@@ -162,85 +162,85 @@ fn fencing_change(view: &View) -> Option<LogRecord> {
 
 /// The cluster whose metadata log is read on a connection. If no cluster id is known, all connections count as the same
 /// cluster, because most captures contain only one.
-pub fn of_log(connection: ConnectionId, register: &Register) -> Text {
-    register.cluster_of(connection).unwrap_or_else(|| register.text(b""))
+pub fn of_log(connection: ConnectionId, state: &State) -> Text {
+    state.cluster_of(connection).unwrap_or_else(|| state.text(b""))
 }
 
 /// Stores the facts from the records in a PDU.
-pub fn learn(entries: &[Entry], connection: ConnectionId, (seen, time_ns): (PduId, i64), register: &mut Register) {
+pub fn learn(entries: &[Entry], connection: ConnectionId, (seen, time_ns): (PduId, i64), state: &mut State) {
     if entries.is_empty() {
         return;
     }
-    let cluster = of_log(connection, register);
+    let cluster = of_log(connection, state);
     for entry in entries {
         if let LogRecord::Topic { name, id } = entry.told {
-            register.topics.learn(id, name, seen);
+            state.topics.learn(id, name, seen);
         }
-        if let (LogRecord::Migration { waits }, Some(log)) = (&entry.told, register.log_mut(cluster)) {
+        if let (LogRecord::Migration { waits }, Some(log)) = (&entry.told, state.log_mut(cluster)) {
             let known = log.waits_for_migration.or(Some((seen, time_ns)));
             log.waits_for_migration = known.filter(|_| *waits);
         }
         if let LogRecord::Registered { broker, directories, .. } = &entry.told {
-            register.own_directories(cluster, *broker, directories, seen);
+            state.own_directories(cluster, *broker, directories, seen);
         }
-        learn_fencing(entry, cluster, (connection, time_ns), register);
-        learn_state(entry, cluster, (connection, seen), register);
-        learn_process(entry, cluster, seen, register);
-        if let Some(log) = register.log_mut(cluster) {
+        learn_fencing(entry, cluster, (connection, time_ns), state);
+        learn_state(entry, cluster, (connection, seen), state);
+        learn_process(entry, cluster, seen, state);
+        if let Some(log) = state.log_mut(cluster) {
             log.learn(entry, connection, seen);
         }
     }
 }
 
 /// Records what a new record says about the state of a broker.
-fn learn_state(entry: &Entry, cluster: Text, (on, seen): (ConnectionId, PduId), register: &mut Register) {
+fn learn_state(entry: &Entry, cluster: Text, (on, seen): (ConnectionId, PduId), state: &mut State) {
     let offset = entry.offset;
-    let fenced = |is_fenced| if is_fenced { State::Fenced } else { State::Running };
-    let (id, state, change) = match entry.told {
+    let fenced = |is_fenced| if is_fenced { Standing::Fenced } else { Standing::Running };
+    let (id, standing, change) = match entry.told {
         LogRecord::Registered { broker, fenced: is_fenced, .. } => {
             (broker, fenced(is_fenced), BrokerChange::LogRegisters { offset })
         }
         LogRecord::Fenced { broker, fenced: is_fenced } => {
             (broker, fenced(is_fenced), BrokerChange::LogFences { offset, is_fenced })
         }
-        LogRecord::ShuttingDown { broker } => (broker, State::ShuttingDown, BrokerChange::LogShutsDown { offset }),
-        LogRecord::Unregistered { broker } => (broker, State::Gone, BrokerChange::LogUnregisters { offset }),
+        LogRecord::ShuttingDown { broker } => (broker, Standing::ShuttingDown, BrokerChange::LogShutsDown { offset }),
+        LogRecord::Unregistered { broker } => (broker, Standing::Gone, BrokerChange::LogUnregisters { offset }),
         _ => return,
     };
-    if !register.log(cluster).is_none_or(|log| log.progress.is_new(entry, on)) {
+    if !state.log(cluster).is_none_or(|log| log.progress.is_new(entry, on)) {
         return;
     }
-    let known = register.logged(cluster, id).and_then(|(of, id)| register.broker_mut(of, id));
-    let is_news = known.is_none_or(|broker| broker.follow_log(state, offset));
+    let known = state.logged(cluster, id).and_then(|(of, id)| state.broker_mut(of, id));
+    let is_news = known.is_none_or(|broker| broker.follow_log(standing, offset));
     if is_news || matches!(change, BrokerChange::LogRegisters { .. }) {
-        register.journal.note(seen, Some(Change::Broker(id, change)));
+        state.journal.note(seen, Some(Change::Broker(id, change)));
     }
 }
 
 /// Records which process of a broker the log names.
-fn learn_process(entry: &Entry, cluster: Text, seen: PduId, register: &mut Register) {
-    let cluster = register.named(cluster);
+fn learn_process(entry: &Entry, cluster: Text, seen: PduId, state: &mut State) {
+    let cluster = state.named(cluster);
     match &entry.told {
         LogRecord::Registered { broker, incarnation, epoch, listener, .. } => {
-            register.processes.learn_record((cluster, *broker), *incarnation, *epoch, *listener, seen);
+            state.processes.learn_record((cluster, *broker), *incarnation, *epoch, *listener, seen);
         }
         LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
-            register.processes.record_named_by_log((cluster, *broker), seen);
+            state.processes.record_named_by_log((cluster, *broker), seen);
         }
         _ => {}
     }
 }
 
 /// If a broker was fenced after its last heartbeat, the time in between shows the session timeout.
-fn learn_fencing(entry: &Entry, cluster: Text, (on, time_ns): (ConnectionId, i64), register: &mut Register) {
+fn learn_fencing(entry: &Entry, cluster: Text, (on, time_ns): (ConnectionId, i64), state: &mut State) {
     let LogRecord::Fenced { broker, fenced: true } = entry.told else { return };
-    let is_new = !entry.in_snapshot && register.log(cluster).is_none_or(|log| log.progress.is_new(entry, on));
-    let Some((of, id)) = register.logged(cluster, broker).filter(|_| is_new) else { return };
-    let mut timeout = register.timeout(of);
-    if let Some(heartbeat) = register.broker_mut(of, id).and_then(|broker| broker.heartbeat.as_mut()) {
+    let is_new = !entry.in_snapshot && state.log(cluster).is_none_or(|log| log.progress.is_new(entry, on));
+    let Some((of, id)) = state.logged(cluster, broker).filter(|_| is_new) else { return };
+    let mut timeout = state.timeout(of);
+    if let Some(heartbeat) = state.broker_mut(of, id).and_then(|broker| broker.heartbeat.as_mut()) {
         let written_ns = entry.written_ns(heartbeat.pulse.last.time_ns, time_ns);
         heartbeat.pulse.fence(entry.offset, written_ns, &mut timeout);
-        register.change_timeout(of, |known| *known = timeout);
+        state.change_timeout(of, |known| *known = timeout);
     }
 }
 
@@ -264,24 +264,23 @@ const CHECKS: &[Check] = &[
 
 /// The records with new information.
 fn news<'a>(case: &Case<'a>) -> impl Iterator<Item = &'a Entry> {
-    let progress =
-        case.register.log(of_log(case.connection, case.register)).map(|log| log.progress).unwrap_or_default();
+    let progress = case.state.log(of_log(case.connection, case.state)).map(|log| log.progress).unwrap_or_default();
     let connection = case.connection;
     case.log.iter().filter(move |entry| progress.is_new(entry, connection))
 }
 
 /// The controller that wrote a record: the leader of its epoch, if that is known.
 fn controller(case: &Case, entry: &Entry) -> Option<i32> {
-    let quorum = case.register.quorum_of(of_log(case.connection, case.register))?;
-    let leader = case.register.quorums.of(quorum)?.leader_of(entry.epoch.try_into().ok()?)?;
+    let quorum = case.state.quorum_of(of_log(case.connection, case.state))?;
+    let leader = case.state.quorums.of(quorum)?.leader_of(entry.epoch.try_into().ok()?)?;
     Some(leader.node)
 }
 
 fn fenced(case: &Case, report: &mut Report) {
     for entry in news(case) {
         let LogRecord::Fenced { broker, fenced: true } = entry.told else { continue };
-        let known = case.register.cluster_of(case.connection).and_then(|cluster| case.register.logged(cluster, broker));
-        let known = known.and_then(|(cluster, broker)| case.register.broker(cluster, broker));
+        let known = case.state.cluster_of(case.connection).and_then(|cluster| case.state.logged(cluster, broker));
+        let known = known.and_then(|(cluster, broker)| case.state.broker(cluster, broker));
         let beat = known.and_then(|known| known.heartbeat);
         let (seen, has_asked) = (beat.map(|beat| beat.request), beat.is_some_and(|beat| beat.pulse.last.is_leaving));
         match controller(case, entry) {
@@ -330,10 +329,10 @@ fn finalized(case: &Case, report: &mut Report) {
 }
 
 fn another_process(case: &Case, report: &mut Report) {
-    let Some(cluster) = case.register.cluster_of(case.connection) else { return };
+    let Some(cluster) = case.state.cluster_of(case.connection) else { return };
     for entry in news(case) {
         let LogRecord::Registered { broker, incarnation, epoch, .. } = &entry.told else { continue };
-        let accepted = case.register.broker(cluster, *broker).and_then(|known| known.accepted);
+        let accepted = case.state.broker(cluster, *broker).and_then(|known| known.accepted);
         // The registration response is sent when the record is written. The same epoch must therefore belong to the same
         // process.
         if let Some(accepted) = accepted.filter(|of| of.epoch == *epoch && of.incarnation != *incarnation) {

@@ -19,9 +19,8 @@ const CHECKS: &[Check] = &[Check::new(
 const LONG_NS: i64 = 30_000_000_000;
 
 fn migration_waits(case: &Case, report: &mut Report) {
-    let cluster =
-        case.subject.and_then(|(cluster, _)| case.register.quorum_of(cluster)).or(case.subject.map(|of| of.0));
-    let waiting = cluster.and_then(|cluster| case.register.log(cluster)?.waits_for_migration);
+    let cluster = case.subject.and_then(|(cluster, _)| case.state.quorum_of(cluster)).or(case.subject.map(|of| of.0));
+    let waiting = cluster.and_then(|cluster| case.state.log(cluster)?.waits_for_migration);
     let Some((seen, since_ns)) = waiting else { return };
     if case.sighting.time_ns - since_ns >= LONG_NS {
         report.find_once(

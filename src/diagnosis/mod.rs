@@ -1,4 +1,4 @@
-//! Rules that explain messages: the rules themselves, their input and findings, and the register with everything that was
+//! Rules that explain messages: the rules themselves, their input and findings, and the state with everything that was
 //! learned from the capture. There is one file per subject.
 
 pub mod case;
@@ -19,12 +19,12 @@ pub mod protocol;
 pub mod question;
 pub mod raft;
 pub mod refused;
-pub mod register;
 pub mod registration;
 pub mod releases;
 pub mod replication;
 pub mod sasl;
 pub mod series;
+pub mod state;
 pub mod tls;
 pub mod topics;
 pub mod transport;

@@ -1,8 +1,8 @@
 //! Rules for servers that do not answer in Kafka's protocol.
 
 use super::case::Report;
-use super::register::Register;
-use super::register::machine::Machine;
+use super::state::State;
+use super::state::machine::Machine;
 use super::wording::Located;
 use crate::bytes::rule::Group::Protocol;
 use crate::bytes::rule::Rule;
@@ -17,8 +17,8 @@ static TLS_ANSWER: Rule = Rule::new("tls_answer", Error, Protocol, "TLS listener
 static HTTP_ANSWER: Rule = Rule::new("http_answer", Error, Protocol, "Web server answers a Kafka client");
 
 /// A server answers a client of Kafka in another protocol. This is reported once for each server, not for each attempt of a client.
-pub fn answers(protocol: ForeignProtocol, server: Machine, register: &Register, report: &mut Report) {
-    let address = Located(server, register);
+pub fn answers(protocol: ForeignProtocol, server: Machine, state: &State, report: &mut Report) {
+    let address = Located(server, state);
     let (rule, cause, remedy) = match protocol {
         ForeignProtocol::Tls => (
             &TLS_ANSWER,

@@ -3,9 +3,9 @@
 
 use super::case::{Facts, Rules};
 use super::raft::{QuorumContent, QuorumMessage};
-use super::register::Register;
-use super::register::broker::Suspicions;
-use super::register::quorum::PendingRequest;
+use super::state::State;
+use super::state::broker::Suspicions;
+use super::state::quorum::PendingQuorumRequest;
 use crate::schema;
 use crate::schema::messages::{
     ADD_RAFT_VOTER_REQUEST, BEGIN_QUORUM_EPOCH_REQUEST, BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST,
@@ -31,35 +31,35 @@ pub static ASKED: Rules = Rules::of_each(&[
 pub static BROKER_ASKED: Rules =
     Rules::of_each(&[BROKER_REGISTRATION_REQUEST.id, BROKER_HEARTBEAT_REQUEST.id]).learn(show);
 
-fn ask(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn ask(facts: &Facts, state: &mut State, _: &Suspicions) {
     let Some((quorum_message, _)) = facts.quorum_message else { return };
-    let question = question(quorum_message, register);
+    let question = question(quorum_message, state);
     // Only controllers send these requests, and only to each other.
     if matches!(
         quorum_message.what,
         QuorumContent::Asks(_) | QuorumContent::Begins { .. } | QuorumContent::Ends | QuorumContent::Registers { .. }
     ) {
         let voter = question.voter.map(|(id, _)| id);
-        voter.into_iter().for_each(|voter| register.peers.record_voter(facts.server, voter));
-        question.node.into_iter().chain(voter).for_each(|node| register.shows(node));
+        voter.into_iter().for_each(|voter| state.peers.record_voter(facts.server, voter));
+        question.node.into_iter().chain(voter).for_each(|node| state.shows(node));
     }
-    register.ask(facts.id, question);
+    state.ask(facts.id, question);
 }
 
-fn question(quorum_message: &QuorumMessage, register: &Register) -> PendingRequest {
-    PendingRequest {
+fn question(quorum_message: &QuorumMessage, state: &State) -> PendingQuorumRequest {
+    PendingQuorumRequest {
         node: quorum_message.what.sender(quorum_message.claim).filter(|id| *id >= 0),
-        cluster: quorum_message.cluster.map(|id| register.text(id)),
+        cluster: quorum_message.cluster.map(|id| state.text(id)),
         epoch: quorum_message.details.epoch,
         voter: quorum_message.what.voter().filter(|id| *id >= 0).map(|id| (id, quorum_message.details.directory)),
     }
 }
 
-fn show(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn show(facts: &Facts, state: &mut State, _: &Suspicions) {
     let id = schema::broker_id(facts.kind).and_then(|ord| facts.message.int(ord));
     let Some(id) = id.and_then(|id| i32::try_from(id).ok()) else { return };
     if id >= 0 {
-        register.shows(id);
+        state.shows(id);
     }
-    register.recognize(id, facts.connection, facts.id);
+    state.recognize(id, facts.connection, facts.id);
 }

@@ -1,6 +1,6 @@
 //! Reads the messages of the quorum: senders, leaders, and offsets.
 
-use super::register::quorum::{Vote, VoterChange};
+use super::state::quorum::{Vote, VoterChange};
 use crate::bytes::tape::{Found, Place, View};
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::schema::Message;
@@ -262,7 +262,7 @@ fn answered<'a>(what: QuorumContent, claim: Option<LeaderOfEpoch>, error: Option
 }
 
 /// Where a response about the metadata log has its only partition, the error codes and the leader.
-struct Layout {
+struct LogResponseFields {
     /// The error code of the whole response.
     error: u16,
     topics: u16,
@@ -278,8 +278,8 @@ struct Layout {
 }
 
 /// The layout of a response whose partitions name the leader directly.
-const fn plain(message: &'static Message) -> Layout {
-    Layout {
+const fn plain(message: &'static Message) -> LogResponseFields {
+    LogResponseFields {
         error: message.ord("ErrorCode"),
         topics: message.ord("Topics"),
         name: message.ord("Topics.Topic.TopicName"),
@@ -294,11 +294,11 @@ const fn plain(message: &'static Message) -> Layout {
     }
 }
 
-static VOTED_LAYOUT: Layout = plain(&VOTED);
-static BEGUN_LAYOUT: Layout = plain(&BEGUN);
-static ENDED_LAYOUT: Layout = plain(&ENDED);
-static DESCRIBED_LAYOUT: Layout = plain(&DESCRIBED);
-static FETCHED_LAYOUT: Layout = Layout {
+static VOTED_LAYOUT: LogResponseFields = plain(&VOTED);
+static BEGUN_LAYOUT: LogResponseFields = plain(&BEGUN);
+static ENDED_LAYOUT: LogResponseFields = plain(&ENDED);
+static DESCRIBED_LAYOUT: LogResponseFields = plain(&DESCRIBED);
+static FETCHED_LAYOUT: LogResponseFields = LogResponseFields {
     error: FETCHED.ord("ErrorCode"),
     topics: FETCHED.ord("Responses"),
     name: FETCHED.ord("Responses.Response.Topic"),
@@ -311,7 +311,7 @@ static FETCHED_LAYOUT: Layout = Layout {
         FETCHED.ord("Responses.Response.Partitions.Partition.CurrentLeader.LeaderEpoch"),
     ],
 };
-static LOADED_LAYOUT: Layout = Layout {
+static LOADED_LAYOUT: LogResponseFields = LogResponseFields {
     error: LOADED.ord("ErrorCode"),
     topics: LOADED.ord("Topics"),
     name: LOADED.ord("Topics.Topic.Name"),
@@ -325,7 +325,7 @@ static LOADED_LAYOUT: Layout = Layout {
     ],
 };
 
-impl Layout {
+impl LogResponseFields {
     /// The first partition, if it belongs to the metadata log.
     fn partition<'a>(&self, view: &View<'a>) -> Option<View<'a>> {
         let topic = view.structs(self.topics).next()?;
@@ -355,7 +355,7 @@ const OF_QUORUM: [i64; 2] = [values::code("INCONSISTENT_CLUSTER_ID"), values::co
 /// Reads a response: its error, its leader, and `what` its partition says.
 fn answer<'a>(
     view: &View<'a>,
-    layout: &Layout,
+    layout: &LogResponseFields,
     answers_quorum: &dyn Fn() -> bool,
     what: impl Fn(&View<'a>) -> Option<QuorumContent>,
 ) -> Option<QuorumMessage<'a>> {
@@ -383,10 +383,10 @@ fn leader_of_epoch(view: &View, [node_at, epoch]: [u16; 2]) -> Option<LeaderOfEp
 }
 
 /// The `ord`s of topics, their names and their partitions.
-type Parts = (u16, u16, u16);
+type TopicFields = (u16, u16, u16);
 
 /// The partition of the metadata log. It is the only one in a message of the quorum.
-fn partition<'a>(view: &View<'a>, (topics, name, partitions): Parts) -> Option<View<'a>> {
+fn partition<'a>(view: &View<'a>, (topics, name, partitions): TopicFields) -> Option<View<'a>> {
     let topic = view.structs(topics).next()?;
     topic.text(name).filter(|name| *name == METADATA_TOPIC)?;
     topic.structs(partitions).next()
@@ -426,7 +426,8 @@ fn fetched(partition: &View) -> Option<QuorumContent> {
 }
 
 fn vote<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: Parts = (VOTE.ord("Topics"), VOTE.ord("Topics.Topic.TopicName"), VOTE.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields =
+        (VOTE.ord("Topics"), VOTE.ord("Topics.Topic.TopicName"), VOTE.ord("Topics.Topic.Partitions"));
     const EPOCH: u16 = VOTE.ord("Topics.Topic.Partitions.Partition.ReplicaEpoch");
     const CANDIDATE: u16 = VOTE.ord("Topics.Topic.Partitions.Partition.ReplicaId");
     const LAST_OFFSET: u16 = VOTE.ord("Topics.Topic.Partitions.Partition.LastOffset");
@@ -451,7 +452,7 @@ fn voted(partition: &View) -> Option<QuorumContent> {
 }
 
 fn begin<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: Parts =
+    const PARTS: TopicFields =
         (BEGIN.ord("Topics"), BEGIN.ord("Topics.Topic.TopicName"), BEGIN.ord("Topics.Topic.Partitions"));
     const CLAIM: [u16; 2] = [
         BEGIN.ord("Topics.Topic.Partitions.Partition.LeaderId"),
@@ -467,7 +468,8 @@ fn begin<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
 }
 
 fn end<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: Parts = (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields =
+        (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
     const CLAIM: [u16; 2] = [
         END.ord("Topics.Topic.Partitions.Partition.LeaderId"),
         END.ord("Topics.Topic.Partitions.Partition.LeaderEpoch"),
@@ -479,7 +481,8 @@ fn end<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
 
 /// The preferred successors in an EndQuorumEpoch request, best first.
 pub fn successors<'a>(view: &View<'a>) -> impl Iterator<Item = i64> + use<'a> {
-    const PARTS: Parts = (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields =
+        (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
     const SUCCESSORS: u16 = END.ord("Topics.Topic.Partitions.Partition.PreferredSuccessors");
     const CANDIDATES: u16 = END.ord("Topics.Topic.Partitions.Partition.PreferredCandidates");
     const CANDIDATE: u16 =
@@ -491,7 +494,7 @@ pub fn successors<'a>(view: &View<'a>) -> impl Iterator<Item = i64> + use<'a> {
 }
 
 fn load<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: Parts = (LOAD.ord("Topics"), LOAD.ord("Topics.Topic.Name"), LOAD.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields = (LOAD.ord("Topics"), LOAD.ord("Topics.Topic.Name"), LOAD.ord("Topics.Topic.Partitions"));
     const ID: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END_OFFSET: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
     const EPOCH: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.CurrentLeaderEpoch");

@@ -2,7 +2,7 @@
 
 use foldhash::HashMap;
 
-use super::register::topics::Target;
+use super::state::topics::Target;
 use super::who::Who;
 
 /// The maximum number of refused requests that are stored.
@@ -10,7 +10,7 @@ const MAX_REFUSED: usize = 100_000;
 
 /// A request, however often it is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Attempt {
+pub struct RequestKey {
     /// Its API.
     pub api: i16,
     /// Its sender.
@@ -23,7 +23,7 @@ pub struct Attempt {
 #[derive(Debug, Default)]
 pub struct Refused {
     /// Since when each is refused, in nanoseconds; `None` if it has succeeded since.
-    since: HashMap<Attempt, Option<i64>>,
+    since: HashMap<RequestKey, Option<i64>>,
     /// For each API, the number of topics and partitions that are still refused.
     targets: HashMap<i16, usize>,
 }
@@ -41,7 +41,7 @@ impl Refused {
     }
 
     /// Records that a request was refused.
-    pub fn refuses(&mut self, attempt: Attempt, now_ns: i64) {
+    pub fn refuses(&mut self, attempt: RequestKey, now_ns: i64) {
         if self.since.len() >= MAX_REFUSED && !self.since.contains_key(&attempt) {
             return;
         }
@@ -53,7 +53,7 @@ impl Refused {
     }
 
     /// Records that a request has succeeded. If it was refused until now, returns since when.
-    pub fn accepts(&mut self, attempt: Attempt) -> Option<i64> {
+    pub fn accepts(&mut self, attempt: RequestKey) -> Option<i64> {
         let since_ns = self.since.get_mut(&attempt)?.take()?;
         if attempt.target.is_some() {
             self.targets.entry(attempt.api).and_modify(|count| *count -= 1);
@@ -62,7 +62,7 @@ impl Refused {
     }
 
     /// Whether a request has succeeded since it was refused last.
-    pub fn is_over(&self, attempt: Attempt) -> bool {
+    pub fn is_over(&self, attempt: RequestKey) -> bool {
         self.since.get(&attempt) == Some(&None)
     }
 }
@@ -70,17 +70,17 @@ impl Refused {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::diagnosis::register::text::Text;
+    use crate::diagnosis::state::text::Text;
 
     #[test]
     fn a_refused_request_is_over_when_it_succeeds() {
         let mut refused = Refused::default();
-        let [one, other] = [1, 2].map(|id| Attempt { api: 62, who: Who::Broker(Text(0), id), target: None });
+        let [one, other] = [1, 2].map(|id| RequestKey { api: 62, who: Who::Broker(Text(0), id), target: None });
         refused.refuses(one, 5);
         refused.refuses(one, 6);
         refused.accepts(other);
         assert!(!refused.is_over(one) && !refused.is_over(other));
-        refused.accepts(Attempt { api: 63, ..one });
+        refused.accepts(RequestKey { api: 63, ..one });
         assert!(!refused.is_over(one), "that is another request");
         assert_eq!(refused.accepts(one), Some(5));
         assert!(refused.is_over(one));
@@ -92,7 +92,8 @@ mod tests {
     fn responses_matter_until_each_refused_partition_works() {
         let mut refused = Refused::default();
         let target = |partition| Some(Target { topic: Text(1), partition: Some(partition) });
-        let [one, other] = [0, 1].map(|number| Attempt { api: 0, who: Who::Client(Text(0)), target: target(number) });
+        let [one, other] =
+            [0, 1].map(|number| RequestKey { api: 0, who: Who::Client(Text(0)), target: target(number) });
         [one, one, other].into_iter().for_each(|attempt| refused.refuses(attempt, 0));
         [one, one].into_iter().for_each(|attempt| _ = refused.accepts(attempt));
         assert!(refused.has_targets(0) && !refused.has_targets(1));

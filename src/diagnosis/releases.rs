@@ -2,10 +2,10 @@
 
 use super::case::{Case, Check, Facts, Report, Rules};
 use super::raft::QuorumContent;
-use super::register::Register;
-use super::register::broker::Suspicions;
-use super::register::session::Release;
 use super::replication::{QuorumCase, turn};
+use super::state::State;
+use super::state::broker::Suspicions;
+use super::state::session::Release;
 use super::wording::Level;
 use crate::bytes::rule::Group::Sequence;
 use crate::bytes::rule::Rule;
@@ -33,9 +33,9 @@ fn old_node(case: &Case, report: &mut Report) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let QuorumContent::Fetches { replica: Some(node), .. } = quorum_case.quorum_message.what else { return };
     let is_restart = || quorum_case.node(case, node)?.turns.is_restart(turn(case)?).then_some(());
-    let Some(release) = case.register.session(case.connection).and_then(|session| session.release) else { return };
-    let feature = case.register.text(METADATA_VERSION);
-    let known = case.register.log(quorum_case.cluster).and_then(|log| log.levels.get(&feature));
+    let Some(release) = case.state.session(case.connection).and_then(|session| session.release) else { return };
+    let feature = case.state.text(METADATA_VERSION);
+    let known = case.state.log(quorum_case.cluster).and_then(|log| log.levels.get(&feature));
     let Some(&(level, seen)) = known.filter(|_| is_restart().is_some()) else { return };
     let needed = values::metadata_version(level.into()).and_then(|name| Release::of(name.as_bytes()));
     if needed.is_some_and(|needed| release < needed) {
@@ -46,11 +46,11 @@ fn old_node(case: &Case, report: &mut Report) {
     }
 }
 
-fn learn_release(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn_release(facts: &Facts, state: &mut State, _: &Suspicions) {
     let name = facts.message.text(OPENS.ord("ClientSoftwareName"));
     let version = facts.message.text(OPENS.ord("ClientSoftwareVersion"));
-    let software = name.zip(version).map(|(name, version)| register.text(&[name, b" ", version].concat()));
-    if let Some(session) = register.session_mut(facts.connection) {
+    let software = name.zip(version).map(|(name, version)| state.text(&[name, b" ", version].concat()));
+    if let Some(session) = state.session_mut(facts.connection) {
         session.release = version.filter(|_| name == Some(KAFKA)).and_then(Release::of);
         session.software = software.or(session.software);
     }

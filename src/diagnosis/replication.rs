@@ -1,17 +1,17 @@
-//! Updates the register with all messages about the quorum.
+//! Updates the state with all messages about the quorum.
 
 use super::case::{Case, Facts, Rules};
 use super::metadata_log::of_log;
 use super::raft::{self, LeaderOfEpoch, QuorumContent, QuorumMessage};
-use super::register::Register;
-use super::register::broker::Suspicions;
-use super::register::journal::Change;
-use super::register::log::LogRecord;
-use super::register::member::{Member, MemberNumber};
-use super::register::peers::Client;
-use super::register::quorum::{LONG_NS, Leader, LeaderNews, Leaderless, Node, PendingChange, Quorum, Reading};
-use super::register::quorum::{LogFetch, Vote, VoterChange};
-use super::register::text::Text;
+use super::state::State;
+use super::state::broker::Suspicions;
+use super::state::journal::Change;
+use super::state::log::LogRecord;
+use super::state::member::{Member, MemberNumber};
+use super::state::peers::Requester;
+use super::state::quorum::{LONG_NS, Leader, LeaderNews, Leaderless, Node, NodeProgress, PendingChange, Quorum};
+use super::state::quorum::{LogFetch, Vote, VoterChange};
+use super::state::text::Text;
 use crate::bytes::pdu::ConnectionId;
 use crate::schema::messages::FETCH_RESPONSE;
 use crate::schema::values;
@@ -40,10 +40,10 @@ pub const SLOW_NS: i64 = 30_000_000_000;
 pub const MANY_TRIES: u32 = 4;
 
 /// The cluster that a message is about.
-pub fn cluster(quorum_message: &QuorumMessage, connection: ConnectionId, register: &Register) -> Text {
-    let named = quorum_message.cluster.map(|cluster| register.text(cluster));
-    let of_connection = || register.session(connection).and_then(|session| session.cluster);
-    named.or_else(of_connection).or_else(|| register.quorums.only()).unwrap_or_else(|| of_log(connection, register))
+pub fn cluster(quorum_message: &QuorumMessage, connection: ConnectionId, state: &State) -> Text {
+    let named = quorum_message.cluster.map(|cluster| state.text(cluster));
+    let of_connection = || state.session(connection).and_then(|session| session.cluster);
+    named.or_else(of_connection).or_else(|| state.quorums.only()).unwrap_or_else(|| of_log(connection, state))
 }
 
 /// A message about a quorum, its cluster, and what was known about the quorum before.
@@ -60,17 +60,17 @@ impl<'a> QuorumCase<'a> {
     /// Returns `None` if the message is not about a quorum.
     pub fn of(case: &Case<'a>) -> Option<QuorumCase<'a>> {
         let (quorum_message, cluster) = case.quorum_message?;
-        Some(QuorumCase { quorum_message, cluster, quorum: case.register.quorums.of(cluster) })
+        Some(QuorumCase { quorum_message, cluster, quorum: case.state.quorums.of(cluster) })
     }
 
     /// What was known about a node.
     pub fn node(&self, case: &Case<'a>, node: i32) -> Option<&'a Node> {
-        case.register.quorums.node(self.cluster, node)
+        case.state.quorums.node(self.cluster, node)
     }
 
     /// The request of a response.
     pub fn asked(&self, case: &Case<'a>) -> Option<PendingChange> {
-        case.register.quorums.asked(case.request?)
+        case.state.quorums.asked(case.request?)
     }
 }
 
@@ -81,20 +81,20 @@ pub fn leader(claim: LeaderOfEpoch, facts: &Facts) -> Option<Leader> {
 }
 
 /// Whether the known leader answers that it is not the leader. Returns the node and its epoch.
-pub fn given_up(facts: &Facts, quorum_message: &QuorumMessage, register: &Register) -> Option<(i32, i32)> {
+pub fn given_up(facts: &Facts, quorum_message: &QuorumMessage, state: &State) -> Option<(i32, i32)> {
     let claim = quorum_message.claim.filter(|_| {
         quorum_message.error == NOT_LEADER && matches!(quorum_message.what, QuorumContent::Fetched { .. })
     })?;
-    let server = register.session(facts.connection)?.node?;
+    let server = state.session(facts.connection)?.node?;
     (claim.node == Some(server)).then_some((server, claim.epoch))
 }
 
 /// Whether a message shows that there is no leader: a node requests votes, knows no leader, or has resigned.
-pub fn is_leaderless(facts: &Facts, quorum_message: &QuorumMessage, register: &Register) -> bool {
+pub fn is_leaderless(facts: &Facts, quorum_message: &QuorumMessage, state: &State) -> bool {
     let knows_none = quorum_message.claim.is_some_and(|claim| claim.node.is_none());
     matches!(quorum_message.what, QuorumContent::Asks(_))
         || knows_none
-        || given_up(facts, quorum_message, register).is_some()
+        || given_up(facts, quorum_message, state).is_some()
 }
 
 /// The voters that have stopped fetching, if the remaining ones are not a majority, and the progress of the last one that
@@ -104,18 +104,18 @@ pub fn silent_voters<'a>(
     quorum_message: &QuorumMessage,
     cluster: Text,
     now_ns: i64,
-    register: &'a Register,
-) -> Option<(SmallVec<[i32; 8]>, &'a Reading)> {
+    state: &'a State,
+) -> Option<(SmallVec<[i32; 8]>, &'a NodeProgress)> {
     let leader = quorum_message
         .claim
         .filter(|_| quorum_message.error == 0 && matches!(quorum_message.what, QuorumContent::Fetched { .. }))?
         .node?;
-    let quorum = register.quorums.of(cluster)?;
+    let quorum = state.quorums.of(cluster)?;
     let (voters, _) = quorum.voters();
     // Voters that have only fetched from a previous leader are ignored, because their traffic to this one may not be captured.
     let leads_since = quorum.leader().filter(|known| known.node == leader)?.since_ns;
-    let reading = |voter: &i32| register.quorums.node(cluster, *voter)?.reading.as_ref();
-    let is_silent = |reading: &&Reading| reading.last_ns >= leads_since && now_ns - reading.last_ns >= LONG_NS;
+    let reading = |voter: &i32| state.quorums.node(cluster, *voter)?.reading.as_ref();
+    let is_silent = |reading: &&NodeProgress| reading.last_ns >= leads_since && now_ns - reading.last_ns >= LONG_NS;
     let others = voters.iter().filter(|voter| **voter != leader);
     let silent = others.filter_map(|voter| Some((*voter, reading(voter).filter(is_silent)?)));
     let last = silent.clone().map(|(_, reading)| reading).max_by_key(|reading| reading.last_ns)?;
@@ -134,16 +134,16 @@ pub struct LostLeader {
 }
 
 /// Whether a message shows that there has been no leader for too long.
-pub fn lost(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &Register) -> Option<LostLeader> {
-    let quorum = register.quorums.of(cluster)?;
-    let since = quorum.leaderless().filter(|known| !known.said && is_leaderless(facts, quorum_message, register))?;
+pub fn lost(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &State) -> Option<LostLeader> {
+    let quorum = state.quorums.of(cluster)?;
+    let since = quorum.leaderless().filter(|known| !known.said && is_leaderless(facts, quorum_message, state))?;
     let lasted_ns = facts.sighting.time_ns - since.since_ns;
     let (voters, _) = quorum.voters();
     let speaker = match quorum_message.what {
         QuorumContent::Asks(vote) => Some(vote.candidate),
-        _ => register.session(facts.connection).and_then(|session| session.node),
+        _ => state.session(facts.connection).and_then(|session| session.node),
     };
-    let was_heard = |voter: i32| register.quorums.node(cluster, voter).map(|node| node.seen_ns);
+    let was_heard = |voter: i32| state.quorums.node(cluster, voter).map(|node| node.seen_ns);
     let is_silent =
         |voter: &i32| was_heard(*voter).is_some_and(|seen| seen < since.since_ns) && Some(*voter) != speaker;
     let mut silent: SmallVec<[i32; 8]> = voters.iter().copied().filter(is_silent).collect();
@@ -157,48 +157,46 @@ pub fn lost(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, regist
     (lasted_ns >= long_ns).then_some(LostLeader { since, lasted_ns, silent })
 }
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
     let Some((quorum_message, cluster)) = facts.quorum_message else { return };
-    if quorum_message.cluster.is_some() && register.quorums.name(register.text(b""), cluster) {
-        register.members.name_cluster(cluster);
+    if quorum_message.cluster.is_some() && state.quorums.name(state.text(b""), cluster) {
+        state.members.name_cluster(cluster);
     }
-    let client = learn_client(facts, quorum_message, cluster, register);
+    let client = learn_client(facts, quorum_message, cluster, state);
     if let (QuorumContent::Fetches { .. }, Some((number, _)), Some(fetch)) = (quorum_message.what, client, turn(facts))
     {
-        register.members.record_fetch(number, fetch);
+        state.members.record_fetch(number, fetch);
     }
     if let Some((number, Member { is_second: true, .. })) = client {
-        return learn_second(facts, quorum_message, cluster, number, register);
+        return learn_second(facts, quorum_message, cluster, number, state);
     }
     if let Some((_, client)) = client.filter(|_| facts.kind.id == FETCH_RESPONSE.id && quorum_message.refuses_node()) {
         // A controller is no broker.
-        if !register.is_identified(client.node) {
-            register.processes.refuse_reader((register.named(cluster), client.node), facts.id);
+        if !state.is_identified(client.node) {
+            state.processes.refuse_reader((state.named(cluster), client.node), facts.id);
         }
     }
-    learn_connection(facts, quorum_message, cluster, register);
-    learn_leader(facts, quorum_message, cluster, register);
+    learn_connection(facts, quorum_message, cluster, state);
+    learn_leader(facts, quorum_message, cluster, state);
     match quorum_message.what {
-        QuorumContent::Asks(_) | QuorumContent::Votes { .. } => learn_vote(facts, quorum_message, cluster, register),
+        QuorumContent::Asks(_) | QuorumContent::Votes { .. } => learn_vote(facts, quorum_message, cluster, state),
         QuorumContent::Fetches { .. } | QuorumContent::Fetched { .. } => {
-            learn_fetch(facts, quorum_message, cluster, register)
+            learn_fetch(facts, quorum_message, cluster, state)
         }
         QuorumContent::Loads { .. } | QuorumContent::Loaded { .. } => {
-            learn_snapshot(facts, quorum_message, cluster, register)
+            learn_snapshot(facts, quorum_message, cluster, state)
         }
-        QuorumContent::Describes { end } => learn_description(facts, end, cluster, register),
-        QuorumContent::Changes(..) | QuorumContent::Changed(_) => {
-            learn_change(facts, quorum_message, cluster, register)
-        }
+        QuorumContent::Describes { end } => learn_description(facts, end, cluster, state),
+        QuorumContent::Changes(..) | QuorumContent::Changed(_) => learn_change(facts, quorum_message, cluster, state),
         QuorumContent::Registers { .. } | QuorumContent::Registered => {
-            learn_registration(facts, quorum_message, cluster, register)
+            learn_registration(facts, quorum_message, cluster, state)
         }
         QuorumContent::Refused => {
-            let _ = facts.request.and_then(|request| register.quorums.answered(request));
+            let _ = facts.request.and_then(|request| state.quorums.answered(request));
         }
         QuorumContent::Begins { .. } | QuorumContent::Ends | QuorumContent::Names => {}
     }
-    learn_log(facts, cluster, register);
+    learn_log(facts, cluster, state);
 }
 
 /// The node that has sent a request, or whose request is answered. For an administrator: the voter that is added or removed.
@@ -206,63 +204,54 @@ fn learn_client(
     facts: &Facts,
     quorum_message: &QuorumMessage,
     cluster: Text,
-    register: &mut Register,
+    state: &mut State,
 ) -> Option<(MemberNumber, Member)> {
     let node = match quorum_message.what {
         QuorumContent::Changes(_, voter) => Some(voter),
         what => what.sender(quorum_message.claim),
     };
     let Some(node) = node else {
-        let Some(Client::Node(number)) = register.peers.client(facts.connection, facts.request?) else { return None };
-        return Some((number, register.members.get(number)?));
+        let Some(Requester::Node(number)) = state.peers.client(facts.connection, facts.request?) else {
+            return None;
+        };
+        return Some((number, state.members.get(number)?));
     };
-    let is_second = is_second(facts, quorum_message, (cluster, node), register);
+    let is_second = is_second(facts, quorum_message, (cluster, node), state);
     let member = Member { cluster, node, is_second };
-    let number = register.members.number(member)?;
-    register.peers.set_client(facts.connection, Client::Node(number), facts.id);
+    let number = state.members.number(member)?;
+    state.peers.set_client(facts.connection, Requester::Node(number), facts.id);
     Some((number, member))
 }
 
 /// Whether a node that requests records is a second process with this `node.id`.
-pub fn is_second(
-    facts: &Facts,
-    quorum_message: &QuorumMessage,
-    (cluster, node): (Text, i32),
-    register: &Register,
-) -> bool {
+pub fn is_second(facts: &Facts, quorum_message: &QuorumMessage, (cluster, node): (Text, i32), state: &State) -> bool {
     if !matches!(quorum_message.what, QuorumContent::Fetches { .. }) {
         return false;
     }
-    let before = match register.peers.client(facts.connection, facts.id) {
-        Some(Client::Node(before)) => register.members.get(before),
+    let before = match state.peers.client(facts.connection, facts.id) {
+        Some(Requester::Node(before)) => state.members.get(before),
         _ => None,
     };
     match before {
         Some(Member { is_second: true, .. }) => true,
-        Some(_) => asks_in_vain(facts, quorum_message, (cluster, node), register),
+        Some(_) => asks_in_vain(facts, quorum_message, (cluster, node), state),
         None => {
-            asks_in_vain(facts, quorum_message, (cluster, node), register)
-                || runs_beside(facts, (cluster, node), register)
+            asks_in_vain(facts, quorum_message, (cluster, node), state) || runs_beside(facts, (cluster, node), state)
         }
     }
 }
 
 /// Whether a node asks the controller with this `node.id`. No controller asks itself.
-pub fn asks_itself(facts: &Facts, (cluster, node): (Text, i32), register: &Register) -> bool {
-    let controller = register.peers.at(facts.server).and_then(|server| register.members.get(server));
+pub fn asks_itself(facts: &Facts, (cluster, node): (Text, i32), state: &State) -> bool {
+    let controller = state.peers.at(facts.server).and_then(|server| state.members.get(server));
     controller == Some(Member { cluster, node, is_second: false })
 }
 
 /// The same. It does not know the epoch that this controller leads, either.
-fn asks_in_vain(
-    facts: &Facts,
-    quorum_message: &QuorumMessage,
-    (cluster, node): (Text, i32),
-    register: &Register,
-) -> bool {
+fn asks_in_vain(facts: &Facts, quorum_message: &QuorumMessage, (cluster, node): (Text, i32), state: &State) -> bool {
     let QuorumContent::Fetches { epoch: known @ 0.., .. } = quorum_message.what else { return false };
-    let leads = || register.quorums.of(cluster)?.leader().filter(|leader| leader.node == node && leader.epoch > known);
-    asks_itself(facts, (cluster, node), register) && leads().is_some()
+    let leads = || state.quorums.of(cluster)?.leader().filter(|leader| leader.node == node && leader.epoch > known);
+    asks_itself(facts, (cluster, node), state) && leads().is_some()
 }
 
 /// A running node requests records at least twice per second.
@@ -270,9 +259,8 @@ const RUNS_NS: i64 = 1_000_000_000;
 
 /// Whether the first request on a connection is from another process than the one that is known by this `node.id`: that one is still
 /// reading on another connection, and has counted further.
-fn runs_beside(facts: &Facts, (cluster, node): (Text, i32), register: &Register) -> bool {
-    let [first, second] =
-        [false, true].map(|is_second| register.members.last_fetch(Member { cluster, node, is_second }));
+fn runs_beside(facts: &Facts, (cluster, node): (Text, i32), state: &State) -> bool {
+    let [first, second] = [false, true].map(|is_second| state.members.last_fetch(Member { cluster, node, is_second }));
     let Some((first, now)) = first.zip(turn(facts)) else { return false };
     let goes_on = |fetch: LogFetch| fetch.correlation_id < now.correlation_id;
     if goes_on(first) {
@@ -287,25 +275,19 @@ fn runs_beside(facts: &Facts, (cluster, node): (Text, i32), register: &Register)
 }
 
 /// Records what a second process with the same `node.id` does. It is refused, so it says nothing about the quorum.
-fn learn_second(
-    facts: &Facts,
-    quorum_message: &QuorumMessage,
-    cluster: Text,
-    number: MemberNumber,
-    register: &mut Register,
-) {
+fn learn_second(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, number: MemberNumber, state: &mut State) {
     if let QuorumContent::Fetches { replica: Some(node), offset, epoch } = quorum_message.what {
-        let end = register.quorums.of(cluster).and_then(Quorum::end);
-        register.members.second_fetches(number, epoch, offset, end);
-        register.journal.note(facts.id, Some(Change::SecondFetches { node }));
+        let end = state.quorums.of(cluster).and_then(Quorum::end);
+        state.members.second_fetches(number, epoch, offset, end);
+        state.journal.note(facts.id, Some(Change::SecondFetches { node }));
         if let Some(turn) = turn(facts) {
-            register.quorums.takes_turn(cluster, node, turn);
+            state.quorums.takes_turn(cluster, node, turn);
         }
     }
 }
 
 /// Records the cluster of a connection, and the node that it leads to.
-fn learn_connection(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
+fn learn_connection(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
     let named = quorum_message.cluster.is_some().then_some(cluster);
     let node = match quorum_message.what {
         QuorumContent::Asks(vote) => vote.voter,
@@ -323,26 +305,26 @@ fn learn_connection(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text
     if named.is_none() && node.is_none() && replica.is_none() {
         return;
     }
-    let server = node.and_then(|node| register.members.number(Member { cluster, node, is_second: false }));
+    let server = node.and_then(|node| state.members.number(Member { cluster, node, is_second: false }));
     if let Some(server) = server {
-        register.peers.set_server(facts.connection, server, facts.id);
+        state.peers.set_server(facts.connection, server, facts.id);
         if matches!(quorum_message.what, QuorumContent::Fetched { .. } | QuorumContent::Loaded { .. }) {
-            register.peers.set_address(facts.server, server);
+            state.peers.set_address(facts.server, server);
         }
     }
-    let Some(session) = register.session_mut(facts.connection) else { return };
+    let Some(session) = state.session_mut(facts.connection) else { return };
     session.cluster = session.cluster.or(named);
     session.node = node.or(session.node);
     session.replica = replica.or(session.replica);
 }
 
 /// Records the leader, or that there is none.
-fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
+fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
     let (seen, seen_ns) = (facts.id, facts.sighting.time_ns);
-    let given_up = given_up(facts, quorum_message, register);
-    let is_lost = lost(facts, quorum_message, cluster, register).is_some();
-    learn_failure(facts, quorum_message, cluster, register);
-    let quorums = &mut register.quorums;
+    let given_up = given_up(facts, quorum_message, state);
+    let is_lost = lost(facts, quorum_message, cluster, state).is_some();
+    learn_failure(facts, quorum_message, cluster, state);
+    let quorums = &mut state.quorums;
     if let Some(quorum) = quorums.of_mut(cluster).filter(|_| is_lost) {
         quorum.report_leaderless();
     }
@@ -356,9 +338,9 @@ fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, re
             }
             let change = quorums.leads(cluster, leader);
             if change.is_some() {
-                register.members.number(Member { cluster, node: leader.node, is_second: false });
+                state.members.number(Member { cluster, node: leader.node, is_second: false });
             }
-            register.journal.note(seen, change);
+            state.journal.note(seen, change);
         }
         None => {
             if let Some(quorum) = quorums.of_mut(cluster) {
@@ -396,8 +378,8 @@ fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, re
 }
 
 /// Records that a controller fails on requests of the others, while there is no leader.
-fn learn_failure(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
-    let quorum = register.quorums.of_mut(cluster).filter(|_| quorum_message.error == UNKNOWN_SERVER_ERROR);
+fn learn_failure(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
+    let quorum = state.quorums.of_mut(cluster).filter(|_| quorum_message.error == UNKNOWN_SERVER_ERROR);
     if let Some(quorum) = quorum.filter(|quorum| quorum.leader().is_none()) {
         quorum.fails.get_or_insert(facts.id);
     }
@@ -408,23 +390,23 @@ pub fn follows_another(quorum_message: &QuorumMessage, vote: Vote) -> bool {
     quorum_message.claim.and_then(|claim| claim.node).is_some_and(|leader| leader != vote.candidate)
 }
 
-fn learn_vote(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
-    let quorums = &mut register.quorums;
+fn learn_vote(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
+    let quorums = &mut state.quorums;
     match quorum_message.what {
         QuorumContent::Asks(vote) => {
-            register.journal.note(facts.id, quorums.asks(cluster, vote, facts.id, facts.sighting.time_ns));
+            state.journal.note(facts.id, quorums.asks(cluster, vote, facts.id, facts.sighting.time_ns));
             quorums.ask(facts.id, PendingChange::Vote(vote));
         }
         QuorumContent::Votes { granted } => {
             if let Some(PendingChange::Vote(vote)) = facts.request.and_then(|request| quorums.answered(request)) {
                 let change = Change::Votes { vote: vote.into(), voter: vote.voter, granted };
-                register.journal.note(facts.id, Some(change));
-                record_response(facts, cluster, vote.voter, register);
+                state.journal.note(facts.id, Some(change));
+                record_response(facts, cluster, vote.voter, state);
                 if granted {
-                    register.quorums.grants(cluster, vote);
+                    state.quorums.grants(cluster, vote);
                 } else if let (0, Some(request)) = (quorum_message.error, facts.request) {
                     let follows = follows_another(quorum_message, vote);
-                    register.quorums.refuses(cluster, vote, request, facts.sighting.time_ns, follows);
+                    state.quorums.refuses(cluster, vote, request, facts.sighting.time_ns, follows);
                 }
             }
         }
@@ -433,10 +415,10 @@ fn learn_vote(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, regi
 }
 
 /// Records a response from the node that a connection leads to.
-fn record_response(facts: &Facts, cluster: Text, node: Option<i32>, register: &mut Register) {
-    let node = node.or_else(|| register.session(facts.connection)?.node);
+fn record_response(facts: &Facts, cluster: Text, node: Option<i32>, state: &mut State) {
+    let node = node.or_else(|| state.session(facts.connection)?.node);
     if let Some(node) = node {
-        register.quorums.record_message(cluster, node, facts.id, facts.sighting.time_ns);
+        state.quorums.record_message(cluster, node, facts.id, facts.sighting.time_ns);
     }
 }
 
@@ -446,41 +428,41 @@ pub fn turn(facts: &Facts) -> Option<LogFetch> {
     facts.correlation_id.map(|correlation_id| LogFetch { connection, correlation_id, request })
 }
 
-fn learn_fetch(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
+fn learn_fetch(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
     match quorum_message.what {
         QuorumContent::Fetches { replica: Some(replica), offset, epoch } => {
             let (seen, seen_ns) = (facts.id, facts.sighting.time_ns);
-            learn_restart(facts, (cluster, replica), register);
-            let change = register.quorums.fetches(cluster, (replica, offset, epoch), seen, seen_ns);
-            register.journal.note(seen, change);
-            register.change_timeout(cluster, |timeout| timeout.log_is_read(offset));
+            learn_restart(facts, (cluster, replica), state);
+            let change = state.quorums.fetches(cluster, (replica, offset, epoch), seen, seen_ns);
+            state.journal.note(seen, change);
+            state.change_timeout(cluster, |timeout| timeout.log_is_read(offset));
             if let Some(turn) = turn(facts) {
-                register.quorums.takes_turn(cluster, replica, turn);
+                state.quorums.takes_turn(cluster, replica, turn);
             }
         }
         QuorumContent::Fetched { end, .. } => {
-            let has_silent = silent_voters(quorum_message, cluster, facts.sighting.time_ns, register).is_some();
-            if let Some(quorum) = register.quorums.of_mut(cluster) {
+            let has_silent = silent_voters(quorum_message, cluster, facts.sighting.time_ns, state).is_some();
+            if let Some(quorum) = state.quorums.of_mut(cluster) {
                 quorum.silence_said |= has_silent;
             }
-            record_response(facts, cluster, None, register);
-            let replica = register.session(facts.connection).and_then(|session| session.replica);
+            record_response(facts, cluster, None, state);
+            let replica = state.session(facts.connection).and_then(|session| session.replica);
             if quorum_message.error != 0 {
                 let leader = quorum_message.claim.and_then(|claim| claim.node);
                 let node =
-                    replica.and_then(|node| register.quorums.node_mut(cluster, node, facts.id, facts.sighting.time_ns));
+                    replica.and_then(|node| state.quorums.node_mut(cluster, node, facts.id, facts.sighting.time_ns));
                 if let Some(node) = node.filter(|_| leader.is_some()) {
                     node.told_of = leader;
                 }
                 return;
             }
             if let Some(replica) = replica {
-                register.quorums.fetched(cluster, replica, facts.sighting.time_ns);
+                state.quorums.fetched(cluster, replica, facts.sighting.time_ns);
             }
-            learn_end(facts, quorum_message, end, cluster, register);
+            learn_end(facts, quorum_message, end, cluster, state);
             // If the message was not captured completely, its records are unknown.
             if facts.is_whole {
-                register.change_timeout(cluster, |timeout| timeout.log_ends(end, facts.sighting.time_ns));
+                state.change_timeout(cluster, |timeout| timeout.log_ends(end, facts.sighting.time_ns));
             }
         }
         _ => {}
@@ -488,10 +470,9 @@ fn learn_fetch(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, reg
 }
 
 /// A node that is told of a leader asks it at once. If it starts again instead, its process has ended.
-fn learn_restart(facts: &Facts, (cluster, node): (Text, i32), register: &mut Register) {
-    let server =
-        register.peers.at(facts.server).and_then(|number| register.members.get(number)).map(|server| server.node);
-    let Some(known) = register.quorums.node_mut(cluster, node, facts.id, facts.sighting.time_ns) else { return };
+fn learn_restart(facts: &Facts, (cluster, node): (Text, i32), state: &mut State) {
+    let server = state.peers.at(facts.server).and_then(|number| state.members.get(number)).map(|server| server.node);
+    let Some(known) = state.quorums.node_mut(cluster, node, facts.id, facts.sighting.time_ns) else { return };
     if known.told_of.is_some() && known.told_of == server {
         (known.told_of, known.stopped_at) = (None, None);
     } else if turn(facts).is_some_and(|turn| known.turns.is_restart(turn)) {
@@ -500,37 +481,37 @@ fn learn_restart(facts: &Facts, (cluster, node): (Text, i32), register: &mut Reg
 }
 
 /// Records the end of the log, as the leader reports it.
-fn learn_end(facts: &Facts, quorum_message: &QuorumMessage, end: i64, cluster: Text, register: &mut Register) {
-    if let Some(quorum) = register.quorums.of_mut(cluster) {
+fn learn_end(facts: &Facts, quorum_message: &QuorumMessage, end: i64, cluster: Text, state: &mut State) {
+    if let Some(quorum) = state.quorums.of_mut(cluster) {
         quorum.reaches(end);
     }
     let leader = quorum_message.claim.and_then(|claim| claim.node);
-    let node = leader.and_then(|node| register.quorums.node_mut(cluster, node, facts.id, facts.sighting.time_ns));
+    let node = leader.and_then(|node| state.quorums.node_mut(cluster, node, facts.id, facts.sighting.time_ns));
     if let Some(node) = node.filter(|_| end >= 0) {
         node.end = node.end.max(Some(end));
     }
 }
 
-fn learn_snapshot(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
+fn learn_snapshot(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
     let (seen, seen_ns) = (facts.id, facts.sighting.time_ns);
     match quorum_message.what {
         QuorumContent::Loads { replica: Some(replica), end, position } => {
-            if let Some(session) = register.session_mut(facts.connection) {
+            if let Some(session) = state.session_mut(facts.connection) {
                 session.replica = Some(replica);
             }
-            let Some(node) = register.quorums.record_message(cluster, replica, seen, seen_ns) else { return };
+            let Some(node) = state.quorums.record_message(cluster, replica, seen, seen_ns) else { return };
             if node.loading.is_none_or(|(of, ..)| of != end) {
                 (node.loading, node.loading_said, node.beginnings) = (Some((end, seen, seen_ns)), false, 0);
-                register.journal.note(seen, Some(Change::Loads { node: replica, end }));
+                state.journal.note(seen, Some(Change::Loads { node: replica, end }));
             }
-            if let Some(node) = register.quorums.node_mut(cluster, replica, seen, seen_ns).filter(|_| position == 0) {
+            if let Some(node) = state.quorums.node_mut(cluster, replica, seen, seen_ns).filter(|_| position == 0) {
                 node.beginnings += 1;
             }
         }
         QuorumContent::Loaded { read, size } => {
-            record_response(facts, cluster, None, register);
-            let replica = register.session(facts.connection).and_then(|session| session.replica);
-            let node = replica.and_then(|replica| register.quorums.node_mut(cluster, replica, seen, seen_ns));
+            record_response(facts, cluster, None, state);
+            let replica = state.session(facts.connection).and_then(|session| session.replica);
+            let node = replica.and_then(|replica| state.quorums.node_mut(cluster, replica, seen, seen_ns));
             if let Some(node) = node {
                 node.loading_said |= node.loading.is_some_and(|(_, _, since)| seen_ns - since >= SLOW_NS);
                 if read >= size && quorum_message.error == 0 {
@@ -542,8 +523,8 @@ fn learn_snapshot(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, 
     }
 }
 
-fn learn_description(facts: &Facts, end: i64, cluster: Text, register: &mut Register) {
-    let quorums = &mut register.quorums;
+fn learn_description(facts: &Facts, end: i64, cluster: Text, state: &mut State) {
+    let quorums = &mut state.quorums;
     if let Some(quorum) = quorums.of_mut(cluster) {
         quorum.reaches(end);
         let voters = raft::replicas(&facts.message).filter(|(.., is_voter)| *is_voter);
@@ -556,8 +537,8 @@ fn learn_description(facts: &Facts, end: i64, cluster: Text, register: &mut Regi
     }
 }
 
-fn learn_change(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
-    let Register { quorums, journal, .. } = register;
+fn learn_change(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
+    let State { quorums, journal, .. } = state;
     match quorum_message.what {
         QuorumContent::Changes(change, voter) => {
             quorums.ask(facts.id, PendingChange::Change(change, voter));
@@ -589,8 +570,8 @@ fn learn_change(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, re
     }
 }
 
-fn learn_registration(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, register: &mut Register) {
-    let quorums = &mut register.quorums;
+fn learn_registration(facts: &Facts, quorum_message: &QuorumMessage, cluster: Text, state: &mut State) {
+    let quorums = &mut state.quorums;
     match quorum_message.what {
         QuorumContent::Registers { controller } => {
             quorums.ask(facts.id, PendingChange::Registration(controller));
@@ -615,9 +596,9 @@ fn learn_registration(facts: &Facts, quorum_message: &QuorumMessage, cluster: Te
 
 /// Processes control records about elections and voters. They may be read much later, so they name former leaders, not the
 /// current one.
-fn learn_log(facts: &Facts, cluster: Text, register: &mut Register) {
-    let progress = register.log(cluster).map(|log| log.progress).unwrap_or_default();
-    let Some(quorum) = register.quorums.of_mut(cluster).filter(|_| !facts.log.is_empty()) else { return };
+fn learn_log(facts: &Facts, cluster: Text, state: &mut State) {
+    let progress = state.log(cluster).map(|log| log.progress).unwrap_or_default();
+    let Some(quorum) = state.quorums.of_mut(cluster).filter(|_| !facts.log.is_empty()) else { return };
     for entry in facts.log {
         let (voters, is_new) = match &entry.told {
             LogRecord::Elected { leader, voters, .. } => {

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 
 use super::case::{Case, Check, Facts, Report, Rules};
-use super::register::Register;
-use super::register::broker::Suspicions;
-use super::register::session::Session;
-use super::register::text::Text;
+use super::state::State;
+use super::state::broker::Suspicions;
+use super::state::session::Session;
+use super::state::text::Text;
 use super::wording::{Words, words};
 use crate::bytes::rule::Group::{Request, Response};
 use crate::bytes::rule::Rule;
@@ -38,7 +38,7 @@ pub static ASKED: Rules = Rules::of_each(&[
     CONTROLLER_REGISTRATION_REQUEST.id,
     VOTE_REQUEST.id,
 ])
-.only_if(|_, register| register.sessions_expire)
+.only_if(|_, state| state.sessions_expire)
 .checks(SESSION_CHECKS)
 .learn(end_login);
 
@@ -80,7 +80,7 @@ const MAX_NAME: usize = 64;
 const MAX_SAID: usize = 160;
 
 fn mechanism_refused(case: &Case, report: &mut Report) {
-    let asked = case.register.session(case.connection).and_then(|session| session.mechanism);
+    let asked = case.state.session(case.connection).and_then(|session| session.mechanism);
     let enabled = enabled(case);
     let key = (case.server, case.client, asked, enabled);
     let mut find = |cause: Words, remedy| report.find_once(key, case.place_of_error(), None, cause, remedy);
@@ -119,15 +119,14 @@ fn enabled(case: &Case) -> Option<Text> {
         }
         all.extend_from_slice(beginning(mechanism, MAX_NAME / 2));
     }
-    (!all.is_empty()).then(|| case.register.text(&all))
+    (!all.is_empty()).then(|| case.state.text(&all))
 }
 
 /// Whether somebody logs in to a controller with a password that only the metadata log has.
 fn needs_log(case: &Case) -> bool {
-    let session = case.register.session(case.connection);
-    let is_scram = session
-        .and_then(|session| session.mechanism)
-        .is_some_and(|name| case.register.bytes(name).starts_with(b"SCRAM"));
+    let session = case.state.session(case.connection);
+    let is_scram =
+        session.and_then(|session| session.mechanism).is_some_and(|name| case.state.bytes(name).starts_with(b"SCRAM"));
     // Brokers offer Produce, controllers do not.
     let is_controller = session.and_then(|session| session.offer).is_some_and(|offer| !offer.has(PRODUCE_REQUEST.key));
     is_scram && is_controller
@@ -136,25 +135,25 @@ fn needs_log(case: &Case) -> bool {
 /// Whether a quorum has stopped working. Its nodes fetch twice a second.
 fn is_quorum_silent(case: &Case) -> bool {
     const SILENT_NS: i64 = 2_000_000_000;
-    case.register.quorum_heard_ns.is_some_and(|heard_ns| case.sighting.time_ns - heard_ns >= SILENT_NS)
+    case.state.quorum_heard_ns.is_some_and(|heard_ns| case.sighting.time_ns - heard_ns >= SILENT_NS)
 }
 
 fn login_refused(case: &Case, report: &mut Report) {
     let said = case.message.text(AUTHENTICATED.ord("ErrorMessage")).filter(|said| !said.is_empty());
-    let said = said.map(|said| case.register.text(&shortened(said)));
-    let user = case.register.session(case.connection).and_then(|session| session.user);
+    let said = said.map(|said| case.state.text(&shortened(said)));
+    let user = case.state.session(case.connection).and_then(|session| session.user);
     let (key, place) = ((case.server, case.client, user, said), case.place_of_error());
-    if let Some(late_s) = case.register.session(case.connection).and_then(|session| session.token_late_s) {
+    if let Some(late_s) = case.state.session(case.connection).and_then(|session| session.token_late_s) {
         return report_expired(late_s, place, case, report);
     }
-    if needs_log(case) && case.register.quorums.clusters().all(|(_, quorum)| quorum.leader().is_none()) {
+    if needs_log(case) && case.state.quorums.clusters().all(|(_, quorum)| quorum.leader().is_none()) {
         let who = user.map_or("The controller".to_owned(), |user| format!("SASL user {}", case.name(user)));
         let cause = format!("{who} was refused: SCRAM passwords are in the metadata log, and there is no leader yet");
         let remedy =
             "Use PLAIN or mutual TLS between controllers, or kafka-storage.sh format --add-scram on each of them";
         return report.find_once(key, place, None, cause, remedy);
     }
-    let is_known = user.is_some_and(|user| case.register.users.contains(&user));
+    let is_known = user.is_some_and(|user| case.state.users.contains(&user));
     if is_known && needs_log(case) && is_quorum_silent(case) {
         let cause = "SCRAM logins that worked are refused: the passwords are in the metadata log, and there is likely no leader";
         let remedy = "Were all controllers down at once? Use PLAIN or mutual TLS between them";
@@ -214,7 +213,7 @@ fn report_expired(late_s: i64, place: Place, case: &Case, report: &mut Report) {
 
 /// A server checks the expiry time when it receives a request. Only a new login keeps the connection alive.
 fn session_expired(case: &Case, report: &mut Report) {
-    let Some(session) = case.register.session(case.connection) else { return };
+    let Some(session) = case.state.session(case.connection) else { return };
     let Some((_, seen)) = session.expires.filter(|(end_ns, _)| case.sighting.time_ns > *end_ns) else { return };
     let whose = session.user.map(|user| format!(" of {}", case.name(user))).unwrap_or_default();
     report.find_once(
@@ -226,29 +225,29 @@ fn session_expired(case: &Case, report: &mut Report) {
     );
 }
 
-fn learn_mechanism(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    register.has_logins = true;
+fn learn_mechanism(facts: &Facts, state: &mut State, _: &Suspicions) {
+    state.has_logins = true;
     let mechanism = facts.message.text(HANDSHAKE.ord("Mechanism"));
-    let mechanism = mechanism.map(|mechanism| register.text(beginning(mechanism, MAX_NAME)));
-    if let Some(session) = register.session_mut(facts.connection) {
+    let mechanism = mechanism.map(|mechanism| state.text(beginning(mechanism, MAX_NAME)));
+    if let Some(session) = state.session_mut(facts.connection) {
         (session.mechanism, session.login) = (mechanism, Some(NextInLogin::Server));
     }
 }
 
 /// A client that sends other requests has logged in, even if the last response of the login was not captured.
-fn end_login(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn end_login(facts: &Facts, state: &mut State, _: &Suspicions) {
     let is_open = |session: &Session| session.login.is_some();
-    if register.has_logins && register.session(facts.connection).is_some_and(is_open) {
-        if let Some(session) = register.session_mut(facts.connection) {
+    if state.has_logins && state.session(facts.connection).is_some_and(is_open) {
+        if let Some(session) = state.session_mut(facts.connection) {
             session.login = None;
         }
     }
 }
 
 /// After SaslHandshake v0, raw tokens follow, which are not Kafka messages.
-fn learn_accepted_mechanism(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn_accepted_mechanism(facts: &Facts, state: &mut State, _: &Suspicions) {
     let goes_on = facts.version > 0 && facts.message.int(SHAKEN.ord("ErrorCode")) == Some(0);
-    if let Some(session) = register.session_mut(facts.connection) {
+    if let Some(session) = state.session_mut(facts.connection) {
         session.login = goes_on.then_some(NextInLogin::Client);
     }
 }
@@ -264,31 +263,31 @@ pub fn is_challenge(facts: &Facts) -> bool {
     facts.kind.id == AUTHENTICATED.id && CHALLENGES.iter().any(|start| token().starts_with(start))
 }
 
-fn learn_login(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn_login(facts: &Facts, state: &mut State, _: &Suspicions) {
     let is_error = facts.message.int(AUTHENTICATED.ord("ErrorCode")) != Some(0);
     let lifetime_ms = facts.message.int(AUTHENTICATED.ord("SessionLifetimeMs")).filter(|ms| *ms > 0 && !is_error);
-    register.sessions_expire |= lifetime_ms.is_some();
-    let Some(session) = register.session_mut(facts.connection) else { return };
+    state.sessions_expire |= lifetime_ms.is_some();
+    let Some(session) = state.session_mut(facts.connection) else { return };
     session.login = (!is_error && is_challenge(facts)).then_some(NextInLogin::Client);
     if session.login.is_none() {
         session.token_late_s = None;
         let end_ns = |ms: i64| facts.sighting.time_ns.saturating_add(ms.saturating_mul(1_000_000));
         session.expires = lifetime_ms.map(|ms| (end_ns(ms), facts.id));
-        let user = session.user.filter(|_| !is_error && register.users.len() < MAX_USERS);
-        register.users.extend(user);
+        let user = session.user.filter(|_| !is_error && state.users.len() < MAX_USERS);
+        state.users.extend(user);
     }
 }
 
 /// Only the first token contains the user. Later ones are proofs.
-fn learn_user(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    if let Some(session) = register.session_mut(facts.connection) {
+fn learn_user(facts: &Facts, state: &mut State, _: &Suspicions) {
+    if let Some(session) = state.session_mut(facts.connection) {
         session.login = Some(NextInLogin::Server);
         session.token_late_s = expired_token(facts).map(|(late_s, _)| late_s).or(session.token_late_s);
     }
     let Some(token) = facts.message.find(AUTHENTICATE.ord("AuthBytes")) else { return };
     let Some(TokenClaims::User(name)) = token_claims(token.bytes_even_if_hidden()) else { return };
-    let user = register.text(beginning(name, MAX_NAME));
-    if let Some(session) = register.session_mut(facts.connection) {
+    let user = state.text(beginning(name, MAX_NAME));
+    if let Some(session) = state.session_mut(facts.connection) {
         session.user = Some(user);
     }
 }

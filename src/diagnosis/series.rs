@@ -14,7 +14,7 @@ use crate::conversation::follow::Follower;
 const MAX_SERIES: usize = 10_000;
 
 /// A cause: the name of the rule, and a hash of the values that identify the cause.
-type Cause = (&'static str, u64);
+type SeriesKey = (&'static str, u64);
 
 /// The occurrences of a cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub enum Reported {
 #[derive(Debug, Default)]
 pub struct AllSeries {
     hasher: RandomState,
-    numbers: HashMap<Cause, u32>,
+    numbers: HashMap<SeriesKey, u32>,
     by_number: Vec<Series>,
     /// The repetitions in the order of the capture: the PDU, and the number of its series.
     repeated: Vec<(PduId, u32)>,

@@ -13,7 +13,7 @@ use crate::bytes::pdu::Sighting;
 use crate::bytes::rule::Group::{Sequence, Undecoded};
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Note, Warn};
-use crate::conversation::tls::{Cause, Event, Failure, Handshakes, Repetition, alert};
+use crate::conversation::tls::{Handshakes, Repetition, TlsCause, TlsEvent, TlsFailure, alert};
 use crate::decode::certificate::Certificate;
 
 /// All rules about TLS.
@@ -32,15 +32,15 @@ const IN_A_ROW: u32 = 3;
 pub fn look(
     handshakes: &mut Handshakes,
     (server, client): (SocketAddr, IpAddr),
-    event: &Event,
+    event: &TlsEvent,
     at: Sighting,
     wordings: &mut Wordings,
     findings: &mut Vec<ConnectionFinding>,
 ) {
     let cause = match event {
-        Event::Works => return handshakes.record_success(server, client),
-        Event::Fails(failure) => Some(failure.cause),
-        Event::Unreadable { .. } => None,
+        TlsEvent::Works => return handshakes.record_success(server, client),
+        TlsEvent::Fails(failure) => Some(failure.cause),
+        TlsEvent::Unreadable { .. } => None,
     };
     let Some((id, in_a_row)) = handshakes.count(server, client, cause, at) else { return };
     let is_grave = in_a_row >= IN_A_ROW;
@@ -49,10 +49,10 @@ pub fn look(
     }
     let Some(repetition) = handshakes.repetition(id) else { return };
     let (rule, (cause, remedy)) = match event {
-        Event::Fails(failure) if is_grave => (&HANDSHAKES_FAIL, explain(failure, repetition, client)),
-        Event::Fails(failure) => (&HANDSHAKE_FAILED, explain(failure, repetition, client)),
-        Event::Unreadable { has_start } => (&UNREADABLE, unreadable(server, *has_start)),
-        Event::Works => return,
+        TlsEvent::Fails(failure) if is_grave => (&HANDSHAKES_FAIL, explain(failure, repetition, client)),
+        TlsEvent::Fails(failure) => (&HANDSHAKE_FAILED, explain(failure, repetition, client)),
+        TlsEvent::Unreadable { has_start } => (&UNREADABLE, unreadable(server, *has_start)),
+        TlsEvent::Works => return,
     };
     findings.push(ConnectionFinding {
         frame: at.frame,
@@ -64,9 +64,9 @@ pub fn look(
 }
 
 /// The cause, and what to do.
-type Words = (String, String);
+type CauseAndRemedy = (String, String);
 
-fn unreadable(server: SocketAddr, has_start: bool) -> Words {
+fn unreadable(server: SocketAddr, has_start: bool) -> CauseAndRemedy {
     let cause = match has_start {
         true => format!("{server} encrypts its connections (TLS), and the secrets to read this one are missing"),
         false => format!("{server} encrypts its connections (TLS), and the capture lacks the start of this one"),
@@ -74,27 +74,27 @@ fn unreadable(server: SocketAddr, has_start: bool) -> Words {
     (cause, "To decrypt TLS, see docs/traffic.md".to_owned())
 }
 
-fn explain(failure: &Failure, repetition: &Repetition, client: IpAddr) -> Words {
+fn explain(failure: &TlsFailure, repetition: &Repetition, client: IpAddr) -> CauseAndRemedy {
     let server = repetition.server;
     match failure.cause {
-        Cause::ServerCertificate => server_certificate(failure, repetition),
-        Cause::ClientCertificate => client_certificate(failure, repetition, client),
-        Cause::NoClientCertificate => (
+        TlsCause::ServerCertificate => server_certificate(failure, repetition),
+        TlsCause::ClientCertificate => client_certificate(failure, repetition, client),
+        TlsCause::NoClientCertificate => (
             format!("{client} sends no certificate, but {server} requires one"),
             "Its keystore has none, or none whose authority (CA) is in the truststore of this server".to_owned(),
         ),
-        Cause::NothingInCommon if failure.alert == Some(alert::PROTOCOL_VERSION) => (
+        TlsCause::NothingInCommon if failure.alert == Some(alert::PROTOCOL_VERSION) => (
             format!("{client} and {server} have no common TLS version"),
             "Compare ssl.enabled.protocols of both sides".to_owned(),
         ),
-        Cause::NothingInCommon => (
+        TlsCause::NothingInCommon => (
             format!("{client} and {server} have no common TLS cipher"),
             "Compare ssl.cipher.suites of both sides, and check that the keystore of the server has a key".to_owned(),
         ),
     }
 }
 
-fn server_certificate(failure: &Failure, repetition: &Repetition) -> Words {
+fn server_certificate(failure: &TlsFailure, repetition: &Repetition) -> CauseAndRemedy {
     let Repetition { server, last, .. } = *repetition;
     if let Some(words) = out_of_date(failure, &server, last) {
         return words;
@@ -132,7 +132,7 @@ fn some_names(certificate: &Certificate) -> String {
     certificate.names[..certificate.names.len().min(SHOWN)].join(", ") + more
 }
 
-fn client_certificate(failure: &Failure, repetition: &Repetition, client: IpAddr) -> Words {
+fn client_certificate(failure: &TlsFailure, repetition: &Repetition, client: IpAddr) -> CauseAndRemedy {
     let Repetition { server, last, .. } = *repetition;
     out_of_date(failure, &client, last).unwrap_or_else(|| {
         (
@@ -144,7 +144,7 @@ fn client_certificate(failure: &Failure, repetition: &Repetition, client: IpAddr
 }
 
 /// The words if a refused certificate is not valid at the time of the frame.
-fn out_of_date(failure: &Failure, owner: &dyn Display, at: Sighting) -> Option<Words> {
+fn out_of_date(failure: &TlsFailure, owner: &dyn Display, at: Sighting) -> Option<CauseAndRemedy> {
     let valid = failure.certificate.as_ref().map(|certificate| certificate.valid.clone())?;
     let now = at.time_ns / 1_000_000_000;
     if now > valid.end {
@@ -179,33 +179,33 @@ mod tests {
     const DAY_S: i64 = 86_400;
 
     /// The findings if the handshakes of a client fail on three days.
-    fn findings(failure: &Failure) -> Vec<(Severity, String)> {
+    fn findings(failure: &TlsFailure) -> Vec<(Severity, String)> {
         let (mut handshakes, mut wordings, mut findings) = (Handshakes::default(), Wordings::default(), Vec::new());
         let ends = ("10.0.0.1:9093".parse().expect("an address"), "10.0.0.9".parse().expect("an address"));
         for day in 1..=3 {
             let at = Sighting { frame: day, time_ns: i64::from(day) * DAY_S * 1_000_000_000 };
-            look(&mut handshakes, ends, &Event::Fails(failure.clone()), at, &mut wordings, &mut findings);
+            look(&mut handshakes, ends, &TlsEvent::Fails(failure.clone()), at, &mut wordings, &mut findings);
         }
         let text = |finding: &ConnectionFinding| wordings.text(finding.wording).expect("it is stored").to_owned();
         findings.iter().map(|finding| (finding.rule.severity, text(finding))).collect()
     }
 
     /// The text of the warning.
-    fn warning(failure: &Failure) -> String {
+    fn warning(failure: &TlsFailure) -> String {
         let all = findings(failure);
         assert_eq!(all.iter().map(|(severity, _)| *severity).collect::<Vec<_>>(), [Note, Warn]);
         assert!(all.iter().all(|(_, text)| text.len() <= SHOWN), "{all:?}");
         all[1].1.clone()
     }
 
-    fn refused(cause: Cause, valid: std::ops::Range<i64>, names: &[&str]) -> Failure {
+    fn refused(cause: TlsCause, valid: std::ops::Range<i64>, names: &[&str]) -> TlsFailure {
         let certificate = Certificate { valid, names: names.iter().map(|name| (*name).into()).collect() };
-        Failure { cause, alert: Some(46), certificate: Some(certificate), host: Some("c1.example.test".into()) }
+        TlsFailure { cause, alert: Some(46), certificate: Some(certificate), host: Some("c1.example.test".into()) }
     }
 
     #[test]
     fn a_readable_certificate_tells_what_is_wrong_with_it() {
-        let of_server = |valid, names: &[&str]| warning(&refused(Cause::ServerCertificate, valid, names));
+        let of_server = |valid, names: &[&str]| warning(&refused(TlsCause::ServerCertificate, valid, names));
         assert!(of_server(0..DAY_S / 2, &[]).starts_with("The certificate of 10.0.0.1:9093 expired on 1970-01-01. "));
         let early = of_server(5 * DAY_S..9 * DAY_S, &[]);
         assert!(early.starts_with("The certificate of 10.0.0.1:9093 is only valid from 1970-01-06 on. "), "{early}");
@@ -213,20 +213,20 @@ mod tests {
         assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not for c1.example.test, only for a, b ..."));
         let fits = of_server(0..9 * DAY_S, &["*.example.test"]);
         assert!(fits.starts_with("10.0.0.9 refuses the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
-        let of_client = warning(&refused(Cause::ClientCertificate, 0..DAY_S / 2, &[]));
+        let of_client = warning(&refused(TlsCause::ClientCertificate, 0..DAY_S / 2, &[]));
         assert!(of_client.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "), "{of_client}");
     }
 
     #[test]
     fn each_cause_has_its_own_text() {
-        let text = |cause, alert| warning(&Failure { cause, alert, certificate: None, host: None });
+        let text = |cause, alert| warning(&TlsFailure { cause, alert, certificate: None, host: None });
         let texts = [
-            text(Cause::ServerCertificate, None),
-            text(Cause::ServerCertificate, Some(alert::UNKNOWN_CA)),
-            text(Cause::ClientCertificate, None),
-            text(Cause::NoClientCertificate, None),
-            text(Cause::NothingInCommon, Some(alert::HANDSHAKE_FAILURE)),
-            text(Cause::NothingInCommon, Some(alert::PROTOCOL_VERSION)),
+            text(TlsCause::ServerCertificate, None),
+            text(TlsCause::ServerCertificate, Some(alert::UNKNOWN_CA)),
+            text(TlsCause::ClientCertificate, None),
+            text(TlsCause::NoClientCertificate, None),
+            text(TlsCause::NothingInCommon, Some(alert::HANDSHAKE_FAILURE)),
+            text(TlsCause::NothingInCommon, Some(alert::PROTOCOL_VERSION)),
         ];
         let causes = texts.map(|text| text.split_once(". ").expect("it says what to do").0.to_owned());
         assert_eq!(

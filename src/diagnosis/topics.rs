@@ -1,8 +1,8 @@
 //! Learns the names of topic ids from responses.
 
 use super::case::{Facts, Rules};
-use super::register::Register;
-use super::register::broker::Suspicions;
+use super::state::State;
+use super::state::broker::Suspicions;
 use crate::schema::messages::{
     CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, METADATA_RESPONSE,
 };
@@ -42,12 +42,12 @@ const TELLERS: [(u16, u16, u16, u16); 4] = [
 ];
 
 /// Records the topics in a message.
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
     let Some(&(_, topics, name, id)) = TELLERS.iter().find(|(teller, ..)| *teller == facts.kind.id) else { return };
     for topic in facts.message.structs(topics).take(MOST) {
         if let (Some(name), Some(id)) = (topic.text(name), topic.uuid(id)) {
-            let name = register.text(name);
-            register.topics.learn(id, name, facts.id);
+            let name = state.text(name);
+            state.topics.learn(id, name, facts.id);
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Error, Note, Warn};
 use crate::conversation::recognize::Side;
 use crate::conversation::tls::RepetitionId;
-use crate::conversation::transport::{Series, SeriesId, ServerKind, Transport, Trouble};
+use crate::conversation::transport::{SeriesId, ServerKind, TcpSeries, TcpTrouble, Transport};
 
 /// A finding about a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,64 +94,64 @@ static NO_CONTROLLER_FOUND: Rule =
 type NewFinding = (&'static Rule, String, &'static str);
 
 /// The finding about the first event of a series.
-fn first_sign(series: &Series) -> Option<NewFinding> {
+fn first_sign(series: &TcpSeries) -> Option<NewFinding> {
     let server = series.server;
     let words = match series.trouble {
-        Trouble::Refused => (
+        TcpTrouble::Refused => (
             &CONNECTION_REFUSED,
             format!("{server} refuses connections (RST): nothing listens there"),
             "Is this controller down, or still starting?",
         ),
-        Trouble::Unanswered => (&SYN_UNANSWERED, format!("{server} does not answer connection attempts"), ""),
-        Trouble::Closes => (
+        TcpTrouble::Unanswered => (&SYN_UNANSWERED, format!("{server} does not answer connection attempts"), ""),
+        TcpTrouble::Closes => (
             &CLOSED_UNANSWERED,
             format!("{server} closed the connection instead of answering"),
             "Is it stopping? If this repeats: does the listener require SASL, or is the request malformed?",
         ),
-        Trouble::ClosesAtOnce => (
+        TcpTrouble::ClosesAtOnce => (
             &CLOSED_UNANSWERED,
             format!("{server} closed the connection instead of answering ApiVersions"),
             "Is Kafka stopping there, or is it a load balancer without Kafka behind it?",
         ),
-        Trouble::Silent => {
+        TcpTrouble::Silent => {
             (&GAVE_UP, format!("{server} accepted the connection but did not answer before the client closed it"), "")
         }
-        Trouble::Tls => (
+        TcpTrouble::Tls => (
             &TLS_UNANSWERED,
             format!("{server} closed a TLS connection without an answer"),
             "Is the listener plaintext?",
         ),
-        Trouble::LoginSilent => (
+        TcpTrouble::LoginSilent => (
             &SASL_UNANSWERED,
             format!("{server} did not answer the SASL login before the client closed the connection"),
             "",
         ),
-        Trouble::LoginCut => (
+        TcpTrouble::LoginCut => (
             &SASL_CUT,
             format!("{server} closed the connection instead of answering the SASL login"),
             "See its log for the reason",
         ),
-        Trouble::LoginLeft => (
+        TcpTrouble::LoginLeft => (
             &SASL_UNFINISHED,
             format!("The client did not finish its SASL login at {server}"),
             "See its log: it may lack valid credentials, such as a Kerberos ticket",
         ),
-        Trouble::OfClient(_) => return None,
+        TcpTrouble::OfClient(_) => return None,
     };
     Some(words)
 }
 
 /// The first event of a series if only the interval of the attempts indicates a controller.
-fn likely_sign(series: &Series) -> NewFinding {
+fn likely_sign(series: &TcpSeries) -> NewFinding {
     let cause = format!("{} refuses connections of a Kafka node that likely looks for its controller", series.server);
     (&NO_CONTROLLER_FOUND, cause, "Is the controller down, or its address wrong?")
 }
 
 /// The finding about a series that goes on.
-fn lasting(transport: &Transport, series: &Series) -> Option<NewFinding> {
+fn lasting(transport: &Transport, series: &TcpSeries) -> Option<NewFinding> {
     let server = series.server;
     let words = match series.trouble {
-        Trouble::Refused => {
+        TcpTrouble::Refused => {
             let cause = match series.standing {
                 ServerKind::Beside(port) => format!(
                     "{server} refuses all connections, a controller here has port {port}: is this one down, or the port in \
@@ -169,7 +169,7 @@ fn lasting(transport: &Transport, series: &Series) -> Option<NewFinding> {
                 if is_known { "Check its process and its log. No other controller answers" } else { "" },
             )
         }
-        Trouble::Unanswered => match series.standing {
+        TcpTrouble::Unanswered => match series.standing {
             ServerKind::Beside(port) => (
                 &NOBODY_ANSWERS,
                 format!(
@@ -184,47 +184,47 @@ fn lasting(transport: &Transport, series: &Series) -> Option<NewFinding> {
                 "Is the host down, a firewall in between, or the address in controller.quorum.bootstrap.servers wrong?",
             ),
         },
-        Trouble::Closes => (
+        TcpTrouble::Closes => (
             &CLOSES_UNANSWERED,
             format!("{server} closes connections instead of answering"),
             "Does the listener require SASL or TLS? Check security.protocol, and the log of the server",
         ),
-        Trouble::ClosesAtOnce => (
+        TcpTrouble::ClosesAtOnce => (
             &CLOSES_UNANSWERED,
             format!("{server} closes connections at once: is it a load balancer without Kafka behind it?"),
             "Check its targets. If it is Kafka itself, check max.connections.per.ip and its log",
         ),
-        Trouble::Silent => (
+        TcpTrouble::Silent => (
             &SILENT_CONTROLLER,
             format!("{server} accepts connections but does not answer"),
             "The controller likely hangs: check its process and its load",
         ),
-        Trouble::Tls if transport.is_plain(server) => (
+        TcpTrouble::Tls if transport.is_plain(server) => (
             &TLS_CLIENT,
             format!("{server} speaks plaintext, but the client speaks TLS"),
             "Check security.protocol and listener.security.protocol.map",
         ),
-        Trouble::Tls => (
+        TcpTrouble::Tls => (
             &TLS_CLIENT,
             format!("{server} likely speaks plaintext, but the client speaks TLS"),
             "Use its port for TLS, or set security.protocol=PLAINTEXT",
         ),
-        Trouble::LoginSilent => (
+        TcpTrouble::LoginSilent => (
             &SASL_SILENT,
             format!("{server} does not answer SASL logins"),
             "Check its load, and what it asks for credentials (LDAP, OAuth, Kerberos)",
         ),
-        Trouble::LoginCut => (
+        TcpTrouble::LoginCut => (
             &SASL_CUTS,
             format!("{server} closes connections instead of answering SASL logins"),
             "See its log for the reason",
         ),
-        Trouble::LoginLeft => (
+        TcpTrouble::LoginLeft => (
             &SASL_NEVER_FINISHED,
             format!("Clients do not finish their SASL logins at {server}"),
             "See their logs: they may lack valid credentials, such as a Kerberos ticket",
         ),
-        Trouble::OfClient(_) => return None,
+        TcpTrouble::OfClient(_) => return None,
     };
     Some(words)
 }
@@ -261,13 +261,13 @@ pub fn look(
 ) {
     let Some(series) = transport.series(id).copied() else { return };
     // A program that ends closes its connections, too, whatever they are doing.
-    if series.trouble == Trouble::LoginLeft && series.count < 2 {
+    if series.trouble == TcpTrouble::LoginLeft && series.count < 2 {
         return;
     }
     let is_grave = is_grave(transport, &series, awaits_voter);
     // A TLS connection that is closed at once is suspicious on a controller port, whoever uses it.
     let is_certain =
-        is_certain(transport, &series) || (series.trouble == Trouble::Tls && series.standing != ServerKind::Custom);
+        is_certain(transport, &series) || (series.trouble == TcpTrouble::Tls && series.standing != ServerKind::Custom);
     if !(is_grave || is_certain || is_at_pace(&series)) || !transport.mark_reported(id, is_grave) {
         return;
     }
@@ -293,7 +293,7 @@ pub fn is_cut_off(transport: &Transport, id: SeriesId) -> bool {
 }
 
 /// Whether the server is certainly a controller, or the client certainly uses Kafka. A port alone proves nothing.
-fn is_certain(transport: &Transport, series: &Series) -> bool {
+fn is_certain(transport: &Transport, series: &TcpSeries) -> bool {
     series.is_kafka
         || match series.standing {
             ServerKind::Controller | ServerKind::Login | ServerKind::Kafka => true,
@@ -303,14 +303,14 @@ fn is_certain(transport: &Transport, series: &Series) -> bool {
 }
 
 /// Whether clients retry a server that was never up at the interval of Kafka's nodes.
-fn is_at_pace(series: &Series) -> bool {
+fn is_at_pace(series: &TcpSeries) -> bool {
     let (_, lasts_ns) = series.extent();
     let is_one = series.count >= PACE && lasts_ns >= PACE_NS && lasts_ns / i64::from(series.count) <= PAUSE_NS;
-    series.trouble == Trouble::Refused && !series.was_up && is_one
+    series.trouble == TcpTrouble::Refused && !series.was_up && is_one
 }
 
 /// How long a server may refuse connections before that is a warning.
-fn patience_ns(transport: &Transport, series: &Series, awaits_voter: impl Fn() -> bool) -> i64 {
+fn patience_ns(transport: &Transport, series: &TcpSeries, awaits_voter: impl Fn() -> bool) -> i64 {
     // If all controllers are known and this is not one of them, the address is wrong.
     let is_wrong = || transport.has_controllers() && !awaits_voter();
     match series.was_up {
@@ -321,30 +321,32 @@ fn patience_ns(transport: &Transport, series: &Series, awaits_voter: impl Fn() -
 }
 
 /// Whether a series is serious enough for a warning.
-fn is_grave(transport: &Transport, series: &Series, awaits_voter: impl Fn() -> bool) -> bool {
+fn is_grave(transport: &Transport, series: &TcpSeries, awaits_voter: impl Fn() -> bool) -> bool {
     let (_, lasts_ns) = series.extent();
     let is_certain = is_certain(transport, series);
     // If another controller is the leader, this one may be down.
     let is_spared = series.was_up && transport.another_answers(series, LEADS_NS);
     match series.trouble {
-        Trouble::Refused => {
+        TcpTrouble::Refused => {
             let is_known = is_certain || is_at_pace(series);
             let lasts = || transport.failing_ns(series) >= patience_ns(transport, series, awaits_voter);
             series.count >= REFUSALS && !is_spared && is_known && series.standing != ServerKind::Custom && lasts()
         }
-        Trouble::Unanswered if lasts_ns < WRONG_NS || series.count < SYNS || is_spared => false,
-        Trouble::Unanswered => match series.standing {
+        TcpTrouble::Unanswered if lasts_ns < WRONG_NS || series.count < SYNS || is_spared => false,
+        TcpTrouble::Unanswered => match series.standing {
             ServerKind::Beside(_) | ServerKind::Custom => !series.was_up,
             // Any program repeats its SYN several times.
             _ => is_certain || series.count >= 2 * SYNS,
         },
-        Trouble::Closes | Trouble::ClosesAtOnce => is_certain && series.count >= UNANSWERED && lasts_ns >= CLOSES_NS,
-        Trouble::LoginSilent | Trouble::LoginCut | Trouble::LoginLeft => {
+        TcpTrouble::Closes | TcpTrouble::ClosesAtOnce => {
+            is_certain && series.count >= UNANSWERED && lasts_ns >= CLOSES_NS
+        }
+        TcpTrouble::LoginSilent | TcpTrouble::LoginCut | TcpTrouble::LoginLeft => {
             series.count >= UNANSWERED && lasts_ns >= CLOSES_NS
         }
-        Trouble::Silent => is_certain && series.count >= UNANSWERED && lasts_ns >= HANGS_NS,
-        Trouble::OfClient(_) => false,
-        Trouble::Tls => {
+        TcpTrouble::Silent => is_certain && series.count >= UNANSWERED && lasts_ns >= HANGS_NS,
+        TcpTrouble::OfClient(_) => false,
+        TcpTrouble::Tls => {
             let is_likely = is_certain || (series.standing == ServerKind::Custom && transport.always_fails(series));
             transport.is_plain(series.server) || (is_likely && series.count >= UNANSWERED)
         }
@@ -402,7 +404,7 @@ mod tests {
     const OPEN: u8 = seen::SYN | seen::SYN_ACK | seen::DATA;
 
     /// The connections of one client to several servers.
-    struct Watch {
+    struct OneClient {
         transport: Transport,
         wordings: Wordings,
         findings: Vec<ConnectionFinding>,
@@ -413,9 +415,9 @@ mod tests {
         awaits_voter: bool,
     }
 
-    impl Watch {
-        fn new() -> Watch {
-            Watch {
+    impl OneClient {
+        fn new() -> OneClient {
+            OneClient {
                 transport: Transport::default(),
                 wordings: Wordings::default(),
                 findings: Vec::new(),
@@ -427,7 +429,7 @@ mod tests {
         }
 
         /// This server answers a heartbeat.
-        fn knows(mut self, server: &str) -> Watch {
+        fn knows(mut self, server: &str) -> OneClient {
             self.answers(server);
             self
         }
@@ -441,7 +443,7 @@ mod tests {
 
         /// Adds `times` connections to a server, at intervals of `every` tenths of a second, with the same result. `last`
         /// describes the last frame.
-        fn come_to(&mut self, server: &str, times: u32, every: u32, last: (u8, bool)) -> &mut Watch {
+        fn come_to(&mut self, server: &str, times: u32, every: u32, last: (u8, bool)) -> &mut OneClient {
             let (bits, by_server) = last;
             for _ in 0..times {
                 self.tenths += every;
@@ -467,7 +469,7 @@ mod tests {
                 let opening = (bits & seen::DATA != 0).then_some(TcpFrame { bits: OPEN, sender: B, ..sight });
                 for sight in opening.iter().chain([&TcpFrame { bits, ..sight }]) {
                     if let (_, Some(series)) = self.transport.see(sight, |_| None) {
-                        let Watch { transport, wordings, findings, awaits_voter, .. } = self;
+                        let OneClient { transport, wordings, findings, awaits_voter, .. } = self;
                         look(transport, series, || *awaits_voter, wordings, findings);
                     }
                 }
@@ -493,7 +495,7 @@ mod tests {
 
     #[test]
     fn lasting_problems_are_warnings() {
-        let mut watch = Watch::new().knows(ONE);
+        let mut watch = OneClient::new().knows(ONE);
         assert_eq!(watch.come_to(ONE, 20, 3, REFUSED).rules(), ["connection_refused"]);
         assert_eq!(watch.come_to(ONE, 20, 3, REFUSED).rules()[1..], ["nobody_listens"]);
         assert_eq!(watch.come_to(ONE, 200, 3, REFUSED).rules().len(), 2, "it is said once");
@@ -507,7 +509,7 @@ mod tests {
 
     #[test]
     fn one_controller_may_be_down() {
-        let mut watch = Watch::new().knows(ONE).knows(TWO);
+        let mut watch = OneClient::new().knows(ONE).knows(TWO);
         for _ in 0..20 {
             watch.come_to(ONE, 4, 5, REFUSED).answers(TWO);
         }
@@ -518,14 +520,14 @@ mod tests {
 
     #[test]
     fn an_unreachable_controller_is_named_among_others() {
-        let mut watch = Watch::new().knows(TWO);
+        let mut watch = OneClient::new().knows(TWO);
         watch.come_to(ONE, 20, 5, REFUSED);
         assert_eq!(watch.rules(), ["connection_refused", "nobody_listens"]);
     }
 
     #[test]
     fn a_port_next_to_a_controller_port_is_likely_wrong() {
-        let mut watch = Watch::new().knows(ONE);
+        let mut watch = OneClient::new().knows(ONE);
         let wrong = ["no_controller_found", "nobody_listens"];
         assert_eq!(watch.come_to("10.0.0.1:9099", 20, 5, REFUSED).rules(), wrong);
         assert_eq!(watch.come_to("10.0.0.1:9098", 12, 10, ASKED).rules()[2..], ["nobody_answers"]);
@@ -535,7 +537,7 @@ mod tests {
 
     #[test]
     fn late_controllers_are_waited_for() {
-        let mut watch = Watch { awaits_voter: true, ..Watch::new() };
+        let mut watch = OneClient { awaits_voter: true, ..OneClient::new() };
         watch.come_to("10.0.0.1:9094", 50, 5, REFUSED).answers(ONE);
         assert_eq!(watch.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(), ["no_controller_found"]);
         assert_eq!(watch.come_to("10.0.0.1:9094", 20, 5, REFUSED).rules()[1..], ["nobody_listens"]);
@@ -543,19 +545,20 @@ mod tests {
 
     #[test]
     fn controllers_that_come_late_are_no_trouble() {
-        let mut watch = Watch { awaits_voter: true, ..Watch::new().knows(ONE) };
+        let mut watch = OneClient { awaits_voter: true, ..OneClient::new().knows(ONE) };
         assert_eq!(watch.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(), ["no_controller_found"]);
         assert_eq!(watch.come_to(TWO, 50, 5, REFUSED).rules()[1..], ["connection_refused"]);
         assert_eq!(watch.come_to(TWO, 50, 5, REFUSED).rules()[2..], ["nobody_listens"], "it does not come");
         // Two short restarts, one after the other.
-        let mut watch = Watch::new().knows(ONE);
+        let mut watch = OneClient::new().knows(ONE);
         watch.come_to(ONE, 15, 5, REFUSED).tenths += 100;
         assert_eq!(watch.come_to(ONE, 15, 5, REFUSED).rules(), ["connection_refused"; 2]);
     }
 
     #[test]
     fn customary_controller_ports_are_recognized_by_the_pace() {
-        let rules = |port: u16, every| Watch::new().come_to(&format!("10.0.0.1:{port}"), 200, every, REFUSED).rules();
+        let rules =
+            |port: u16, every| OneClient::new().come_to(&format!("10.0.0.1:{port}"), 200, every, REFUSED).rules();
         assert_eq!(rules(19093, 5), ["no_controller_found"]);
         assert!(rules(19093, 10).is_empty(), "clients of a broker take a second");
         assert!([8080, 9092, 19092, 443].iter().all(|port| rules(*port, 5).is_empty()));
@@ -563,7 +566,7 @@ mod tests {
 
     #[test]
     fn other_programs_on_the_port_of_controllers_are_left_alone() {
-        let mut watch = Watch::new();
+        let mut watch = OneClient::new();
         assert!(watch.come_to(ONE, 50, 150, REFUSED).findings.is_empty(), "Kafka does not wait for 15 s");
         assert!(
             watch
@@ -573,31 +576,31 @@ mod tests {
                 .findings
                 .is_empty()
         );
-        let mut watch = Watch::new();
+        let mut watch = OneClient::new();
         assert_eq!(watch.come_to(ONE, 30, 5, REFUSED).rules(), ["no_controller_found"], "as stubborn as Kafka");
         assert_eq!(watch.come_to(ONE, 40, 5, REFUSED).rules()[1..], ["nobody_listens"]);
     }
 
     #[test]
     fn servers_that_close_connections_are_reported() {
-        let mut watch = Watch::new().knows(ONE);
+        let mut watch = OneClient::new().knows(ONE);
         assert_eq!(watch.come_to(ONE, 9, 5, CLOSED).rules(), ["closed_unanswered", "closes_unanswered"]);
-        let mut watch = Watch::new().knows(ONE);
+        let mut watch = OneClient::new().knows(ONE);
         assert_eq!(watch.come_to(ONE, 9, 20, GIVEN_UP).rules(), ["gave_up", "silent_controller"]);
     }
 
     #[test]
     fn a_listener_that_answers_in_plaintext_has_no_tls() {
-        let tls = |watch: Watch| Watch { is_tls: true, ..watch };
-        assert_eq!(tls(Watch::new().knows(ONE)).come_to(ONE, 9, 5, CLOSED).rules(), ["tls_client"]);
-        let mut watch = tls(Watch::new().knows(TWO));
+        let tls = |watch: OneClient| OneClient { is_tls: true, ..watch };
+        assert_eq!(tls(OneClient::new().knows(ONE)).come_to(ONE, 9, 5, CLOSED).rules(), ["tls_client"]);
+        let mut watch = tls(OneClient::new().knows(TWO));
         assert_eq!(watch.come_to(ONE, 9, 5, CLOSED).rules(), ["tls_unanswered", "tls_client"]);
     }
 
     #[test]
     fn unfinished_logins_are_reported_on_any_port() {
         let findings = |login, last| {
-            let mut watch = Watch { login: Some(login), ..Watch::new() };
+            let mut watch = OneClient { login: Some(login), ..OneClient::new() };
             watch.come_to("10.0.0.1:7777", 9, 5, last).rules()
         };
         assert_eq!(findings(NextInLogin::Server, GIVEN_UP), ["sasl_unanswered", "sasl_silent"]);
@@ -607,7 +610,7 @@ mod tests {
 
     #[test]
     fn no_text_is_longer_than_wireshark_shows() {
-        let mut watch = Watch::new().knows("[2001:db8:1234:5678:9abc:def:0:1]:65535");
+        let mut watch = OneClient::new().knows("[2001:db8:1234:5678:9abc:def:0:1]:65535");
         watch.come_to("[2001:db8:1234:5678:9abc:def:0:1]:65534", 20, 5, REFUSED);
         watch.come_to("[2001:db8:1234:5678:9abc:def:0:1]:65533", 20, 10, ASKED);
         assert_eq!(watch.rules(), ["no_controller_found", "nobody_listens", "nobody_answers"]);

@@ -3,8 +3,8 @@
 use std::fmt::{self, Display};
 
 use super::case::Case;
-use super::register::broker::Origin;
-use super::register::machine::Machine;
+use super::state::broker::Origin;
+use super::state::machine::Machine;
 use super::wording::Located;
 
 /// Two brokers with one id. Their text is the same, whichever of them is found.

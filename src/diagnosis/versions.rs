@@ -1,9 +1,9 @@
 //! Rules for ApiVersions. Also stores the finalized features of the cluster.
 
 use super::case::{Case, Check, Facts, Report, Rules};
-use super::register::broker::Suspicions;
-use super::register::text::Text;
-use super::register::{MAX_FEATURES, Register};
+use super::state::broker::Suspicions;
+use super::state::text::Text;
+use super::state::{MAX_FEATURES, State};
 use super::wording::KafkaError;
 use crate::bytes::rule::Group::Response;
 use crate::bytes::rule::Rule;
@@ -48,7 +48,7 @@ fn refused(case: &Case, report: &mut Report) {
 }
 
 /// Stores the finalized features. They decide whether a registration on this connection is accepted.
-fn learn_response(case: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn_response(case: &Facts, state: &mut State, _: &Suspicions) {
     const EPOCH: u16 = RESPONSE.ord("FinalizedFeaturesEpoch");
     const FINALIZED: u16 = RESPONSE.ord("FinalizedFeatures");
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
@@ -59,9 +59,9 @@ fn learn_response(case: &Facts, register: &mut Register, _: &Suspicions) {
     }
     let features = case.message.structs(FINALIZED).take(MAX_FEATURES);
     let levels: Vec<(Text, i16)> = features
-        .filter_map(|feature| Some((register.text(feature.text(NAME)?), feature.int(LEVEL)?.try_into().ok()?)))
+        .filter_map(|feature| Some((state.text(feature.text(NAME)?), feature.int(LEVEL)?.try_into().ok()?)))
         .collect();
-    if let Some(session) = register.session_mut(case.connection) {
+    if let Some(session) = state.session_mut(case.connection) {
         session.finalized = Some((case.id, levels));
     }
 }

@@ -3,9 +3,9 @@
 //! The reasons come from Kafka's `AddVoterHandler`, `RemoveVoterHandler`, `UpdateVoterHandler` and `QuorumController`.
 
 use super::case::{Case, Check, Facts, Report, Rules};
-use super::register::Register;
-use super::register::broker::{Address, Suspicions};
-use super::register::quorum::PendingRequest;
+use super::state::State;
+use super::state::broker::{Address, Suspicions};
+use super::state::quorum::PendingQuorumRequest;
 use super::wording::KafkaError;
 use crate::bytes::rule::Group::Response;
 use crate::bytes::rule::Rule;
@@ -86,8 +86,8 @@ const VOTER_NOT_FOUND: i64 = values::code("VOTER_NOT_FOUND");
 /// The maximum length of a server message in a text.
 const MAX_SAID: usize = 90;
 
-fn asked(case: &Case) -> PendingRequest {
-    case.request.and_then(|request| case.register.asked(request)).unwrap_or_default()
+fn asked(case: &Case) -> PendingQuorumRequest {
+    case.request.and_then(|request| case.state.asked(request)).unwrap_or_default()
 }
 
 /// The voter that is changed.
@@ -145,7 +145,7 @@ fn voter_not_found(case: &Case, report: &mut Report) {
 fn wrong_cluster(case: &Case, report: &mut Report) {
     let (place, remedy) = (case.place_of_error(), "Check which address the client uses");
     let sent = asked(case).cluster;
-    match sent.zip(case.register.cluster_at(case.server)).filter(|(sent, (known, _))| sent != known) {
+    match sent.zip(case.state.cluster_at(case.server)).filter(|(sent, (known, _))| sent != known) {
         Some((sent, (known, seen))) => {
             let (sent, known) = (case.name(sent), case.name(known));
             let cause = format!("The client wants cluster {sent}, but the controller has {known}");
@@ -156,7 +156,7 @@ fn wrong_cluster(case: &Case, report: &mut Report) {
 }
 
 fn not_authorized(case: &Case, report: &mut Report) {
-    let user = case.user(case.register).map(|user| format!("SASL user {}", case.name(user)));
+    let user = case.user(case.state).map(|user| format!("SASL user {}", case.name(user)));
     let who = user.as_deref().unwrap_or("The principal of this connection");
     let cause = format!("{who} may not change the voters");
     let remedy = "It needs Alter on the cluster, or ClusterAction for an update. Check ACLs and super.users";
@@ -174,7 +174,7 @@ fn otherwise_refused(case: &Case, report: &mut Report) {
     let error = KafkaError(code);
     match (voter(case), said(case)) {
         (Some(voter), Some(said)) => {
-            let said = case.name(case.register.text(said));
+            let said = case.name(case.state.text(said));
             let cause = format!("The change of voter {voter} was refused with {error}: {said}");
             report.find_once((key(case), code), place, None, cause, "");
         }
@@ -192,8 +192,8 @@ fn not_registered(case: &Case, report: &mut Report) {
     report.find_once((key(case), code), place, None, cause, "Check the active controller's log");
 }
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
     if let Some(request) = facts.request {
-        register.answered(request);
+        state.answered(request);
     }
 }

@@ -2,9 +2,9 @@
 
 use super::case::{Case, Check, Report, Rules};
 use super::raft::QuorumContent;
-use super::register::quorum::PendingChange;
-use super::register::quorum::VoterChange;
 use super::replication::{MANY_TRIES, QuorumCase};
+use super::state::quorum::PendingChange;
+use super::state::quorum::VoterChange;
 use super::wording::{KafkaError, words};
 use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Severity::{Chat, Note, Warn};

@@ -5,11 +5,11 @@ use std::hash::{Hash, Hasher};
 
 use super::client::topics::is_failing;
 use super::finding::Finding;
-use super::refused::{Attempt, Refused};
-use super::register::Register;
-use super::register::quorum::LONG_NS;
-use super::register::standing::State;
-use super::register::text::Text;
+use super::refused::{Refused, RequestKey};
+use super::state::State;
+use super::state::quorum::LONG_NS;
+use super::state::standing::Standing;
+use super::state::text::Text;
 use super::wording::Named;
 use crate::bytes::rule::Until;
 
@@ -35,8 +35,8 @@ impl Hash for Who {
 
 impl Who {
     /// A client with this name. Kafka's nodes call themselves after their id when they ask the controllers.
-    pub fn named(name: Text, cluster: Text, register: &Register) -> Who {
-        let node = || std::str::from_utf8(register.bytes(name).strip_prefix(b"raft-client-")?).ok()?.parse().ok();
+    pub fn named(name: Text, cluster: Text, state: &State) -> Who {
+        let node = || std::str::from_utf8(state.bytes(name).strip_prefix(b"raft-client-")?).ok()?.parse().ok();
         node().map_or(Who::Client(name), |node| Who::Node(cluster, node))
     }
 
@@ -49,14 +49,14 @@ impl Who {
     }
 
     /// Its name: `broker 1`.
-    pub const fn shown(self, register: &Register) -> WhoText<'_> {
-        WhoText(self, register)
+    pub const fn shown(self, state: &State) -> WhoText<'_> {
+        WhoText(self, state)
     }
 }
 
 /// See [`Who::shown`].
 #[derive(Clone, Copy)]
-pub struct WhoText<'a>(Who, &'a Register);
+pub struct WhoText<'a>(Who, &'a State);
 
 impl Display for WhoText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -69,34 +69,34 @@ impl Display for WhoText<'_> {
 }
 
 /// Whether the trouble in a finding lasts until the end of the capture. See [`Until`].
-pub fn lasts(finding: &Finding, register: &Register, refused: &Refused) -> bool {
+pub fn lasts(finding: &Finding, state: &State, refused: &Refused) -> bool {
     let Some(who) = finding.who else { return true };
     let node = || match who {
-        Who::Node(cluster, id) => register.quorums.node(cluster, id),
+        Who::Node(cluster, id) => state.quorums.node(cluster, id),
         _ => None,
     };
     let quorum = || match who {
-        Who::Node(cluster, _) => register.quorums.of(cluster),
-        _ => register.quorums.only().and_then(|cluster| register.quorums.of(cluster)),
+        Who::Node(cluster, _) => state.quorums.of(cluster),
+        _ => state.quorums.only().and_then(|cluster| state.quorums.of(cluster)),
     };
     match (finding.rule.until, who) {
-        (Until::Succeeds, _) => !refused.is_over(Attempt { api: finding.api, who, target: finding.target }),
+        (Until::Succeeds, _) => !refused.is_over(RequestKey { api: finding.api, who, target: finding.target }),
         (Until::Unfenced, Who::Broker(cluster, id)) => {
-            let state = register.broker(cluster, id).map_or(State::Unknown, |broker| broker.state);
-            matches!(state, State::Fenced | State::CatchingUp | State::Unknown)
+            let standing = state.broker(cluster, id).map_or(Standing::Unknown, |broker| broker.standing);
+            matches!(standing, Standing::Fenced | Standing::CatchingUp | Standing::Unknown)
         }
         (Until::Led, _) => quorum().is_none_or(|quorum| quorum.leaderless().is_some()),
-        (Until::Reads, _) => node().is_none_or(|node| node.stalled_ns(register.now_ns).is_some_and(|ns| ns >= LONG_NS)),
-        (Until::Settled, Who::Client(name)) => !register.groups.is_settled(name, register.now_ns),
-        (Until::Usable, _) => finding.target.is_none_or(|target| is_failing(target.topic, register)),
+        (Until::Reads, _) => node().is_none_or(|node| node.stalled_ns(state.now_ns).is_some_and(|ns| ns >= LONG_NS)),
+        (Until::Settled, Who::Client(name)) => !state.groups.is_settled(name, state.now_ns),
+        (Until::Usable, _) => finding.target.is_none_or(|target| is_failing(target.topic, state)),
         (Until::Registers, _) => {
             /// A broker gives up a minute after its start (`initial.broker.registration.timeout.ms`).
             const PATIENCE_NS: i64 = 45_000_000_000;
-            let reader = who.id().and_then(|node| register.reader(node));
-            reader.is_some_and(|reader| register.now_ns - reader.since_ns >= PATIENCE_NS)
+            let reader = who.id().and_then(|node| state.reader(node));
+            reader.is_some_and(|reader| state.now_ns - reader.since_ns >= PATIENCE_NS)
         }
         (Until::CatchesUp, Who::Client(name)) => {
-            let reading = finding.target.and_then(|target| register.groups.reading(name, target));
+            let reading = finding.target.and_then(|target| state.groups.reading(name, target));
             reading.is_some_and(|reading| reading.is_behind(reading.last))
         }
         (Until::Unfenced | Until::Settled | Until::CatchesUp | Until::Never, _) => true,
@@ -109,9 +109,9 @@ mod tests {
 
     #[test]
     fn everybody_has_a_name() {
-        let register = Register::default();
-        let text = register.text(b"worker-2");
+        let state = State::default();
+        let text = state.text(b"worker-2");
         let all = [Who::Broker(text, 1), Who::Node(text, 3000), Who::Client(text)];
-        assert_eq!(all.map(|who| who.shown(&register).to_string()), ["broker 1", "node 3000", "worker-2"]);
+        assert_eq!(all.map(|who| who.shown(&state).to_string()), ["broker 1", "node 3000", "worker-2"]);
     }
 }

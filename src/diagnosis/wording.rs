@@ -16,10 +16,10 @@ use foldhash::HashMap;
 use foldhash::fast::RandomState;
 use smallvec::SmallVec;
 
-use super::register::machine::Machine;
-use super::register::text::Text;
-use super::register::topics::Target;
-use super::register::{DEFAULT_SESSION_TIMEOUT_NS, Register};
+use super::state::machine::Machine;
+use super::state::text::Text;
+use super::state::topics::Target;
+use super::state::{DEFAULT_SESSION_TIMEOUT_NS, State};
 use crate::bytes::text;
 use crate::schema::values::{self, Names};
 
@@ -159,7 +159,7 @@ impl Wordings {
 
 /// A text from the capture.
 #[derive(Clone, Copy)]
-pub struct Named<'a>(pub Text, pub &'a Register);
+pub struct Named<'a>(pub Text, pub &'a State);
 
 impl Display for Named<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -177,7 +177,7 @@ impl Display for Named<'_> {
 
 /// `topic orders` or `partition orders-0`.
 #[derive(Clone, Copy)]
-pub struct NamedTarget<'a>(pub Target, pub &'a Register);
+pub struct NamedTarget<'a>(pub Target, pub &'a State);
 
 impl Display for NamedTarget<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -191,15 +191,15 @@ impl Display for NamedTarget<'_> {
 
 /// The address of a machine.
 #[derive(Clone, Copy)]
-pub struct Located<'a>(pub Machine, pub &'a Register);
+pub struct Located<'a>(pub Machine, pub &'a State);
 
 impl Display for Located<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Located(Machine { host, port }, register) = *self;
+        let Located(Machine { host, port }, state) = *self;
         if !self.0.is_known() {
             return f.write_str("an unknown address");
         }
-        let (host, is_ipv6) = (Named(host, register), port > 0 && register.bytes(host).contains(&b':'));
+        let (host, is_ipv6) = (Named(host, state), port > 0 && state.bytes(host).contains(&b':'));
         match port {
             0 => write!(f, "{host}"),
             _ if is_ipv6 => write!(f, "[{host}]:{port}"),
@@ -208,7 +208,7 @@ impl Display for Located<'_> {
     }
 }
 
-/// Implements `Hash` for a value that is shown with the help of the register, which never changes a stored text.
+/// Implements `Hash` for a value that is shown with the help of the state, which never changes a stored text.
 macro_rules! hash_of_value {
     ($($shown:ident),*) => {$(
         impl Hash for $shown<'_> {
@@ -341,10 +341,10 @@ mod tests {
 
     #[test]
     fn values_are_shown_as_people_know_them() {
-        let register = Register::default();
-        let broker = Machine { host: register.text(b"broker-1"), port: 9092 };
-        let name = Named(register.text(b"a\nb"), &register);
-        let shown = format!("{name} {} {} {}", Located(broker, &register), KafkaError(101), Level(21));
+        let state = State::default();
+        let broker = Machine { host: state.text(b"broker-1"), port: 9092 };
+        let name = Named(state.text(b"a\nb"), &state);
+        let shown = format!("{name} {} {} {}", Located(broker, &state), KafkaError(101), Level(21));
         assert_eq!(shown, "a\u{240a}b broker-1:9092 DUPLICATE_BROKER_REGISTRATION (101) 21 (3.9-IV0)");
         assert_eq!([0, 2_500_000_000].map(|ns| Timeout(ns).to_string()), ["default 9 s", "2.5 s"]);
         assert_eq!([2, 6].map(|count| List::of(1..=count).to_string()), ["1, 2", "1, 2, 3, 4, 5 ..."]);

@@ -17,7 +17,7 @@ impl Summary {
     pub fn write_line(&self, pdu: &[u8], tape: &Tape, memory: &Memory, out: &mut String) {
         let start = out.len();
         self.write_info(pdu, tape, out);
-        summary::topics::write_name(tape.events(), pdu, &memory.register, start, out);
+        summary::topics::write_name(tape.events(), pdu, &memory.state, start, out);
         self.write_reason(memory, out);
     }
 

@@ -1,4 +1,4 @@
-//! Applies the rules to a PDU, and updates the register, in the first pass.
+//! Applies the rules to a PDU, and updates the state, in the first pass.
 
 use super::pdu::{Pdu, Summary};
 use crate::bytes::pdu::PduId;
@@ -11,16 +11,16 @@ use crate::decode::message::Inner;
 use crate::diagnosis::case::{Case, Facts, Report};
 use crate::diagnosis::client::refusals::Refusals;
 use crate::diagnosis::finding::Findings;
-use crate::diagnosis::refused::{Attempt, Refused};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::{Address, Suspicions};
-use crate::diagnosis::register::client::MAX_NAME;
-use crate::diagnosis::register::journal::Change;
-use crate::diagnosis::register::log::Entry;
-use crate::diagnosis::register::machine::Machine;
-use crate::diagnosis::register::text::Text;
-use crate::diagnosis::register::topics::Target;
+use crate::diagnosis::refused::{Refused, RequestKey};
 use crate::diagnosis::series::AllSeries;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::{Address, Suspicions};
+use crate::diagnosis::state::client::MAX_NAME;
+use crate::diagnosis::state::journal::Change;
+use crate::diagnosis::state::log::Entry;
+use crate::diagnosis::state::machine::Machine;
+use crate::diagnosis::state::text::Text;
+use crate::diagnosis::state::topics::Target;
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wordings;
 use crate::diagnosis::{self, group, metadata_log, protocol, raft, replication, sasl};
@@ -28,10 +28,10 @@ use crate::memory::Memory;
 use crate::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, *};
 use crate::schema::{self, Direction, Message, header};
 
-/// Applies the rules to the message and to the one inside it, and updates the register from both.
+/// Applies the rules to the message and to the one inside it, and updates the state from both.
 pub fn judge(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
     note_controller(summary, pdu, memory);
-    memory.register.now_ns = pdu.sighting.time_ns;
+    memory.state.now_ns = pdu.sighting.time_ns;
     if summary.nature == PduKind::Stray && summary.direction == Direction::Response {
         judge_stray(summary, pdu, memory);
     }
@@ -39,7 +39,7 @@ pub fn judge(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
     let view = View::new(tape.body(), pdu.captured, message.id);
     let log = match message.id {
         id if id == FETCH_RESPONSE.id || id == FETCH_SNAPSHOT_RESPONSE.id => {
-            metadata_log::entries(tape, pdu.captured, &memory.register)
+            metadata_log::entries(tape, pdu.captured, &memory.state)
         }
         _ => Vec::new(),
     };
@@ -55,12 +55,12 @@ pub fn judge(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
 
 /// Names the protocol of a server that does not speak Kafka's.
 fn judge_stray(summary: &Summary, pdu: &Pdu, memory: &mut Memory) {
-    let Memory { register, findings, wordings, series, transport, .. } = memory;
+    let Memory { state, findings, wordings, series, transport, .. } = memory;
     if let Some((id, protocol)) = summary.id.zip(foreign(pdu.captured)) {
         let server = transport.ends(pdu.connection).map(|ends| ends[pdu.sender as usize]);
-        let server = server.map_or(Machine::UNKNOWN, |end| Machine::at(end.ip(), end.port(), register));
+        let server = server.map_or(Machine::UNKNOWN, |end| Machine::at(end.ip(), end.port(), state));
         let api = summary.api.map_or(-1, |(key, _)| key);
-        protocol::answers(protocol, server, register, &mut Report::new((id, api), findings, wordings, series));
+        protocol::answers(protocol, server, state, &mut Report::new((id, api), findings, wordings, series));
     }
 }
 
@@ -101,7 +101,7 @@ fn correlation_id(pdu: &Pdu) -> Option<i32> {
     Some(i32::from_be_bytes(*pdu.captured.get(8..)?.first_chunk()?))
 }
 
-/// Applies the rules to one message, and updates the register.
+/// Applies the rules to one message, and updates the state.
 fn judge_one(
     summary: &Summary,
     id: PduId,
@@ -112,7 +112,7 @@ fn judge_one(
     (tape, log): (&Tape, &[Entry]),
 ) {
     let refusals = match diagnosis::may_refuse(message.id) {
-        true => Refusals::read(message, &view, &memory.register),
+        true => Refusals::read(message, &view, &memory.state),
         false => Refusals::default(),
     };
     // Most messages have no rules, refuse nothing, and tell nothing that is remembered.
@@ -122,17 +122,17 @@ fn judge_one(
     }
     let firsts = Firsts::of(&view);
     let view = view.indexed(&firsts);
-    let answers_quorum = || summary.request.is_some_and(|request| memory.register.asked(request).is_some());
+    let answers_quorum = || summary.request.is_some_and(|request| memory.state.asked(request).is_some());
     let quorum_message = raft::read(message.id, &view, &answers_quorum);
     let (client, server, client_side) = match summary.direction {
         Direction::Request => (pdu.source, pdu.destination, pdu.sender),
         Direction::Response => (pdu.destination, pdu.source, pdu.sender.other()),
     };
     let server_port = pdu.ports[usize::from(summary.direction == Direction::Request)];
-    let lags = match message.id == FETCH_RESPONSE.id && !memory.register.groups.is_empty() {
+    let lags = match message.id == FETCH_RESPONSE.id && !memory.state.groups.is_empty() {
         true => {
             let client = memory.conversations.clients.name(pdu.connection, id);
-            group::lag::read(&view, id, client, &memory.offsets, &memory.register)
+            group::lag::read(&view, id, client, &memory.offsets, &memory.state)
         }
         false => Vec::new(),
     };
@@ -141,7 +141,7 @@ fn judge_one(
     if let Some(broker) = broker.filter(|_| summary.direction == Direction::Request) {
         memory.conversations.set_named_broker(id, broker);
     }
-    let Memory { register, transport, conversations, refused, .. } = memory;
+    let Memory { state, transport, conversations, refused, .. } = memory;
     let reported = (&mut memory.findings, &mut memory.wordings, &mut memory.series);
     let facts = Facts {
         kind: message,
@@ -164,22 +164,22 @@ fn judge_one(
         log,
         quorum_message: quorum_message
             .as_ref()
-            .map(|quorum_message| (quorum_message, replication::cluster(quorum_message, pdu.connection, register))),
+            .map(|quorum_message| (quorum_message, replication::cluster(quorum_message, pdu.connection, state))),
     };
-    // First apply all rules, then update the register. Otherwise, a rule would compare the message with itself.
-    let suspicions = look(&facts, register, transport, refused, reported);
+    // First apply all rules, then update the state. Otherwise, a rule would compare the message with itself.
+    let suspicions = look(&facts, state, transport, refused, reported);
     for learn in diagnosis::of(message.id).iter().filter_map(|rules| rules.learn) {
-        learn(&facts, register, &suspicions);
+        learn(&facts, state, &suspicions);
     }
     if !log.is_empty() {
-        metadata_log::learn(log, pdu.connection, (id, pdu.sighting.time_ns), register);
+        metadata_log::learn(log, pdu.connection, (id, pdu.sighting.time_ns), state);
     }
 }
 
 /// Applies all rules to a message. Returns their suspicions, which are stored with the request.
 fn look(
     facts: &Facts,
-    register: &mut Register,
+    state: &mut State,
     transport: &Transport,
     refused: &mut Refused,
     (findings, wordings, series): (&mut Findings, &mut Wordings, &mut AllSeries),
@@ -188,27 +188,27 @@ fn look(
     let mut broker = None;
     let has_refusals = !facts.refusals.is_empty();
     for rules in diagnosis::of(facts.kind.id).iter().filter(|rules| !rules.of_refusals || has_refusals) {
-        if !rules.checks.is_empty() && rules.gate.is_none_or(|gate| gate(facts, register)) {
-            let subject = rules.subject.and_then(|subject| subject(facts, register));
+        if !rules.checks.is_empty() && rules.gate.is_none_or(|gate| gate(facts, state)) {
+            let subject = rules.subject.and_then(|subject| subject(facts, state));
             broker = broker.or(subject);
-            rules.look(&Case::new(facts, register, transport, subject), &mut report);
+            rules.look(&Case::new(facts, state, transport, subject), &mut report);
         }
     }
     let (has_findings, is_refused) = report.result();
     if !has_findings && !is_refused && refused.is_empty() {
         return report.suspicions();
     }
-    let who = who(facts, broker, register, transport);
-    let attempt = Attempt { api: facts.kind.key, who, target: None };
+    let who = who(facts, broker, state, transport);
+    let attempt = RequestKey { api: facts.kind.key, who, target: None };
     note_result(facts, attempt, is_refused, refused);
-    note_targets(facts, attempt, report.refused_targets(), refused, register);
+    note_targets(facts, attempt, report.refused_targets(), refused, state);
     let suspicions = report.suspicions();
     findings.set_who(facts.id, who);
     suspicions
 }
 
 /// Records whether a request was refused or has succeeded.
-fn note_result(facts: &Facts, attempt: Attempt, is_refused: bool, refused: &mut Refused) {
+fn note_result(facts: &Facts, attempt: RequestKey, is_refused: bool, refused: &mut Refused) {
     if is_refused {
         refused.refuses(attempt, facts.sighting.time_ns);
     } else if facts.request.is_some() && facts.error.is_none_or(|(code, _)| code == 0) && !sasl::is_challenge(facts) {
@@ -217,28 +217,28 @@ fn note_result(facts: &Facts, attempt: Attempt, is_refused: bool, refused: &mut 
 }
 
 /// The same for its topics and partitions. `failed` are those that were refused.
-fn note_targets(facts: &Facts, attempt: Attempt, failed: &[Target], refused: &mut Refused, register: &mut Register) {
+fn note_targets(facts: &Facts, attempt: RequestKey, failed: &[Target], refused: &mut Refused, state: &mut State) {
     if failed.is_empty() && !refused.has_targets(attempt.api) {
         return;
     }
-    let (now_ns, with) = (facts.sighting.time_ns, |target| Attempt { target: Some(target), ..attempt });
+    let (now_ns, with) = (facts.sighting.time_ns, |target| RequestKey { target: Some(target), ..attempt });
     failed.iter().for_each(|target| refused.refuses(with(*target), now_ns));
     if !(facts.request.is_some() && facts.is_whole) {
         return;
     }
-    for target in facts.refusals.served(facts.kind, &facts.message, register) {
+    for target in facts.refusals.served(facts.kind, &facts.message, state) {
         if let (Some(since_ns), Who::Client(client)) = (refused.accepts(with(target)), attempt.who) {
             let after_ms = u32::try_from((now_ns - since_ns) / 1_000_000).unwrap_or_default();
-            register.journal.note(facts.id, Some(Change::Served { client, target, after_ms }));
+            state.journal.note(facts.id, Some(Change::Served { client, target, after_ms }));
         }
     }
 }
 
 /// Who sends a request or gets a response.
-fn who(facts: &Facts, broker: Option<(Text, i32)>, register: &Register, transport: &Transport) -> Who {
+fn who(facts: &Facts, broker: Option<(Text, i32)>, state: &State, transport: &Transport) -> Who {
     let node = || {
         let (quorum_message, cluster) = facts.quorum_message?;
-        let asked = || register.asked(facts.request?)?.node;
+        let asked = || state.asked(facts.request?)?.node;
         quorum_message
             .what
             .sender(quorum_message.claim)
@@ -248,9 +248,9 @@ fn who(facts: &Facts, broker: Option<(Text, i32)>, register: &Register, transpor
     };
     let client = || {
         let address = || transport.ends(facts.connection).map(|ends| ends[facts.client_side as usize].ip());
-        let address = || address().map_or(Text::FORGOTTEN, |ip| Machine::at(ip, 0, register).host);
-        let cluster = register.cluster_of(facts.connection).unwrap_or_else(|| register.text(b""));
-        Who::named(facts.client_id(register).unwrap_or_else(address), cluster, register)
+        let address = || address().map_or(Text::FORGOTTEN, |ip| Machine::at(ip, 0, state).host);
+        let cluster = state.cluster_of(facts.connection).unwrap_or_else(|| state.text(b""));
+        Who::named(facts.client_id(state).unwrap_or_else(address), cluster, state)
     };
     broker.map(|(cluster, id)| Who::Broker(cluster, id)).or_else(node).unwrap_or_else(client)
 }

@@ -13,7 +13,7 @@ use place::place;
 use read::read;
 
 use crate::bytes::tape::{Tape, View};
-use crate::conversation::batches::Batches;
+use crate::conversation::batches::LargestBatches;
 use crate::conversation::recognize::is_one_way;
 use crate::memory::Memory;
 
@@ -35,7 +35,7 @@ fn learn(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
     let (Some(message), Some(id)) = (summary.body, summary.id) else { return };
     let view = || View::new(tape.body(), pdu.captured, message.id);
     memory.offsets.read(message, pdu.connection, id, view);
-    if Batches::may_matter(message.id, pdu.length) {
+    if LargestBatches::may_matter(message.id, pdu.length) {
         memory.conversations.batches.read(pdu.connection, id, &view());
     }
     let correlation_id = pdu.captured.get(8..).and_then(|rest| rest.first_chunk()).map(|id| i32::from_be_bytes(*id));

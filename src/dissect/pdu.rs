@@ -5,7 +5,7 @@ use crate::bytes::tape::FieldId;
 use crate::conversation::pairing::PduKind;
 use crate::conversation::recognize::Side;
 use crate::decode::message::{Inner, Wanted};
-use crate::diagnosis::register::broker::Address;
+use crate::diagnosis::state::broker::Address;
 use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use crate::schema::{self, Direction, Message, header};
 

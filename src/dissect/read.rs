@@ -7,7 +7,7 @@ use crate::bytes::reader::Reader;
 use crate::bytes::tape::{Tape, Value, View};
 use crate::conversation::framing::foreign;
 use crate::conversation::pairing::PduKind;
-use crate::decode::message::{Chunk, Context, Stopped, decode, decode_in, undecoded};
+use crate::decode::message::{ChunkBeginning, Context, Stopped, decode, decode_in, undecoded};
 use crate::memory::Memory;
 use crate::schema::messages::{FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::{self, Api, Direction, Message, header, values};
@@ -58,7 +58,7 @@ fn chunk(
     look: Pass,
     memory: &mut Memory,
     tape: &mut Tape,
-) -> Option<Chunk> {
+) -> Option<ChunkBeginning> {
     let is_snapshot =
         summary.direction == Direction::Response && summary.api.is_some_and(|(key, _)| key == SNAPSHOT.key);
     if !is_snapshot {

@@ -5,7 +5,7 @@ use crate::bytes::fault::Part;
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::tape::{Place, Tape, Value, View};
 use crate::conversation::snapshots::{self, Start};
-use crate::decode::message::Chunk;
+use crate::decode::message::ChunkBeginning;
 use crate::memory::Memory;
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE as SNAPSHOT;
 
@@ -41,24 +41,24 @@ pub fn beginning(
     look: Pass,
     memory: &mut Memory,
     tape: &mut Tape,
-) -> Option<Chunk> {
+) -> Option<ChunkBeginning> {
     let bytes = pdu.captured.get(place.at as usize..(place.at + place.len) as usize)?;
     let sent = snapshots::Chunk { fetch, position, bytes };
     if let (Pass::First, Some(id)) = (look, id) {
         memory.snapshots.read(id, &sent);
     }
     Some(match memory.snapshots.start(id, sent.position) {
-        Start::Batch => Chunk::Batch,
+        Start::Batch => ChunkBeginning::Batch,
         Start::End(beginning) => {
             let taken = snapshots::bytes_of_last_batch(&beginning, sent.bytes).unwrap_or(sent.bytes.len());
             let mut whole = tape.lend();
             whole.extend_from_slice(&beginning);
             whole.extend_from_slice(&sent.bytes[..taken]);
-            Chunk::End { buffer: tape.keep(whole), taken: taken as u32 }
+            ChunkBeginning::End { buffer: tape.keep(whole), taken: taken as u32 }
         }
-        Start::Again => Chunk::Part(Part::Again),
-        Start::Midst => Chunk::Part(Part::Midst),
-        Start::Unknown => Chunk::Part(Part::Unknown),
-        Start::TooLarge => Chunk::Part(Part::TooLarge),
+        Start::Again => ChunkBeginning::Part(Part::Again),
+        Start::Midst => ChunkBeginning::Part(Part::Midst),
+        Start::Unknown => ChunkBeginning::Part(Part::Unknown),
+        Start::TooLarge => ChunkBeginning::Part(Part::TooLarge),
     })
 }

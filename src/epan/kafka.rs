@@ -61,7 +61,7 @@ fn is_unknown_to_kafka_dissector(captured: &[u8], length: u32) -> bool {
 
 /// A field of Wireshark's own dissector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Name {
+pub enum KafkaField {
     /// In requests and responses.
     ApiKey,
     /// In requests.
@@ -94,23 +94,23 @@ pub enum Name {
     RequestFrame,
 }
 
-/// All of them in the order of [`Name`], with their filter names and types.
-const NAMES: [(Name, &CStr, sys::ftenum); 15] = [
-    (Name::ApiKey, c"kafka.api_key", sys::FT_INT16),
-    (Name::RequestKey, c"kafka.request_key", sys::FT_INT16),
-    (Name::ResponseKey, c"kafka.response_key", sys::FT_INT16),
-    (Name::ApiVersion, c"kafka.api_version", sys::FT_INT16),
-    (Name::RequestVersion, c"kafka.request.version", sys::FT_INT16),
-    (Name::ResponseVersion, c"kafka.response.version", sys::FT_INT16),
-    (Name::CorrelationId, c"kafka.correlation_id", sys::FT_INT32),
-    (Name::Length, c"kafka.len", sys::FT_INT32),
-    (Name::ClientId, c"kafka.client_id", sys::FT_STRING),
-    (Name::Error, c"kafka.error", sys::FT_INT16),
-    (Name::Topic, c"kafka.topic_name", sys::FT_STRING),
-    (Name::PartitionId, c"kafka.partition_id", sys::FT_INT32),
-    (Name::Offset, c"kafka.offset", sys::FT_INT64),
-    (Name::ConsumerGroup, c"kafka.consumer_group", sys::FT_STRING),
-    (Name::RequestFrame, c"kafka.request_frame", sys::FT_FRAMENUM),
+/// All of them in the order of [`KafkaField`], with their filter names and types.
+const NAMES: [(KafkaField, &CStr, sys::ftenum); 15] = [
+    (KafkaField::ApiKey, c"kafka.api_key", sys::FT_INT16),
+    (KafkaField::RequestKey, c"kafka.request_key", sys::FT_INT16),
+    (KafkaField::ResponseKey, c"kafka.response_key", sys::FT_INT16),
+    (KafkaField::ApiVersion, c"kafka.api_version", sys::FT_INT16),
+    (KafkaField::RequestVersion, c"kafka.request.version", sys::FT_INT16),
+    (KafkaField::ResponseVersion, c"kafka.response.version", sys::FT_INT16),
+    (KafkaField::CorrelationId, c"kafka.correlation_id", sys::FT_INT32),
+    (KafkaField::Length, c"kafka.len", sys::FT_INT32),
+    (KafkaField::ClientId, c"kafka.client_id", sys::FT_STRING),
+    (KafkaField::Error, c"kafka.error", sys::FT_INT16),
+    (KafkaField::Topic, c"kafka.topic_name", sys::FT_STRING),
+    (KafkaField::PartitionId, c"kafka.partition_id", sys::FT_INT32),
+    (KafkaField::Offset, c"kafka.offset", sys::FT_INT64),
+    (KafkaField::ConsumerGroup, c"kafka.consumer_group", sys::FT_STRING),
+    (KafkaField::RequestFrame, c"kafka.request_frame", sys::FT_FRAMENUM),
 ];
 
 const _: () = {
@@ -129,12 +129,12 @@ pub struct Kafka {
     fields: [Option<Hf>; NAMES.len()],
 }
 
-struct Cell(OnceLock<Option<Kafka>>);
+struct KafkaCell(OnceLock<Option<Kafka>>);
 
 // SAFETY: epan registers and dissects in a single thread.
-unsafe impl Sync for Cell {}
+unsafe impl Sync for KafkaCell {}
 
-static KAFKA: Cell = Cell(OnceLock::new());
+static KAFKA: KafkaCell = KafkaCell(OnceLock::new());
 
 /// The fields; `None` if there is no such dissector.
 pub fn kafka() -> Option<&'static Kafka> {
@@ -162,7 +162,7 @@ impl Kafka {
     }
 
     /// The field and its type, if somebody asks for it.
-    pub fn asked_for(&self, name: Name) -> Option<(Hf, sys::ftenum)> {
+    pub fn asked_for(&self, name: KafkaField) -> Option<(Hf, sys::ftenum)> {
         let place = name as usize;
         Some((self.fields[place].filter(|hf| hf.is_asked_for())?, NAMES[place].2))
     }

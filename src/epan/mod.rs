@@ -42,7 +42,7 @@ use crate::memory::Memory;
 use crate::tables::Tables;
 
 /// The state between two calls from epan: the memory of the open file, and the result of the last dissection.
-struct State {
+struct Plugin {
     memory: Memory,
     tape: Tape,
     /// `None` after a panic in the decoder.
@@ -57,21 +57,21 @@ struct State {
     tables: Tables,
 }
 
-struct Cell(UnsafeCell<Option<State>>);
+struct PluginCell(UnsafeCell<Option<Plugin>>);
 
 // SAFETY: epan opens, dissects and closes files in a single thread, and the plugin starts no others.
-unsafe impl Sync for Cell {}
+unsafe impl Sync for PluginCell {}
 
-static STATE: Cell = Cell(UnsafeCell::new(None));
+static PLUGIN: PluginCell = PluginCell(UnsafeCell::new(None));
 
 /// The state of the plugin.
 ///
 /// # Safety
 /// No other reference to the state may exist. Each entry point below calls this function once, and entry points are never
 /// nested: the epan functions that they call do not dissect.
-unsafe fn state() -> &'static mut State {
+unsafe fn plugin() -> &'static mut Plugin {
     // SAFETY: as the caller promises.
-    unsafe { &mut *STATE.0.get() }.get_or_insert_with(|| State {
+    unsafe { &mut *PLUGIN.0.get() }.get_or_insert_with(|| Plugin {
         memory: Memory::new(),
         tape: Tape::new(),
         summary: None,
@@ -86,36 +86,36 @@ unsafe fn state() -> &'static mut State {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_file_opened() {
     // SAFETY: epan calls this between dissections.
-    let state = unsafe { state() };
-    (state.memory, state.trees) = (Memory::new(), tap::Trees::default());
-    state.tables = Tables::default();
+    let plugin = unsafe { plugin() };
+    (plugin.memory, plugin.trees) = (Memory::new(), tap::Trees::default());
+    plugin.tables = Tables::default();
 }
 
 /// The capture file was closed. Frees the memory.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_file_closed() {
     // SAFETY: epan calls this between dissections, so there are no references.
-    unsafe { *STATE.0.get() = None };
+    unsafe { *PLUGIN.0.get() = None };
 }
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
 #[unsafe(no_mangle)]
 extern "C" fn kraft_connect() -> u32 {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { state() }.memory.conversations.connect().0 + 1
+    unsafe { plugin() }.memory.conversations.connect().0 + 1
 }
 
 /// Stores the addresses of a connection with Kafka messages.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_meet(sight: *const sys::kraft_sight) {
     // SAFETY: the shim passes its own struct with addresses of this packet, and no other entry point is running.
-    let (sight, ends, state) = unsafe { (&*sight, (*sight).ends(), state()) };
+    let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
     let Some(connection) = sight.connection.checked_sub(1).map(ConnectionId) else { return };
     if let Some(client) = sight.client() {
-        state.memory.conversations.expect_client(connection, client);
+        plugin.memory.conversations.expect_client(connection, client);
     }
     if let Some(ends) = ends {
-        state.memory.transport.record_addresses(connection, ends);
+        plugin.memory.transport.record_addresses(connection, ends);
     }
 }
 
@@ -129,15 +129,15 @@ extern "C" fn kraft_is_customary_port(port: u32) -> c_int {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_moves(stream: u32, bits: u8) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { state() }.memory.transport.is_relevant(stream, bits).into()
+    unsafe { plugin() }.memory.transport.is_relevant(stream, bits).into()
 }
 
 /// Processes a frame of TCP in the first pass.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_see(sight: *const sys::kraft_sight) {
     // SAFETY: as in `kraft_meet`.
-    let (sight, ends, state) = unsafe { (&*sight, (*sight).ends(), state()) };
-    let memory = &mut state.memory;
+    let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
+    let memory = &mut plugin.memory;
     let connection = sight.connection.checked_sub(1).map(ConnectionId);
     let is_kafka = connection.is_some_and(|connection| memory.conversations.client(connection).is_some());
     let is_greeted = connection.is_some_and(|connection| memory.conversations.is_greeted(connection));
@@ -167,8 +167,8 @@ extern "C" fn kraft_see(sight: *const sys::kraft_sight) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: as in `kraft_meet`, and the segment is the shim's own, too.
-    let (sight, ends, segment, state) = unsafe { (&*sight, (*sight).ends(), (*segment).view(), state()) };
-    let memory = &mut state.memory;
+    let (sight, ends, segment, plugin) = unsafe { (&*sight, (*sight).ends(), (*segment).view(), plugin()) };
+    let memory = &mut plugin.memory;
     let Some((connection, ends)) = sight.connection.checked_sub(1).map(ConnectionId).zip(ends) else { return 0 };
     let record = TlsSegment {
         connection,
@@ -186,8 +186,8 @@ extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys:
 #[unsafe(no_mangle)]
 extern "C" fn kraft_says(frame: u32, number: u32, saying: *mut sys::kraft_saying) -> c_int {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
-    let (saying, state) = unsafe { (&mut *saying, state()) };
-    let State { memory, text, .. } = state;
+    let (saying, plugin) = unsafe { (&mut *saying, plugin()) };
+    let Plugin { memory, text, .. } = plugin;
     let Some((finding, registered)) =
         memory.connection_findings_in(frame).get(number as usize).zip(register::registered())
     else {
@@ -217,40 +217,40 @@ extern "C" fn kraft_says(frame: u32, number: u32, saying: *mut sys::kraft_saying
 #[unsafe(no_mangle)]
 extern "C" fn kraft_frame_begins() {
     // SAFETY: the shim calls this while no other entry point is running.
-    let state = unsafe { state() };
-    state.tables.begin_packet();
-    state.memory.conversations.begin_frame();
+    let plugin = unsafe { plugin() };
+    plugin.tables.begin_packet();
+    plugin.memory.conversations.begin_frame();
 }
 
 /// The id of the first PDU in a frame that was dissected before, plus 1; 0 if it is unknown.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_first_of_frame(frame: u32) -> u32 {
     // SAFETY: the shim calls this while no other entry point is running.
-    let state = unsafe { state() };
-    state.tables.begin_packet();
-    state.memory.conversations.first_of_frame(frame).map_or(0, |PduId(id)| id + 1)
+    let plugin = unsafe { plugin() };
+    plugin.tables.begin_packet();
+    plugin.memory.conversations.first_of_frame(frame).map_or(0, |PduId(id)| id + 1)
 }
 
 /// Whether a frame that was dissected before contains Kafka PDUs.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_had_frame(frame: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { state() }.memory.conversations.first_of_frame(frame).is_some().into()
+    unsafe { plugin() }.memory.conversations.first_of_frame(frame).is_some().into()
 }
 
 /// Whether a connection that starts with this segment uses Kafka.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_opens_connection(segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: the shim passes its own segment, and no other entry point is running.
-    let (client, server, segment, state) =
-        unsafe { ((*segment).client_is_known != 0, (*segment).server_is_known != 0, (*segment).view(), state()) };
+    let (client, server, segment, plugin) =
+        unsafe { ((*segment).client_is_known != 0, (*segment).server_is_known != 0, (*segment).view(), plugin()) };
     let client = match (server, client) {
         (true, _) => Sender::ClientOfKafka,
         (false, true) => Sender::Client,
         (false, false) => Sender::Unknown,
     };
     let opens = catch_unwind(AssertUnwindSafe(|| {
-        opens_connection(segment.captured, segment.length, segment.max_size, client, &mut state.tape)
+        opens_connection(segment.captured, segment.length, segment.max_size, client, &mut plugin.tape)
     }));
     opens.unwrap_or(false).into()
 }
@@ -259,11 +259,11 @@ extern "C" fn kraft_opens_connection(segment: *const sys::kraft_segment) -> c_in
 #[unsafe(no_mangle)]
 extern "C" fn kraft_hear_name_server(message: *const sys::kraft_segment) {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
-    let (message, state) = unsafe { ((*message).view(), state()) };
+    let (message, plugin) = unsafe { ((*message).view(), plugin()) };
     // A panic is a bug in the plugin. It only affects this message.
     let _ = catch_unwind(AssertUnwindSafe(|| {
         if let Some(name) = unknown_name(message.captured) {
-            state.memory.register.advertised.record_unknown(&name);
+            plugin.memory.state.advertised.record_unknown(&name);
         }
     }));
 }
@@ -272,16 +272,16 @@ extern "C" fn kraft_hear_name_server(message: *const sys::kraft_segment) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_server(address: u32, port: u16) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { state() }.memory.conversations.is_server((address.into(), port)).into()
+    unsafe { plugin() }.memory.conversations.is_server((address.into(), port)).into()
 }
 
 /// Whether a segment is Kafka, on a connection that was only found by its port.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_ours(next: *const sys::kraft_pdu, segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: the shim passes its own structs, and no other entry point is running.
-    let (next, from_client, segment, state) =
-        unsafe { (&*next, (*segment).client_is_known != 0, (*segment).view(), state()) };
-    let conversations = &mut state.memory.conversations;
+    let (next, from_client, segment, plugin) =
+        unsafe { (&*next, (*segment).client_is_known != 0, (*segment).view(), plugin()) };
+    let conversations = &mut plugin.memory.conversations;
     if next.first_pass != 0 {
         conversations.look_at_port(next.connection(), next.sender(), from_client, next.frame, &segment);
     }
@@ -292,16 +292,16 @@ extern "C" fn kraft_is_ours(next: *const sys::kraft_pdu, segment: *const sys::kr
 #[unsafe(no_mangle)]
 extern "C" fn kraft_speaks_plain(connection: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { state() }.memory.conversations.speaks_plain(ConnectionId(connection - 1)).into()
+    unsafe { plugin() }.memory.conversations.speaks_plain(ConnectionId(connection - 1)).into()
 }
 
 /// Records that the sender of the next PDU is the client.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_client_speaks(next: *const sys::kraft_pdu) {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
-    let (next, state) = unsafe { (&*next, state()) };
+    let (next, plugin) = unsafe { (&*next, plugin()) };
     if next.look() == Pass::First {
-        state.memory.conversations.learn_client(next.connection(), next.sender());
+        plugin.memory.conversations.learn_client(next.connection(), next.sender());
     }
 }
 
@@ -309,13 +309,13 @@ extern "C" fn kraft_client_speaks(next: *const sys::kraft_pdu) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_begins_pdu(next: *const sys::kraft_pdu, segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: the shim passes its own structs, and no other entry point is running.
-    let (next, segment, state) = unsafe { (&*next, (*segment).view(), state()) };
+    let (next, segment, plugin) = unsafe { (&*next, (*segment).view(), plugin()) };
     let begins = match next.look() {
         Pass::First => {
-            let advance = || state.memory.conversations.begins_pdu(next.connection(), next.sender(), &segment);
+            let advance = || plugin.memory.conversations.begins_pdu(next.connection(), next.sender(), &segment);
             catch_unwind(AssertUnwindSafe(advance)).unwrap_or(true)
         }
-        Pass::Again(id) => id.and_then(|id| state.memory.conversations.nature(id)) != Some(PduKind::Stray),
+        Pass::Again(id) => id.and_then(|id| plugin.memory.conversations.nature(id)) != Some(PduKind::Stray),
     };
     begins.into()
 }
@@ -324,13 +324,13 @@ extern "C" fn kraft_begins_pdu(next: *const sys::kraft_pdu, segment: *const sys:
 #[unsafe(no_mangle)]
 extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
     // SAFETY: the shim passes its own PDU, which nobody else uses, and no other entry point is running.
-    let (pdu, state) = unsafe { (&mut *pdu, state()) };
+    let (pdu, plugin) = unsafe { (&mut *pdu, plugin()) };
     // SAFETY: `captured` is epan's memory for this packet.
     let decoded = unsafe { pdu.view() };
     let look = pdu.look();
-    let State { memory, tape, .. } = state;
+    let Plugin { memory, tape, .. } = plugin;
     let id = memory.conversations.next_id();
-    memory.register.session_timeout_ns = i64::from(pdu.session_timeout_ms) * 1_000_000;
+    memory.state.session_timeout_ns = i64::from(pdu.session_timeout_ms) * 1_000_000;
     memory.is_reassembly_off = pdu.is_reassembly_off != 0;
     // A panic is a bug in the plugin. It only affects this PDU. The memory may be incomplete afterwards, but it is still valid.
     let summary = catch_unwind(AssertUnwindSafe(|| {
@@ -341,28 +341,28 @@ extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
     }))
     .ok();
     match &summary {
-        Some(_) => pdu.tell(&state.tape),
+        Some(_) => pdu.tell(&plugin.tape),
         None if look == Pass::First => {
-            state.memory.conversations.record_undissected(id, decoded.connection, decoded.sighting)
+            plugin.memory.conversations.record_undissected(id, decoded.connection, decoded.sighting)
         }
         None => {}
     }
-    state.findings.clear();
+    plugin.findings.clear();
     if let Some(id) = summary.as_ref().and_then(|summary| summary.id) {
-        state.findings.extend_from_slice(&state.memory.findings_of(id));
+        plugin.findings.extend_from_slice(&plugin.memory.findings_of(id));
     }
-    state.summary = summary;
+    plugin.summary = summary;
 }
 
 /// Shows the result of [`kraft_decode`]. Runs inside the exception guard.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_paint(pdu: *mut sys::kraft_pdu) {
     // SAFETY: as in `kraft_decode`. An epan exception leaves this function with longjmp; at that point, it owns nothing.
-    let (pdu, state) = unsafe { (&*pdu, state()) };
+    let (pdu, plugin) = unsafe { (&*pdu, plugin()) };
     let painted = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: the pointers in `pdu` come from epan and are valid for this packet.
         unsafe {
-            let State { memory, tape, summary, findings, text, .. } = state;
+            let Plugin { memory, tape, summary, findings, text, .. } = plugin;
             paint::paint(pdu, &pdu.view(), summary.as_ref(), tape, findings, memory, text);
         }
         // SAFETY: as above.

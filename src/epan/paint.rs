@@ -45,7 +45,7 @@ const FULL: u32 = 900_000;
 
 /// The state of an open level of the tree.
 #[derive(Clone, Copy)]
-struct Level<'p> {
+struct TreeLevel<'p> {
     /// The parent of the next items.
     tree: *mut sys::proto_tree,
     /// The bytes that offsets refer to, as a tvb: the PDU or a buffer of the tape.
@@ -79,7 +79,7 @@ struct Painter<'p> {
     /// The subtree of the protocol.
     root: *mut sys::proto_tree,
     /// The open levels, of which the first `depth + 1` are initialized; empty if no tree is needed.
-    levels: &'p mut [MaybeUninit<Level<'p>>],
+    levels: &'p mut [MaybeUninit<TreeLevel<'p>>],
     /// For each level, the name of the innermost surrounding struct that has one; empty if names are not needed.
     names: &'p mut [Option<Found<'p>>],
     depth: usize,
@@ -130,7 +130,7 @@ pub unsafe fn paint(
         let (mut open, mut named);
         let levels = if wanted {
             open = [MaybeUninit::uninit(); DEPTH];
-            open[0].write(Level { tree: root, tvb: packet.tvb, bytes: pdu.captured });
+            open[0].write(TreeLevel { tree: root, tvb: packet.tvb, bytes: pdu.captured });
             &mut open[..]
         } else {
             &mut []
@@ -380,7 +380,7 @@ impl<'p> Painter<'p> {
     }
 
     /// The current level. Must not be called if no tree is needed.
-    fn level(&self) -> Level<'p> {
+    fn level(&self) -> TreeLevel<'p> {
         // SAFETY: `paint` initializes the first level, and `enter` each other one.
         unsafe { self.levels[self.depth].assume_init() }
     }
@@ -420,7 +420,7 @@ impl<'p> Painter<'p> {
         if is_named && id.ord > 0 && schema::field(id).is_some_and(|field| matches!(field.kind, Kind::Struct(_))) {
             name = summary::general::name_of(&View::new(node(events), self.pdu, id.message)).or(name);
         }
-        self.enter(Level { tree, tvb: self.tvb, bytes: self.pdu });
+        self.enter(TreeLevel { tree, tvb: self.tvb, bytes: self.pdu });
         if let Some(place) = self.names.get_mut(self.depth) {
             *place = name;
         }
@@ -431,14 +431,14 @@ impl<'p> Painter<'p> {
         self.names.get(self.depth).copied().flatten()
     }
 
-    fn enter(&mut self, level: Level<'p>) {
+    fn enter(&mut self, level: TreeLevel<'p>) {
         self.depth = (self.depth + 1).min(DEPTH - 1);
         self.levels[self.depth].write(level);
     }
 
     fn close(&mut self) {
         self.depth = self.depth.saturating_sub(1);
-        let Level { tvb, bytes, .. } = self.level();
+        let TreeLevel { tvb, bytes, .. } = self.level();
         (self.tvb, self.pdu) = (tvb, bytes);
     }
 
@@ -453,7 +453,7 @@ impl<'p> Painter<'p> {
         // SAFETY: as the caller promises. The shim copies the bytes, because the tape is reused for the next PDU.
         self.tvb = unsafe { sys::kraft_add_source(self.tvb, self.pinfo, start, len, name.as_ptr()) };
         self.pdu = bytes;
-        let level = Level { tvb: self.tvb, bytes, ..self.level() };
+        let level = TreeLevel { tvb: self.tvb, bytes, ..self.level() };
         self.levels[self.depth].write(level);
     }
 
@@ -488,7 +488,7 @@ impl<'p> Painter<'p> {
                 return sys::proto_tree_add_item(tree, hf, self.tvb, start, length, sys::ENC_NA);
             }
             self.text.clear();
-            if !summary::records::write_item(id, &view, &self.memory.register, self.text) {
+            if !summary::records::write_item(id, &view, &self.memory.state, self.text) {
                 self.text.push_str(field.title());
                 summary::write_label(id, &view, above, self.text);
             }
@@ -588,10 +588,10 @@ impl<'p> Painter<'p> {
         let (Some(is_key), Value::Bytes { prefix }) = (offered(id), value) else { return };
         let Some(topic) = self.name() else { return };
         self.text.clear();
-        match (topic.text(), topic.uuid().and_then(|id| self.memory.register.topics.name(id))) {
+        match (topic.text(), topic.uuid().and_then(|id| self.memory.state.topics.name(id))) {
             (Some(name), _) => self.text.push_str(&String::from_utf8_lossy(name)),
             (None, Some((name, _))) => {
-                self.text.push_str(&String::from_utf8_lossy(&self.memory.register.bytes(name)));
+                self.text.push_str(&String::from_utf8_lossy(&self.memory.state.bytes(name)));
             }
             (None, None) => return,
         }
@@ -669,7 +669,7 @@ impl<'p> Painter<'p> {
             if let (Some(last), item) = self.last {
                 let subtree = schema::field(last).map_or(self.registered.ett, |field| self.registered.subtree(field));
                 let tree = sys::proto_item_add_subtree(item, subtree);
-                self.levels[self.depth].write(Level { tree, ..outside });
+                self.levels[self.depth].write(TreeLevel { tree, ..outside });
             }
             generated(self.value(field, hf, at, 0, value));
         }
@@ -861,11 +861,11 @@ impl<'p> Painter<'p> {
         below: *mut sys::proto_tree,
         at: u32,
     ) {
-        let known = self.memory.register.topics.name(id);
+        let known = self.memory.state.topics.name(id);
         self.text.clear();
         match known {
-            // The register shares the name, so it must be given back before epan is called.
-            Some((name, _)) => text::write_text(&self.memory.register.bytes(name), self.text),
+            // The state shares the name, so it must be given back before epan is called.
+            Some((name, _)) => text::write_text(&self.memory.state.bytes(name), self.text),
             None if id == METADATA_TOPIC_ID => text::write_text(METADATA_TOPIC, self.text),
             None => return,
         }

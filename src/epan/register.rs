@@ -209,12 +209,12 @@ fn are_asked_for(places: &[*const sys::hf_ref_type]) -> bool {
 
 const _: () = assert!(sys::HF_REF_TYPE_NONE == 0);
 
-struct Cell(OnceLock<Registered>);
+struct RegisteredCell(OnceLock<Registered>);
 
 // SAFETY: epan registers and dissects in a single thread.
-unsafe impl Sync for Cell {}
+unsafe impl Sync for RegisteredCell {}
 
-static REGISTERED: Cell = Cell(OnceLock::new());
+static REGISTERED: RegisteredCell = RegisteredCell(OnceLock::new());
 
 /// All registered items; `None` before registration.
 pub fn registered() -> Option<&'static Registered> {
@@ -269,7 +269,7 @@ extern "C" fn kraft_register_protocol() {
         let protocol =
             sys::proto_register_protocol(c"Apache Kafka (KRaft)".as_ptr(), c"KRaft".as_ptr(), c"kraft".as_ptr());
         sys::proto_kraft = protocol;
-        let registered = Registration::default().register(protocol);
+        let registered = FieldList::default().register(protocol);
         REGISTERED.0.get_or_init(|| registered);
         sys::kraft_register_gate();
         sys::kraft_register_topics();
@@ -292,11 +292,11 @@ extern "C" fn kraft_register_handoff() {
 
 /// Collects the fields to register. epan keeps pointers to them, so they are leaked on purpose.
 #[derive(Default)]
-struct Registration {
+struct FieldList {
     fields: Vec<sys::hf_register_info>,
 }
 
-impl Registration {
+impl FieldList {
     /// # Safety
     /// Call this only during epan's registration.
     unsafe fn register(mut self, protocol: c_int) -> Registered {

@@ -9,9 +9,9 @@ use std::ffi::{CString, c_char, c_int};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::ptr;
 
-use super::{State, state, sys};
-use crate::tables::rows::{Cell, Kind};
-use crate::tables::{ALL, At, Item, Place, Seen, Tables};
+use super::{Plugin, plugin, sys};
+use crate::tables::rows::{Cell, ColumnType};
+use crate::tables::{ALL, At, CellPosition, CountedPdu, Item, Tables};
 
 /// Registers the tables. Their data is never freed.
 pub fn register() {
@@ -23,10 +23,10 @@ pub fn register() {
 fn described(table: &mut dyn crate::tables::Table) -> sys::kraft_table {
     let text = |text: &str| CString::new(text).expect("no name has a zero byte").into_raw().cast_const();
     let kind = |kind| match kind {
-        Kind::Text => sys::KRAFT_TEXT,
-        Kind::Number => sys::KRAFT_NUMBER,
-        Kind::Count => sys::KRAFT_COUNT,
-        Kind::Seconds => sys::KRAFT_SECONDS,
+        ColumnType::Text => sys::KRAFT_TEXT,
+        ColumnType::Number => sys::KRAFT_NUMBER,
+        ColumnType::Count => sys::KRAFT_COUNT,
+        ColumnType::Seconds => sys::KRAFT_SECONDS,
     };
     let (title, argument) = (text(table.title()), text(&format!("kraft,{}", table.name())));
     let sections = table.sections();
@@ -49,12 +49,12 @@ fn described(table: &mut dyn crate::tables::Table) -> sys::kraft_table {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tell_pdu(pdu: *const sys::kraft_pdu, since_start_ns: i64, number: *mut u32) -> c_int {
     // SAFETY: the shim passes its own PDU, and no other entry point is running.
-    let (pdu, state) = unsafe { (&*pdu, state()) };
-    let State { memory, tape, summary, tables, .. } = state;
+    let (pdu, plugin) = unsafe { (&*pdu, plugin()) };
+    let Plugin { memory, tape, summary, tables, .. } = plugin;
     let Some(summary) = summary else { return 0 };
     let added = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: `captured` is epan's memory for this packet.
-        let seen = Seen::of(summary, &unsafe { pdu.view() }, tape, memory, since_start_ns)?;
+        let seen = CountedPdu::of(summary, &unsafe { pdu.view() }, tape, memory, since_start_ns)?;
         Some(tables.add(Item::Pdu(seen), memory))
     }));
     let Ok(Some(added)) = added else { return 0 };
@@ -67,7 +67,7 @@ extern "C" fn kraft_tell_pdu(pdu: *const sys::kraft_pdu, since_start_ns: i64, nu
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tell_connection(frame: u32, index: u32, since_start_ns: i64, number: *mut u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    let State { memory, tables, .. } = unsafe { state() };
+    let Plugin { memory, tables, .. } = unsafe { plugin() };
     let Some(finding) = memory.connection_findings_in(frame).get(index as usize) else { return 0 };
     let added = tables.add(Item::Connection(*finding, At { frame, since_start_ns }), memory);
     // SAFETY: the shim has allocated it.
@@ -79,7 +79,7 @@ extern "C" fn kraft_tell_connection(frame: u32, index: u32, since_start_ns: i64,
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_packet(table: u32, number: u32) {
     // SAFETY: epan passes what the shim has queued. The packet is already dissected, and no other entry point is running.
-    let State { memory, tables, .. } = unsafe { state() };
+    let Plugin { memory, tables, .. } = unsafe { plugin() };
     // A panic is a bug in the plugin. It only affects what the table says of this PDU.
     let _ = catch_unwind(AssertUnwindSafe(|| {
         if tables.open(table as usize) {
@@ -95,7 +95,7 @@ extern "C" fn kraft_table_packet(table: u32, number: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_show(table: u32) {
     // SAFETY: no packet is being dissected, and no other entry point is running.
-    let State { memory, text, tables, .. } = unsafe { state() };
+    let Plugin { memory, text, tables, .. } = unsafe { plugin() };
     // As above: only the rows that are left are missing.
     let _ = catch_unwind(AssertUnwindSafe(|| {
         tables.show(table as usize, memory, text, |place, cell| show(table, place, cell));
@@ -106,14 +106,14 @@ extern "C" fn kraft_table_show(table: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_reset(table: u32) {
     // SAFETY: epan calls this between dissections.
-    unsafe { state() }.tables.close(table as usize);
+    unsafe { plugin() }.tables.close(table as usize);
     // SAFETY: the shim has created the table.
     unsafe { sys::kraft_clear_table(table) };
     // As above.
     let _ = catch_unwind(|| Tables::show_empty(table as usize, |place, cell| show(table, place, cell)));
 }
 
-fn show(table: u32, Place { section, row, column }: Place, cell: Cell) {
+fn show(table: u32, CellPosition { section, row, column }: CellPosition, cell: Cell) {
     let (place, column) = (sys::kraft_place { table, section: section as u32, row: row as u32 }, column as u32);
     // SAFETY: epan has created the table, and copies the values.
     unsafe {

@@ -12,9 +12,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use foldhash::HashSet;
 
-use super::{State, state, sys};
+use super::{Plugin, plugin, sys};
 use crate::schema;
-use crate::tally::{Label, ROOTS, Tally, Unanswered};
+use crate::tally::{ROOTS, RowLabel, Tally, Unanswered};
 
 const _: () = assert!(size_of::<Tally>() <= size_of::<sys::kraft_tally>());
 const _: () = assert!(align_of::<Tally>() <= align_of::<sys::kraft_tally>() && !std::mem::needs_drop::<Tally>());
@@ -49,8 +49,8 @@ struct Tree {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tally_pdu(pdu: *const sys::kraft_pdu, tally: *mut sys::kraft_tally) -> c_int {
     // SAFETY: the shim passes its own structs, and no other entry point is running.
-    let (pdu, state) = unsafe { (&*pdu, state()) };
-    let State { memory, tape, summary, text, trees, .. } = state;
+    let (pdu, plugin) = unsafe { (&*pdu, plugin()) };
+    let Plugin { memory, tape, summary, text, trees, .. } = plugin;
     let Some(summary) = summary else { return 0 };
     let told = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: `captured` is epan's memory for this packet.
@@ -69,7 +69,7 @@ extern "C" fn kraft_tally_pdu(pdu: *const sys::kraft_pdu, tally: *mut sys::kraft
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tree_init(tree: *mut sys::stats_tree) {
     // SAFETY: epan calls this between dissections.
-    let State { trees, text, .. } = unsafe { state() };
+    let Plugin { trees, text, .. } = unsafe { plugin() };
     trees.forget(tree);
     let (tree, _) = trees.of(tree);
     for root in ROOTS {
@@ -82,7 +82,7 @@ extern "C" fn kraft_tree_init(tree: *mut sys::stats_tree) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tree_cleanup(tree: *mut sys::stats_tree) {
     // SAFETY: epan calls this between dissections.
-    unsafe { state() }.trees.forget(tree);
+    unsafe { plugin() }.trees.forget(tree);
 }
 
 /// Counts a PDU in a statistics tree.
@@ -95,8 +95,8 @@ extern "C" fn kraft_tree_packet(
     _: sys::tap_flags_t,
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued. The packet is already dissected, and no other entry point is running.
-    let (tally, state) = unsafe { (&*tally.cast::<Tally>(), state()) };
-    let State { memory, text, trees, .. } = state;
+    let (tally, plugin) = unsafe { (&*tally.cast::<Tally>(), plugin()) };
+    let Plugin { memory, text, trees, .. } = plugin;
     let counted = catch_unwind(AssertUnwindSafe(|| {
         let (tree, unanswered) = trees.of(tree);
         // SAFETY: epan passes the tree that counts.
@@ -112,7 +112,7 @@ impl Tree {
     ///
     /// # Safety
     /// The tree must exist. This also applies to the following functions.
-    unsafe fn raise(&mut self, text: &mut String, path: &[Label], raised: usize) {
+    unsafe fn raise(&mut self, text: &mut String, path: &[RowLabel], raised: usize) {
         // SAFETY: as the caller promises.
         unsafe {
             let mut parent = self.find(text, &path[..path.len() - raised]);
@@ -127,7 +127,7 @@ impl Tree {
     }
 
     /// Sets the last counter of a path.
-    unsafe fn set(&mut self, text: &mut String, path: &[Label], count: u32) {
+    unsafe fn set(&mut self, text: &mut String, path: &[RowLabel], count: u32) {
         let Some((last, above)) = path.split_last() else { return };
         // SAFETY: as the caller promises.
         unsafe {
@@ -141,7 +141,7 @@ impl Tree {
     }
 
     /// The id of the last row of a path, which is added if it does not exist.
-    unsafe fn find(&self, text: &mut String, path: &[Label]) -> c_int {
+    unsafe fn find(&self, text: &mut String, path: &[RowLabel]) -> c_int {
         // Without flags to set, this only finds the row.
         // SAFETY: as the caller promises.
         path.iter().fold(ROOT, |parent, label| unsafe { self.row(text, parent, *label, sys::MN_SET_FLAGS, 0) })
@@ -152,7 +152,7 @@ impl Tree {
         &self,
         text: &mut String,
         parent: c_int,
-        label: Label,
+        label: RowLabel,
         mode: sys::manip_node_mode,
         value: c_int,
     ) -> c_int {
@@ -175,7 +175,7 @@ const WAITS: i16 = ROWS - 1;
 #[unsafe(no_mangle)]
 extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray) {
     // SAFETY: epan calls this between dissections.
-    let text = unsafe { &mut state().text };
+    let text = unsafe { &mut plugin().text };
     // SAFETY: epan has created the array. It copies the names of the rows; the other texts are static.
     unsafe {
         let (name, short, column, filter) = (c"Kafka KRaft", c"KRaft", c"API", c"kraft.api_key");

@@ -5,8 +5,8 @@ use smallvec::SmallVec;
 use crate::bytes::tape::View;
 use crate::decode::records::{checksums, count_records};
 use crate::diagnosis::group::message::Request;
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::text::Text;
 use crate::schema::Message;
 use crate::schema::errors::error_codes;
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
@@ -50,7 +50,7 @@ pub struct Cargo {
 }
 
 /// Where a message has its topics.
-struct Layout {
+struct CargoFields {
     message: u16,
     does: TopicUse,
     topics: u16,
@@ -61,8 +61,8 @@ struct Layout {
     error: Option<u16>,
 }
 
-const LAYOUTS: [Layout; 4] = [
-    Layout {
+const LAYOUTS: [CargoFields; 4] = [
+    CargoFields {
         message: PRODUCE_REQUEST.id,
         does: TopicUse::Write,
         topics: PRODUCE_REQUEST.ord("TopicData"),
@@ -72,7 +72,7 @@ const LAYOUTS: [Layout; 4] = [
         records: Some(PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records")),
         error: None,
     },
-    Layout {
+    CargoFields {
         message: PRODUCE_RESPONSE.id,
         does: TopicUse::Write,
         topics: PRODUCE_RESPONSE.ord("Responses"),
@@ -82,7 +82,7 @@ const LAYOUTS: [Layout; 4] = [
         records: None,
         error: Some(PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode")),
     },
-    Layout {
+    CargoFields {
         message: FETCH_RESPONSE.id,
         does: TopicUse::Read,
         topics: FETCH_RESPONSE.ord("Responses"),
@@ -92,7 +92,7 @@ const LAYOUTS: [Layout; 4] = [
         records: Some(FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records")),
         error: Some(FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode")),
     },
-    Layout {
+    CargoFields {
         message: SHARE_FETCH_RESPONSE.id,
         does: TopicUse::Read,
         topics: SHARE_FETCH_RESPONSE.ord("Responses"),
@@ -106,25 +106,25 @@ const LAYOUTS: [Layout; 4] = [
 
 impl Cargo {
     /// Reads a message.
-    pub fn of(message: &'static Message, view: &View, register: &Register) -> Cargo {
+    pub fn of(message: &'static Message, view: &View, state: &State) -> Cargo {
         let layout = LAYOUTS.iter().find(|layout| layout.message == message.id);
         Cargo {
-            group: Request::read(message, view).map(|request| register.text(request.group)),
-            topics: layout.map(|layout| layout.read(view, register)).unwrap_or_default(),
+            group: Request::read(message, view).map(|request| state.text(request.group)),
+            topics: layout.map(|layout| layout.read(view, state)).unwrap_or_default(),
             has_error: error_codes(message, view).any(|error| error.code != 0 && !is_ordinary(message.key, error.code)),
         }
     }
 }
 
-impl Layout {
-    fn read(&self, view: &View, register: &Register) -> SmallVec<[TopicData; 1]> {
-        let loads = view.structs(self.topics).filter_map(|topic| self.load(&topic, register));
+impl CargoFields {
+    fn read(&self, view: &View, state: &State) -> SmallVec<[TopicData; 1]> {
+        let loads = view.structs(self.topics).filter_map(|topic| self.load(&topic, state));
         loads.filter(|load| load.bytes > 0 || load.errors > 0).collect()
     }
 
-    fn load(&self, topic: &View, register: &Register) -> Option<TopicData> {
-        let named = self.name.and_then(|name| topic.text(name)).map(|name| register.text(name));
-        let name = named.or_else(|| Some(register.topics.name(topic.uuid(self.id)?)?.0))?;
+    fn load(&self, topic: &View, state: &State) -> Option<TopicData> {
+        let named = self.name.and_then(|name| topic.text(name)).map(|name| state.text(name));
+        let name = named.or_else(|| Some(state.topics.name(topic.uuid(self.id)?)?.0))?;
         let mut load =
             TopicData { topic: name, does: self.does, records: 0, bytes: 0, errors: 0, batches: SmallVec::new() };
         for partition in topic.structs(self.partitions) {

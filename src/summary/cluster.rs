@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::general::write_errors;
-use super::partitions::Layout;
+use super::partitions::PartitionFields;
 use super::{endpoint, feature, words};
 use crate::bytes::tape::View;
 use crate::bytes::text::write_text;
@@ -26,7 +26,7 @@ pub fn controller(request: &View, out: &mut String) {
     }
 }
 
-const ALTER: Layout = Layout {
+const ALTER: PartitionFields = PartitionFields {
     topics: ALTER_PARTITION_REQUEST.ord("Topics"),
     names: &[
         ALTER_PARTITION_REQUEST.ord("Topics.Topic.TopicName"),
@@ -51,7 +51,7 @@ pub fn alter_request(request: &View, out: &mut String) {
     ALTER.write_more(request, out);
 }
 
-const ALTERED: Layout = Layout {
+const ALTERED: PartitionFields = PartitionFields {
     topics: ALTER_PARTITION_RESPONSE.ord("Topics"),
     names: &[
         ALTER_PARTITION_RESPONSE.ord("Topics.Topic.TopicName"),

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::general::write_errors;
-use super::partitions::Layout;
+use super::partitions::PartitionFields;
 use super::{records, words};
 use crate::bytes::tape::View;
 use crate::schema::messages::{
@@ -11,7 +11,7 @@ use crate::schema::messages::{
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT_RESPONSE,
 };
 
-const ASKED: Layout = Layout {
+const ASKED: PartitionFields = PartitionFields {
     topics: REQUEST.ord("Topics"),
     names: &[REQUEST.ord("Topics.Topic.Topic"), REQUEST.ord("Topics.Topic.TopicId")],
     partitions: REQUEST.ord("Topics.Topic.Partitions"),
@@ -49,7 +49,7 @@ fn session(request: &View, out: &mut String) {
     }
 }
 
-const ANSWERED: Layout = Layout {
+const ANSWERED: PartitionFields = PartitionFields {
     topics: RESPONSE.ord("Responses"),
     names: &[RESPONSE.ord("Responses.Response.Topic"), RESPONSE.ord("Responses.Response.TopicId")],
     partitions: RESPONSE.ord("Responses.Response.Partitions"),
@@ -124,7 +124,7 @@ fn bytes_in(response: &View) -> u64 {
     partitions.map(|partition| bytes_of(&partition)).sum()
 }
 
-const SNAPSHOTS_ASKED: Layout = Layout {
+const SNAPSHOTS_ASKED: PartitionFields = PartitionFields {
     topics: SNAPSHOT_REQUEST.ord("Topics"),
     names: &[SNAPSHOT_REQUEST.ord("Topics.Topic.Name")],
     partitions: SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions"),
@@ -149,7 +149,7 @@ pub fn snapshot_request(request: &View, out: &mut String) {
     SNAPSHOTS_ASKED.write_more(request, out);
 }
 
-const SNAPSHOTS: Layout = Layout {
+const SNAPSHOTS: PartitionFields = PartitionFields {
     topics: SNAPSHOT_RESPONSE.ord("Topics"),
     names: &[SNAPSHOT_RESPONSE.ord("Topics.Topic.Name")],
     partitions: SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions"),

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::general;
-use super::partitions::Layout;
+use super::partitions::PartitionFields;
 use super::words::write_short;
 use crate::bytes::tape::View;
 use crate::schema::Message;
@@ -22,7 +22,7 @@ pub fn leave_request(request: &View, out: &mut String) {
     }
 }
 
-const COMMITTED: Layout = Layout {
+const COMMITTED: PartitionFields = PartitionFields {
     topics: OFFSET_COMMIT_REQUEST.ord("Topics"),
     names: &[OFFSET_COMMIT_REQUEST.ord("Topics.Topic.Name"), OFFSET_COMMIT_REQUEST.ord("Topics.Topic.TopicId")],
     partitions: OFFSET_COMMIT_REQUEST.ord("Topics.Topic.Partitions"),

@@ -5,7 +5,7 @@ use super::words;
 use crate::bytes::tape::{Found, View};
 
 /// The position of topics and partitions in a message, as `ord`s.
-pub struct Layout {
+pub struct PartitionFields {
     /// The array of topics.
     pub topics: u16,
     /// The name and the id of a topic, as far as the message has them.
@@ -24,7 +24,7 @@ pub struct Partition<'a> {
     pub view: View<'a>,
 }
 
-impl Layout {
+impl PartitionFields {
     /// The first partition of a message.
     pub fn first<'a>(&self, view: &View<'a>) -> Option<Partition<'a>> {
         view.structs(self.topics)

@@ -3,13 +3,13 @@
 use std::fmt::Write;
 
 use super::general::{write_errors, write_id};
-use super::partitions::Layout;
+use super::partitions::PartitionFields;
 use super::{endpoint, feature, words};
 use crate::bytes::tape::View;
 use crate::bytes::text::write_number;
 use crate::schema::messages::*;
 
-const VOTE: Layout = Layout {
+const VOTE: PartitionFields = PartitionFields {
     topics: VOTE_REQUEST.ord("Topics"),
     names: &[VOTE_REQUEST.ord("Topics.Topic.TopicName")],
     partitions: VOTE_REQUEST.ord("Topics.Topic.Partitions"),
@@ -35,7 +35,7 @@ pub fn vote_request(request: &View, out: &mut String) {
     VOTE.write_more(request, out);
 }
 
-const VOTED: Layout = Layout {
+const VOTED: PartitionFields = PartitionFields {
     topics: VOTE_RESPONSE.ord("Topics"),
     names: &[VOTE_RESPONSE.ord("Topics.Topic.TopicName")],
     partitions: VOTE_RESPONSE.ord("Topics.Topic.Partitions"),
@@ -58,7 +58,7 @@ pub fn vote_response(response: &View, out: &mut String) {
     words::leader(partition.int(LEADER), partition.int(EPOCH), out);
 }
 
-const BEGIN: Layout = Layout {
+const BEGIN: PartitionFields = PartitionFields {
     topics: BEGIN_QUORUM_EPOCH_REQUEST.ord("Topics"),
     names: &[BEGIN_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.TopicName")],
     partitions: BEGIN_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions"),
@@ -76,7 +76,7 @@ pub fn begin_request(request: &View, out: &mut String) {
     words::number("to voter", request.int(VOTER), out);
 }
 
-const BEGUN: Layout = Layout {
+const BEGUN: PartitionFields = PartitionFields {
     topics: BEGIN_QUORUM_EPOCH_RESPONSE.ord("Topics"),
     names: &[BEGIN_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.TopicName")],
     partitions: BEGIN_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions"),
@@ -93,7 +93,7 @@ pub fn begin_response(response: &View, out: &mut String) {
     }
 }
 
-const END: Layout = Layout {
+const END: PartitionFields = PartitionFields {
     topics: END_QUORUM_EPOCH_REQUEST.ord("Topics"),
     names: &[END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.TopicName")],
     partitions: END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions"),
@@ -119,7 +119,7 @@ pub fn end_request(request: &View, out: &mut String) {
     }
 }
 
-const ENDED: Layout = Layout {
+const ENDED: PartitionFields = PartitionFields {
     topics: END_QUORUM_EPOCH_RESPONSE.ord("Topics"),
     names: &[END_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.TopicName")],
     partitions: END_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions"),
@@ -136,7 +136,7 @@ pub fn end_response(response: &View, out: &mut String) {
     }
 }
 
-const DESCRIBE: Layout = Layout {
+const DESCRIBE: PartitionFields = PartitionFields {
     topics: DESCRIBE_QUORUM_REQUEST.ord("Topics"),
     names: &[DESCRIBE_QUORUM_REQUEST.ord("Topics.Topic.TopicName")],
     partitions: DESCRIBE_QUORUM_REQUEST.ord("Topics.Topic.Partitions"),
@@ -150,7 +150,7 @@ pub fn describe_request(request: &View, out: &mut String) {
     }
 }
 
-const DESCRIBED: Layout = Layout {
+const DESCRIBED: PartitionFields = PartitionFields {
     topics: DESCRIBE_QUORUM_RESPONSE.ord("Topics"),
     names: &[DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.TopicName")],
     partitions: DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions"),

@@ -8,7 +8,7 @@ use super::{feature, general};
 use crate::bytes::tape::{Event, FieldId, Found, Value, View, node};
 use crate::bytes::text::{kafka_uuid, write_number, write_text};
 use crate::decode::records::{self, CONTROL_RECORD, METADATA_RECORD, RECORD_BATCH};
-use crate::diagnosis::register::Register;
+use crate::diagnosis::state::State;
 use crate::schema::messages::*;
 use crate::schema::values::{self, Names};
 use crate::schema::{self, Message};
@@ -24,15 +24,15 @@ const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 /// The maximum number of bytes of a value that are shown as text.
 const MOST_TEXT: usize = 100;
 
-/// Writes the whole text of an item, including its title. Returns false if the struct does not belong to records. `register`
+/// Writes the whole text of an item, including its title. Returns false if the struct does not belong to records. `state`
 /// knows the names of topic ids.
-pub fn write_item(id: FieldId, view: &View, register: &Register, out: &mut String) -> bool {
+pub fn write_item(id: FieldId, view: &View, state: &State, out: &mut String) -> bool {
     match id {
         RECORD_BATCH => batch(view, out),
-        RECORD => record(view, register, out),
+        RECORD => record(view, state, out),
         HEADER => header(view, out),
         SET => message(view, out),
-        METADATA_RECORD => metadata_record(view, register, out),
+        METADATA_RECORD => metadata_record(view, state, out),
         CONTROL_RECORD => control_record(view, out),
         _ => return false,
     }
@@ -168,7 +168,7 @@ pub fn write_log(view: &View, out: &mut String) -> bool {
 }
 
 /// `Record: offset 4003, key "k1", 34 bytes`, or the decoded content if it is known.
-fn record(record: &View, register: &Register, out: &mut String) {
+fn record(record: &View, state: &State, out: &mut String) {
     const OFFSET: u16 = BATCHES.ord("RecordBatch.Records.Record.Offset");
     out.push_str("Record");
     let Some(offset) = record.int(OFFSET) else { return };
@@ -176,7 +176,7 @@ fn record(record: &View, register: &Register, out: &mut String) {
     let inside = |id| open(record, id).map(|at| View::new(node(&record.events()[at..]), record.pdu(), id.message));
     if let Some(metadata) = inside(METADATA_RECORD) {
         out.push_str(", ");
-        return metadata_record(&metadata, register, out);
+        return metadata_record(&metadata, state, out);
     }
     if let Some(control) = inside(CONTROL_RECORD) {
         out.push_str(", ");
@@ -312,7 +312,7 @@ fn voters(ids: impl Iterator<Item = i64>, out: &mut String) {
 }
 
 /// `RegisterBrokerRecord: broker 3, epoch 6001, incarnation ...`.
-fn metadata_record(metadata: &View, register: &Register, out: &mut String) {
+fn metadata_record(metadata: &View, state: &State, out: &mut String) {
     const TYPE: u16 = METADATA_RECORDS.ord("MetadataRecord.Type");
     const VERSION: u16 = METADATA_RECORDS.ord("MetadataRecord.Version");
     let Some(kind) = metadata.int(TYPE) else { return out.push_str("Metadata Record") };
@@ -329,7 +329,7 @@ fn metadata_record(metadata: &View, register: &Register, out: &mut String) {
     let before = out.len();
     out.push_str(": ");
     let empty = out.len();
-    RecordSummary { view, register, out }.record(message);
+    RecordSummary { view, state, out }.record(message);
     // Summaries start with a comma, which is not needed here.
     if out[empty..].starts_with(", ") {
         out.replace_range(empty..empty + 2, "");
@@ -342,7 +342,7 @@ fn metadata_record(metadata: &View, register: &Register, out: &mut String) {
 /// Writes the summary of a metadata record.
 struct RecordSummary<'v, 'o> {
     view: View<'v>,
-    register: &'o Register,
+    state: &'o State,
     out: &'o mut String,
 }
 
@@ -603,8 +603,8 @@ impl RecordSummary<'_, '_> {
     /// The name of a topic, or its id if the capture does not contain the name.
     fn topic(&mut self, ord: u16) {
         let Some(id) = self.view.uuid(ord) else { return };
-        match self.register.topics.name(id) {
-            Some((name, _)) => write_short(&self.register.bytes(name), self.out),
+        match self.state.topics.name(id) {
+            Some((name, _)) => write_short(&self.state.bytes(name), self.out),
             None => write_id(id, self.out),
         }
     }

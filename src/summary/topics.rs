@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use super::general::write_errors;
-use super::partitions::{Layout, write_topics};
+use super::partitions::{PartitionFields, write_topics};
 use super::{endpoint, words, write_error};
 use crate::bytes::tape::{Event, Value, View};
 use crate::bytes::text::{kafka_uuid, write_number};
-use crate::diagnosis::register::Register;
+use crate::diagnosis::state::State;
 use crate::schema;
 use crate::schema::messages::*;
 use crate::schema::values::{ACKS, Names};
@@ -17,16 +17,16 @@ const BEFORE_FIRST_ID: usize = 64;
 
 /// Replaces the id of the first topic by the name of the topic in the summary of a message, which begins at `start`. The capture must
 /// contain the name. Newer versions of Fetch and Produce send only ids.
-pub fn write_name(events: &[Event], pdu: &[u8], register: &Register, start: usize, out: &mut String) {
-    if register.topics.is_empty() {
+pub fn write_name(events: &[Event], pdu: &[u8], state: &State, start: usize, out: &mut String) {
+    if state.topics.is_empty() {
         return;
     }
     let Some(id) = first_id(events, pdu) else { return };
-    let Some((name, _)) = register.topics.name(id) else { return };
+    let Some((name, _)) = state.topics.name(id) else { return };
     let id = kafka_uuid(id);
     let Some(at) = out[start..].find(&*id) else { return };
     let mut shown = String::new();
-    words::write_short(&register.bytes(name), &mut shown);
+    words::write_short(&state.bytes(name), &mut shown);
     let at = start + at;
     out.replace_range(at..at + id.len(), &shown);
 }
@@ -167,7 +167,7 @@ fn write_brokers<'a>(brokers: impl Iterator<Item = View<'a>>, out: &mut String) 
     }
 }
 
-const PRODUCED: Layout = Layout {
+const PRODUCED: PartitionFields = PartitionFields {
     topics: PRODUCE_REQUEST.ord("TopicData"),
     names: &[
         PRODUCE_REQUEST.ord("TopicData.TopicProduceData.Name"),
@@ -201,7 +201,7 @@ pub fn produce_request(request: &View, out: &mut String) {
     }
 }
 
-const STORED: Layout = Layout {
+const STORED: PartitionFields = PartitionFields {
     topics: PRODUCE_RESPONSE.ord("Responses"),
     names: &[PRODUCE_RESPONSE.ord("Responses.Response.Name"), PRODUCE_RESPONSE.ord("Responses.Response.TopicId")],
     partitions: PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses"),

@@ -5,7 +5,7 @@ use foldhash::HashMap;
 
 use super::story::Key;
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::who::Who;
 
 /// What the story has told of each broker since it was last accepted, by cluster and id.

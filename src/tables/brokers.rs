@@ -3,18 +3,18 @@
 use std::fmt::Write;
 use std::net::IpAddr;
 
-use super::failures::Failure;
+use super::failures::FailureRow;
 use super::rows::{Column, Row, Rows, Section, count, number, seconds, text};
 use super::why::{Why, worst};
-use super::{At, Seen, Table};
+use super::{At, CountedPdu, Table};
 use crate::bytes::pdu::{Direction, PduId};
 use crate::bytes::text::{kafka_uuid, write_text};
-use crate::diagnosis::register::journal::{BrokerChange, Change};
-use crate::diagnosis::register::peers::Client;
-use crate::diagnosis::register::process::{Process, ProcessNumber, Registration};
-use crate::diagnosis::register::pulse::SessionEnd;
-use crate::diagnosis::register::standing::{BrokerState, State};
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::journal::{BrokerChange, Change};
+use crate::diagnosis::state::peers::Requester;
+use crate::diagnosis::state::process::{Process, ProcessNumber, Registration};
+use crate::diagnosis::state::pulse::SessionEnd;
+use crate::diagnosis::state::standing::{BrokerState, Standing};
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::transport::ConnectionFinding;
 use crate::memory::Memory;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION};
@@ -87,30 +87,30 @@ impl BrokerRow {
     }
 
     fn of<'a>(&self, memory: &'a Memory) -> Option<&'a Process> {
-        memory.register.processes.get(self.process)
+        memory.state.processes.get(self.process)
     }
 
     fn write_address(&self, memory: &Memory, out: &mut String) {
         match (self.of(memory).map(|process| process.listener).filter(|listener| listener.is_known()), self.host) {
-            (Some(listener), _) => listener.write(&memory.register, out),
+            (Some(listener), _) => listener.write(&memory.state, out),
             (None, Some(host)) => _ = write!(out, "{host}"),
             (None, None) => {}
         }
     }
 
     fn write_state(&self, memory: &Memory, out: &mut String) {
-        match memory.register.standing(self.process) {
+        match memory.state.standing(self.process) {
             BrokerState::Registering => out.push_str("registering"),
             BrokerState::Refused => out.push_str("refused"),
             BrokerState::Is(state) => out.push_str(state.name()),
-            BrokerState::Over(_, SessionEnd::Logged(_)) => out.push_str(State::Fenced.name()),
-            BrokerState::Over(_, SessionEnd::Silent(_)) => out.push_str(State::Gone.name()),
+            BrokerState::Over(_, SessionEnd::Logged(_)) => out.push_str(Standing::Fenced.name()),
+            BrokerState::Over(_, SessionEnd::Silent(_)) => out.push_str(Standing::Gone.name()),
             BrokerState::Unheard(answer) => _ = write!(out, "unknown since frame {}", frame(answer, memory)),
         }
     }
 
     fn write_why(&self, memory: &Memory, out: &mut String) {
-        let BrokerState::Over(heartbeat, over) = memory.register.standing(self.process) else {
+        let BrokerState::Over(heartbeat, over) = memory.state.standing(self.process) else {
             return self.why.write(memory, out);
         };
         let _ = write!(out, "No heartbeat since frame {}, ", frame(heartbeat, memory));
@@ -130,7 +130,7 @@ impl BrokerRow {
     }
 
     /// Counts a request of the process, or the response to it.
-    fn count(&mut self, seen: &Seen, memory: &Memory) {
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
         if seen.direction == Direction::Request || self.last_seen == At::default() {
             self.last_seen = seen.at;
         }
@@ -164,19 +164,19 @@ pub fn write_process(incarnation: [u8; 16], out: &mut String) {
 
 /// Writes a cluster id, if it is known and the capture has several.
 pub fn write_cluster(cluster: Option<Text>, memory: &Memory, out: &mut String) {
-    if let Some(cluster) = cluster.filter(|_| memory.register.has_several_clusters()) {
-        write_text(&memory.register.bytes(cluster), out);
+    if let Some(cluster) = cluster.filter(|_| memory.state.has_several_clusters()) {
+        write_text(&memory.state.bytes(cluster), out);
     }
 }
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct Brokers {
+pub struct BrokerTable {
     brokers: Rows<BrokerRow>,
-    failures: Rows<Failure>,
+    failures: Rows<FailureRow>,
 }
 
-impl Brokers {
+impl BrokerTable {
     fn row(&mut self, process: Option<ProcessNumber>) -> Option<&mut BrokerRow> {
         let process = process?;
         self.brokers.of(process, || BrokerRow::new(process))
@@ -198,7 +198,7 @@ impl Brokers {
     }
 }
 
-impl Table for Brokers {
+impl Table for BrokerTable {
     fn name(&self) -> &'static str {
         "brokers"
     }
@@ -211,15 +211,15 @@ impl Table for Brokers {
         vec![&mut self.brokers, &mut self.failures]
     }
 
-    fn count(&mut self, seen: &Seen, memory: &Memory) {
-        let register = &memory.register;
-        let client = register.peers.client(seen.connection, seen.asked());
-        let cluster = client.and_then(|client| register.cluster_of_client(client));
-        let newest = |broker| register.processes.of_broker(cluster, broker, seen.id);
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
+        let state = &memory.state;
+        let client = state.peers.client(seen.connection, seen.asked());
+        let cluster = client.and_then(|client| state.cluster_of_client(client));
+        let newest = |broker| state.processes.of_broker(cluster, broker, seen.id);
         let process = match client {
-            Some(Client::Broker(process)) => Some(process),
+            Some(Requester::Broker(process)) => Some(process),
             // Before a broker registers, it reads the metadata log.
-            Some(Client::Node(node)) => register.members.get(node).and_then(|member| newest(member.node)),
+            Some(Requester::Node(node)) => state.members.get(node).and_then(|member| newest(member.node)),
             None => None,
         };
         if let Some(row) = self.row(process) {
@@ -228,7 +228,7 @@ impl Table for Brokers {
         } else if client.is_none() {
             self.failures.add_response(seen, memory);
         }
-        for (_, change) in register.journal.of(seen.id) {
+        for (_, change) in state.journal.of(seen.id) {
             let of_log = change.logged_broker();
             self.count_change(change, of_log.map_or(process, newest), seen.at);
         }

@@ -5,14 +5,14 @@ use std::net::IpAddr;
 
 use super::rows::{Column, Row, Rows, Section, count, text};
 use super::why::{Why, severity, worst};
-use super::{At, Seen, Table, write_filter};
+use super::{At, CountedPdu, Table, write_filter};
 use crate::bytes::pdu::{ConnectionId, Direction, PduId};
 use crate::bytes::rule::Severity;
 use crate::bytes::text::write_text;
 use crate::conversation::clients::ClientName;
 use crate::conversation::recognize::Side;
-use crate::diagnosis::register::session::Session;
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::session::Session;
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::transport::ConnectionFinding;
 use crate::memory::Memory;
 
@@ -49,19 +49,19 @@ impl Row for ClientRow {
 
 impl ClientRow {
     fn write_known(&self, of: fn(&Session) -> Option<Text>, memory: &Memory, out: &mut String) {
-        if let Some(known) = memory.register.session(self.connection).and_then(of) {
-            write_text(&memory.register.bytes(known), out);
+        if let Some(known) = memory.state.session(self.connection).and_then(of) {
+            write_text(&memory.state.bytes(known), out);
         }
     }
 }
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct Clients {
+pub struct ClientTable {
     clients: Rows<ClientRow>,
 }
 
-impl Clients {
+impl ClientTable {
     /// The row of the client that has sent a request.
     fn row(
         &mut self,
@@ -76,7 +76,7 @@ impl Clients {
     }
 }
 
-impl Table for Clients {
+impl Table for ClientTable {
     fn name(&self) -> &'static str {
         "clients"
     }
@@ -89,10 +89,10 @@ impl Table for Clients {
         vec![&mut self.clients]
     }
 
-    fn count(&mut self, seen: &Seen, memory: &Memory) {
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
         let connection = seen.connection;
         let Some(row) = self.row((connection, seen.server.other()), seen.asked(), memory) else { return };
-        if memory.register.session(connection).is_some_and(|session| session.software.is_some()) {
+        if memory.state.session(connection).is_some_and(|session| session.software.is_some()) {
             row.connection = connection;
         }
         row.requests += u32::from(seen.direction == Direction::Request);

@@ -7,9 +7,9 @@ use std::net::SocketAddr;
 
 use super::rows::{Column, Row, Rows, seconds, text};
 use super::why::{severity, worst};
-use super::{At, Seen};
+use super::{At, CountedPdu};
 use crate::bytes::rule::Severity;
-use crate::conversation::transport::{ClientTrouble, Trouble};
+use crate::conversation::transport::{ClientTrouble, TcpTrouble};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::tls;
 use crate::diagnosis::transport::{ConnectionFinding, FailedAttempts};
@@ -18,7 +18,7 @@ use crate::memory::Memory;
 
 /// A server and why connections to it fail.
 #[derive(Clone, Copy, Debug)]
-pub struct Failure {
+pub struct FailureRow {
     server: SocketAddr,
     at: At,
     reason: Reason,
@@ -33,21 +33,21 @@ enum Reason {
 }
 
 /// What distinguishes the reasons of a server. All findings about connections count as one.
-pub type Cause = Option<(&'static str, Wording)>;
+pub type FailureCause = Option<(&'static str, Wording)>;
 
-impl Row for Failure {
-    type Key = (SocketAddr, Cause);
+impl Row for FailureRow {
+    type Key = (SocketAddr, FailureCause);
     const SECTION: &'static str = "Connections that failed";
-    const COLUMNS: &'static [Column<Failure>] = &[
+    const COLUMNS: &'static [Column<FailureRow>] = &[
         text("Address", |row, _, out| _ = write!(out, "{}", row.server)),
         text("State", |row, _, out| out.push_str(row.state())),
-        text("Why", Failure::write_why),
+        text("Why", FailureRow::write_why),
         seconds("Last seen", |row| row.at.seconds()),
         text("Filter", |row, _, out| _ = write!(out, "tcp.port == {}", row.server.port())),
     ];
 }
 
-impl Rows<Failure> {
+impl Rows<FailureRow> {
     /// Adds a finding about a connection.
     pub fn add_connection(&mut self, finding: ConnectionFinding, at: At, memory: &Memory) {
         let failed = match finding.about {
@@ -60,21 +60,21 @@ impl Rows<Failure> {
             }
         };
         if let Some((server, state)) = failed {
-            self.add(Failure { server, at, reason: Reason::Connection(finding, state) });
+            self.add(FailureRow { server, at, reason: Reason::Connection(finding, state) });
         }
     }
 
     /// Adds a response that rejects a client without an id.
-    pub fn add_response(&mut self, seen: &Seen, memory: &Memory) {
+    pub fn add_response(&mut self, seen: &CountedPdu, memory: &Memory) {
         let finding = worst(seen.id, memory).filter(|finding| severity(finding) > Severity::Note);
         if let Some((finding, ends)) = finding.zip(memory.transport.ends(seen.connection)) {
             let server = ends[seen.server as usize];
-            self.add(Failure { server, at: seen.at, reason: Reason::Response(finding) });
+            self.add(FailureRow { server, at: seen.at, reason: Reason::Response(finding) });
         }
     }
 
     /// Adds a failure, or replaces an earlier one with the same cause, unless that is more serious.
-    fn add(&mut self, failure: Failure) {
+    fn add(&mut self, failure: FailureRow) {
         let cause = match failure.reason {
             Reason::Connection(..) => None,
             Reason::Response(finding) => Some((finding.rule.name, finding.wording)),
@@ -87,18 +87,22 @@ impl Rows<Failure> {
     }
 }
 
-const fn state(trouble: Trouble) -> &'static str {
+const fn state(trouble: TcpTrouble) -> &'static str {
     use ClientTrouble::{Dropped, Hangs, Lost, NoBroker, NoLogin, OnlySmall, TooLarge, TooOld, UsedOnce};
     match trouble {
-        Trouble::Refused | Trouble::OfClient(ClientTrouble::Refused) => "refused",
-        Trouble::Unanswered | Trouble::Silent | Trouble::LoginSilent => "no answer",
-        Trouble::OfClient(ClientTrouble::Unanswered | Hangs | Lost | OnlySmall | NoBroker) => "no answer",
-        Trouble::Closes | Trouble::ClosesAtOnce | Trouble::Tls | Trouble::LoginCut | Trouble::LoginLeft => "closed",
-        Trouble::OfClient(TooOld | TooLarge | NoLogin | Dropped | UsedOnce) => "closed",
+        TcpTrouble::Refused | TcpTrouble::OfClient(ClientTrouble::Refused) => "refused",
+        TcpTrouble::Unanswered | TcpTrouble::Silent | TcpTrouble::LoginSilent => "no answer",
+        TcpTrouble::OfClient(ClientTrouble::Unanswered | Hangs | Lost | OnlySmall | NoBroker) => "no answer",
+        TcpTrouble::Closes
+        | TcpTrouble::ClosesAtOnce
+        | TcpTrouble::Tls
+        | TcpTrouble::LoginCut
+        | TcpTrouble::LoginLeft => "closed",
+        TcpTrouble::OfClient(TooOld | TooLarge | NoLogin | Dropped | UsedOnce) => "closed",
     }
 }
 
-impl Failure {
+impl FailureRow {
     fn severity(&self) -> Severity {
         match &self.reason {
             Reason::Connection(finding, _) => finding.rule.severity,

@@ -4,13 +4,13 @@ use std::fmt::Write;
 
 use super::rows::{Column, Row, Rows, Section, count, number, text};
 use super::why::{Why, worst};
-use super::{At, Seen, Table, write_filter};
+use super::{At, CountedPdu, Table, write_filter};
 use crate::bytes::text::{beginning, write_text};
 use crate::diagnosis::group::message::is_of_member;
-use crate::diagnosis::register::client::MAX_NAME;
-use crate::diagnosis::register::group::Group;
-use crate::diagnosis::register::journal::{Change, GroupChange};
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::client::MAX_NAME;
+use crate::diagnosis::state::group::ConsumerGroup;
+use crate::diagnosis::state::journal::{Change, GroupChange};
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::transport::ConnectionFinding;
 use crate::memory::Memory;
 use crate::schema::messages::FETCH_REQUEST;
@@ -27,20 +27,20 @@ impl Row for GroupRow {
     type Key = Text;
     const SECTION: &'static str = "Groups";
     const COLUMNS: &'static [Column<GroupRow>] = &[
-        text("Group", |row, memory, out| write_text(&memory.register.bytes(row.group), out)),
+        text("Group", |row, memory, out| write_text(&memory.state.bytes(row.group), out)),
         text("Why", |row, memory, out| row.why.write(memory, out)),
         text("State", |row, memory, out| {
-            out.push_str(row.of(memory).map_or("", |group| group.state(memory.register.now_ns)));
+            out.push_str(row.of(memory).map_or("", |group| group.state(memory.state.now_ns)));
         }),
         number("Members", |row, memory| {
-            let members = row.of(memory)?.present(memory.register.now_ns).count();
+            let members = row.of(memory)?.present(memory.state.now_ns).count();
             Some(members.try_into().unwrap_or(i32::MAX))
         }),
         text("Clients", GroupRow::write_clients),
         count("Rebalances", |row| row.rebalances),
         number("Lag", |row, memory| Some(row.of(memory)?.lag()?.try_into().unwrap_or(i32::MAX))),
         text("Lag by partition", GroupRow::write_lags),
-        text("Filter", |row, memory, out| write_filter("kraft.group_id", &memory.register.bytes(row.group), out)),
+        text("Filter", |row, memory, out| write_filter("kraft.group_id", &memory.state.bytes(row.group), out)),
     ];
 }
 
@@ -48,16 +48,16 @@ impl Row for GroupRow {
 const MOST_LISTED: usize = 5;
 
 impl GroupRow {
-    fn of<'a>(&self, memory: &'a Memory) -> Option<&'a Group> {
-        memory.register.groups.get(self.group)
+    fn of<'a>(&self, memory: &'a Memory) -> Option<&'a ConsumerGroup> {
+        memory.state.groups.get(self.group)
     }
 
     fn write_clients(&self, memory: &Memory, out: &mut String) {
-        let members = self.of(memory).into_iter().flat_map(|group| group.present(memory.register.now_ns));
+        let members = self.of(memory).into_iter().flat_map(|group| group.present(memory.state.now_ns));
         let mut clients: Vec<Text> = members.filter_map(|member| member.client).collect();
         clients.sort_by_key(|client| client.0);
         clients.dedup();
-        write_list(clients.into_iter(), out, |client, out| write_text(&memory.register.bytes(client), out));
+        write_list(clients.into_iter(), out, |client, out| write_text(&memory.state.bytes(client), out));
     }
 
     /// The partitions with the longest lag come first.
@@ -67,7 +67,7 @@ impl GroupRow {
             partitions.map(|((topic, number), reading)| (reading.last.lag, *topic, *number)).collect();
         lags.sort_by_key(|(lag, topic, number)| (std::cmp::Reverse(*lag), topic.0, *number));
         write_list(lags.into_iter(), out, |(lag, topic, number), out| {
-            write_text(&memory.register.bytes(topic), out);
+            write_text(&memory.state.bytes(topic), out);
             let _ = write!(out, "-{number}: {lag}");
         });
     }
@@ -86,11 +86,11 @@ pub fn write_list<T>(items: impl Iterator<Item = T>, out: &mut String, mut write
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct Groups {
+pub struct GroupTable {
     groups: Rows<GroupRow>,
 }
 
-impl Table for Groups {
+impl Table for GroupTable {
     fn name(&self) -> &'static str {
         "groups"
     }
@@ -103,21 +103,21 @@ impl Table for Groups {
         vec![&mut self.groups]
     }
 
-    fn count(&mut self, seen: &Seen, memory: &Memory) {
-        let register = &memory.register;
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
+        let state = &memory.state;
         // What else a client asks for is not about its group.
         let is_about = |(key, _)| key == FETCH_REQUEST.key || is_of_member(key);
         let client = || {
             let name = memory.conversations.clients.name(seen.connection, seen.asked())?;
-            register.groups.of_client(register.text(beginning(name, MAX_NAME)))
+            state.groups.of_client(state.text(beginning(name, MAX_NAME)))
         };
         let client = || seen.api.is_some_and(is_about).then(client).flatten();
-        let group = seen.cargo.group.or_else(client).filter(|group| register.groups.get(*group).is_some());
+        let group = seen.cargo.group.or_else(client).filter(|group| state.groups.get(*group).is_some());
         let Some(group) = group else { return };
         let row = self.groups.of(group, || GroupRow { group, why: Why::default(), rebalances: 0 });
         let Some(row) = row else { return };
         worst(seen.id, memory).into_iter().for_each(|finding| row.why.explain(finding, seen.at.frame));
-        let changes = register.journal.of(seen.id).map(|(_, change)| change);
+        let changes = state.journal.of(seen.id).map(|(_, change)| change);
         row.rebalances +=
             changes.filter(|change| *change == Change::Group(group, GroupChange::Rebalanced)).count() as u32;
     }

@@ -1,6 +1,6 @@
 //! Statistics tables.
 //!
-//! A table shows the state at the end of the capture: [`Register`](crate::diagnosis::register::Register) and its journal. It reads no
+//! A table shows the state at the end of the capture: [`State`](crate::diagnosis::state::State) and its journal. It reads no
 //! message and decides nothing, so two tables cannot contradict each other. A display filter chooses the rows and what is counted in
 //! them.
 //!
@@ -36,11 +36,11 @@ use rows::{Cell, Section};
 
 /// All tables, in the order of Wireshark's menu.
 pub const ALL: [fn() -> Box<dyn Table>; 6] = [
-    new::<brokers::Brokers>,
-    new::<quorum::Quorum>,
-    new::<clients::Clients>,
-    new::<groups::Groups>,
-    new::<topics::Topics>,
+    new::<brokers::BrokerTable>,
+    new::<quorum::QuorumTable>,
+    new::<clients::ClientTable>,
+    new::<groups::GroupTable>,
+    new::<topics::TopicTable>,
     new::<story::Story>,
 ];
 
@@ -60,7 +60,7 @@ pub trait Table {
     fn sections(&mut self) -> Vec<&mut dyn Section>;
 
     /// Counts a PDU.
-    fn count(&mut self, seen: &Seen, memory: &Memory);
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory);
 
     /// Counts a finding about a connection.
     fn count_connection(&mut self, finding: &ConnectionFinding, at: At, memory: &Memory);
@@ -101,7 +101,7 @@ const fn seconds(ns: i64) -> f64 {
 
 /// A PDU that is counted.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct CountedPdu {
     /// The PDU.
     pub id: PduId,
     /// The request, if the PDU is a response.
@@ -122,13 +122,13 @@ pub struct Seen {
     pub cargo: Cargo,
 }
 
-impl Seen {
+impl CountedPdu {
     /// The PDU that was dissected last; `None` if it has no id.
-    pub fn of(summary: &Summary, pdu: &Pdu, tape: &Tape, memory: &Memory, since_start_ns: i64) -> Option<Seen> {
+    pub fn of(summary: &Summary, pdu: &Pdu, tape: &Tape, memory: &Memory, since_start_ns: i64) -> Option<CountedPdu> {
         let view = |message: &Message| View::new(tape.body(), pdu.captured, message.id);
-        let cargo = summary.body.map(|message| Cargo::of(message, &view(message), &memory.register));
+        let cargo = summary.body.map(|message| Cargo::of(message, &view(message), &memory.state));
         let is_request = summary.direction == Direction::Request;
-        Some(Seen {
+        Some(CountedPdu {
             id: summary.id?,
             request: summary.request,
             api: summary.api,
@@ -156,7 +156,7 @@ impl Seen {
 #[derive(Clone, Debug)]
 pub enum Item {
     /// A PDU.
-    Pdu(Seen),
+    Pdu(CountedPdu),
     /// A finding about a connection, and its position.
     Connection(ConnectionFinding, At),
 }
@@ -171,7 +171,7 @@ pub struct Tables {
 
 /// The position of a cell in a table. All numbers begin with 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct CellPosition {
     /// The number of the section.
     pub section: usize,
     /// The number of the row in the section.
@@ -215,24 +215,29 @@ impl Tables {
     }
 
     /// Shows the cells that may have changed since the last call. `text` is a buffer that can be used.
-    pub fn show(&mut self, table: usize, memory: &Memory, text: &mut String, show: impl FnMut(Place, Cell)) {
+    pub fn show(&mut self, table: usize, memory: &Memory, text: &mut String, show: impl FnMut(CellPosition, Cell)) {
         if let Some(open) = &mut self.open[table] {
             Tables::show_changes(&mut *open.table, memory, text, show);
         }
     }
 
     /// Shows what a table says until it counts its first packet.
-    pub fn show_empty(table: usize, show: impl FnMut(Place, Cell)) {
+    pub fn show_empty(table: usize, show: impl FnMut(CellPosition, Cell)) {
         Tables::show_changes(&mut *ALL[table](), &Memory::new(), &mut String::new(), show);
     }
 
-    fn show_changes(table: &mut dyn Table, memory: &Memory, text: &mut String, mut show: impl FnMut(Place, Cell)) {
+    fn show_changes(
+        table: &mut dyn Table,
+        memory: &Memory,
+        text: &mut String,
+        mut show: impl FnMut(CellPosition, Cell),
+    ) {
         let mut sections = table.sections();
         let columns = sections.first().map(|first| first.columns()).unwrap_or_default();
         for (section, rows) in sections.iter_mut().enumerate() {
             rows.show_changes(memory, text, &mut |row, name, cell| {
                 if let Some(column) = columns.iter().position(|(known, _)| *known == name) {
-                    show(Place { section, row, column }, cell);
+                    show(CellPosition { section, row, column }, cell);
                 }
             });
         }
@@ -279,7 +284,7 @@ impl Open {
     }
 
     /// Counts the response to a request that has passed the filter. Every PDU comes here before it is filtered.
-    fn count_response(&mut self, seen: &Seen, memory: &Memory) {
+    fn count_response(&mut self, seen: &CountedPdu, memory: &Memory) {
         if self.frame != seen.at.frame {
             self.frame = seen.at.frame;
             self.done.clear();

@@ -5,16 +5,16 @@ use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 
 use super::brokers::write_cluster;
-use super::failures::Failure;
+use super::failures::FailureRow;
 use super::rows::{Column, Row, Rows, Section, count, number, seconds, text};
 use super::why::{Why, worst};
-use super::{At, Seen, Table};
+use super::{At, CountedPdu, Table};
 use crate::bytes::pdu::Direction;
 use crate::bytes::text::write_number;
-use crate::diagnosis::register::journal::{Change, ChangeNumber, Round};
-use crate::diagnosis::register::member::{Member, MemberNumber};
-use crate::diagnosis::register::peers::Client;
-use crate::diagnosis::register::quorum::Role;
+use crate::diagnosis::state::journal::{Change, ChangeNumber, Round};
+use crate::diagnosis::state::member::{Member, MemberNumber};
+use crate::diagnosis::state::peers::Requester;
+use crate::diagnosis::state::quorum::Role;
 use crate::diagnosis::transport::ConnectionFinding;
 use crate::memory::Memory;
 use crate::schema::messages::{
@@ -59,7 +59,7 @@ impl Row for NodeRow {
     type Key = MemberNumber;
     const SECTION: &'static str = "Nodes";
     const COLUMNS: &'static [Column<NodeRow>] = &[
-        number("Node", |row, memory| Some(memory.register.members.get(row.member)?.node)),
+        number("Node", |row, memory| Some(memory.state.members.get(row.member)?.node)),
         text("Address", |row, _, out| {
             let _ = match row.address {
                 Some(address) if address.port() > 0 => write!(out, "{address}"),
@@ -67,11 +67,11 @@ impl Row for NodeRow {
                 None => Ok(()),
             };
         }),
-        text("State", |row, memory, out| out.push_str(memory.register.member_state(row.member).role.name())),
+        text("State", |row, memory, out| out.push_str(memory.state.member_state(row.member).role.name())),
         text("Why", |row, memory, out| row.why.write(memory, out)),
-        number("Epoch", |row, memory| memory.register.member_state(row.member).epoch),
-        text("Log end", |row, memory, out| write_offset(memory.register.member_state(row.member).end, out)),
-        text("Lag", |row, memory, out| write_offset(memory.register.member_state(row.member).lag, out)),
+        number("Epoch", |row, memory| memory.state.member_state(row.member).epoch),
+        text("Log end", |row, memory, out| write_offset(memory.state.member_state(row.member).end, out)),
+        text("Lag", |row, memory, out| write_offset(memory.state.member_state(row.member).lag, out)),
         seconds("Last seen", |row| row.last_seen.seconds()),
         text("Filter", NodeRow::write_filter),
         count("Votes requested", |row| row.votes.requested),
@@ -90,7 +90,7 @@ fn write_offset(offset: Option<i64>, out: &mut String) {
 }
 
 fn write_cluster_of(member: MemberNumber, memory: &Memory, out: &mut String) {
-    write_cluster(memory.register.members.get(member).map(|member| member.cluster), memory, out);
+    write_cluster(memory.state.members.get(member).map(|member| member.cluster), memory, out);
 }
 
 impl NodeRow {
@@ -100,7 +100,7 @@ impl NodeRow {
     }
 
     /// Counts a request of the node.
-    fn count_request(&mut self, seen: &Seen, memory: &Memory) {
+    fn count_request(&mut self, seen: &CountedPdu, memory: &Memory) {
         let is_it = |(key, versions, _): &(i16, RangeInclusive<i16>, _)| {
             seen.api.is_some_and(|(api, version)| api == *key && versions.contains(&version))
         };
@@ -111,7 +111,7 @@ impl NodeRow {
     }
 
     /// Counts a response of the node.
-    fn count_response(&mut self, seen: &Seen, memory: &Memory) {
+    fn count_response(&mut self, seen: &CountedPdu, memory: &Memory) {
         self.last_seen = seen.at;
         self.address = memory.transport.ends(seen.connection).map(|ends| ends[seen.server as usize]);
     }
@@ -122,7 +122,7 @@ impl NodeRow {
 
     /// Writes a display filter for the requests of the node, or for its connections if it sends none.
     fn write_filter(&self, memory: &Memory, out: &mut String) {
-        let Some(Member { node, .. }) = memory.register.members.get(self.member) else { return };
+        let Some(Member { node, .. }) = memory.state.members.get(self.member) else { return };
         let mut fields: Vec<&str> =
             (0..).zip(&SENDER).filter(|(kind, _)| self.sent & 1 << kind != 0).map(|(_, (.., field))| *field).collect();
         fields.dedup();
@@ -170,13 +170,13 @@ impl Row for LeaderRow {
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct Quorum {
+pub struct QuorumTable {
     nodes: Rows<NodeRow>,
     leaders: Rows<LeaderRow>,
-    failures: Rows<Failure>,
+    failures: Rows<FailureRow>,
 }
 
-impl Quorum {
+impl QuorumTable {
     fn row(&mut self, member: Option<MemberNumber>) -> Option<&mut NodeRow> {
         let member = member?;
         self.nodes.of(member, || NodeRow::new(member))
@@ -196,7 +196,7 @@ impl Quorum {
     }
 }
 
-impl Table for Quorum {
+impl Table for QuorumTable {
     fn name(&self) -> &'static str {
         "quorum"
     }
@@ -209,12 +209,12 @@ impl Table for Quorum {
         vec![&mut self.nodes, &mut self.leaders, &mut self.failures]
     }
 
-    fn count(&mut self, seen: &Seen, memory: &Memory) {
-        let register = &memory.register;
-        let client = register.peers.client(seen.connection, seen.asked());
-        let server = register.peers.server(seen.connection, seen.id);
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
+        let state = &memory.state;
+        let client = state.peers.client(seen.connection, seen.asked());
+        let server = state.peers.server(seen.connection, seen.id);
         let node = match client {
-            Some(Client::Node(node)) => Some(node),
+            Some(Requester::Node(node)) => Some(node),
             _ => None,
         };
         if let Some(row) = self.row(node) {
@@ -228,12 +228,12 @@ impl Table for Quorum {
         if let Some(row) = self.row(server).filter(|_| seen.direction == Direction::Response) {
             row.count_response(seen, memory);
         }
-        for (number, change) in register.journal.of(seen.id) {
+        for (number, change) in state.journal.of(seen.id) {
             if let Change::Leads { node: leader, epoch, .. } = change {
                 let witness = node.or(server);
                 self.leaders.of(number, || LeaderRow { node: leader, epoch, at: seen.at, witness });
-                let member = witness.and_then(|witness| register.members.get(witness));
-                self.row(member.and_then(|member| register.members.find(member.cluster, leader)));
+                let member = witness.and_then(|witness| state.members.get(witness));
+                self.row(member.and_then(|member| state.members.find(member.cluster, leader)));
             }
             self.count_vote(change, node);
         }

@@ -14,7 +14,7 @@ pub const MAX_ROWS: usize = 10_000;
 
 /// The type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ColumnType {
     /// Text.
     Text,
     /// A number that may be unknown.
@@ -28,13 +28,13 @@ pub enum Kind {
 /// The content of a cell.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Cell<'a> {
-    /// See [`Kind::Text`].
+    /// See [`ColumnType::Text`].
     Text(&'a str),
-    /// See [`Kind::Number`].
+    /// See [`ColumnType::Number`].
     Number(i32),
-    /// See [`Kind::Count`].
+    /// See [`ColumnType::Count`].
     Count(u32),
-    /// See [`Kind::Seconds`].
+    /// See [`ColumnType::Seconds`].
     Seconds(f64),
 }
 
@@ -76,12 +76,12 @@ pub const fn seconds<R>(name: &'static str, of: fn(&R) -> f64) -> Column<R> {
 }
 
 impl<R> Column<R> {
-    const fn kind(&self) -> Kind {
+    const fn kind(&self) -> ColumnType {
         match self.content {
-            Content::Text(_) => Kind::Text,
-            Content::Number(_) => Kind::Number,
-            Content::Count(_) => Kind::Count,
-            Content::Seconds(_) => Kind::Seconds,
+            Content::Text(_) => ColumnType::Text,
+            Content::Number(_) => ColumnType::Number,
+            Content::Count(_) => ColumnType::Count,
+            Content::Seconds(_) => ColumnType::Seconds,
         }
     }
 
@@ -187,10 +187,10 @@ pub fn show_blank(rows: Range<usize>, section: &dyn Section, show: &mut Show) {
     for row in rows {
         for (name, kind) in section.columns() {
             let cell = match kind {
-                Kind::Text => Cell::Text(""),
-                Kind::Number => Cell::Number(-1),
-                Kind::Count => Cell::Count(0),
-                Kind::Seconds => Cell::Seconds(0.0),
+                ColumnType::Text => Cell::Text(""),
+                ColumnType::Number => Cell::Number(-1),
+                ColumnType::Count => Cell::Count(0),
+                ColumnType::Seconds => Cell::Seconds(0.0),
             };
             show(row, name, cell);
         }
@@ -206,7 +206,7 @@ pub trait Section {
     fn name(&self) -> &'static str;
 
     /// The names and types of its columns.
-    fn columns(&self) -> Vec<(&'static str, Kind)>;
+    fn columns(&self) -> Vec<(&'static str, ColumnType)>;
 
     /// Shows the rows that have changed since the last call. `text` is a buffer that can be used.
     fn show_changes(&mut self, memory: &Memory, text: &mut String, show: &mut Show);
@@ -217,7 +217,7 @@ impl<R: Row> Section for Rows<R> {
         R::SECTION
     }
 
-    fn columns(&self) -> Vec<(&'static str, Kind)> {
+    fn columns(&self) -> Vec<(&'static str, ColumnType)> {
         R::COLUMNS.iter().map(|column| (column.name, column.kind())).collect()
     }
 
@@ -236,7 +236,7 @@ impl<R: Row> Section for Rows<R> {
         let end = count + usize::from(missing > 0);
         show_blank(end..self.shown, self, show);
         self.shown = end;
-        let with_text = R::COLUMNS.iter().find(|column| column.kind() == Kind::Text);
+        let with_text = R::COLUMNS.iter().find(|column| column.kind() == ColumnType::Text);
         if let Some(column) = with_text.filter(|_| is_note_due) {
             text.clear();
             let _ = write!(

@@ -8,16 +8,16 @@ use super::brokers::write_process;
 use super::rows::{Column, Row, Rows, Section, count, seconds, text};
 use super::trouble::Troubles;
 use super::why::{is_event, is_of_log, severity};
-use super::{At, Seen, Table};
+use super::{At, CountedPdu, Table};
 use crate::bytes::rule::{Evidence, Severity, Until};
 use crate::bytes::text;
 use crate::conversation::pairing::NamedBroker;
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::register::journal::{BrokerChange, Change, ChangeNumber, GroupChange, Round};
-use crate::diagnosis::register::peers::Client;
-use crate::diagnosis::register::process::ProcessNumber;
-use crate::diagnosis::register::quorum::VoterChange;
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::journal::{BrokerChange, Change, ChangeNumber, GroupChange, Round};
+use crate::diagnosis::state::peers::Requester;
+use crate::diagnosis::state::process::ProcessNumber;
+use crate::diagnosis::state::quorum::VoterChange;
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::transport::ConnectionFinding;
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::{Named, NamedTarget, Wording};
@@ -30,17 +30,17 @@ pub struct Sentence {
     at: At,
     times: u32,
     last_frame: u32,
-    event: Event,
+    event: StoryEvent,
 }
 
 /// What a sentence tells.
 #[derive(Clone, Copy, Debug)]
-enum Event {
+enum StoryEvent {
     Change(Change),
     /// A refused registration, with the reason.
     Refusal(ProcessNumber, i64, Finding),
     /// A finding, and who it is about.
-    Finding(Finding, Option<Subject>),
+    Finding(Finding, Option<StorySubject>),
     /// A finding about a connection.
     Connection(ConnectionFinding),
 }
@@ -51,36 +51,36 @@ pub enum Key {
     /// A change.
     Change(ChangeNumber),
     /// A text, and who it is about.
-    Finding(Wording, Option<Subject>),
+    Finding(Wording, Option<StorySubject>),
     /// The events that are told each time are numbered.
     Single(u32),
 }
 
 /// The broker or node that a finding is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Subject {
+pub enum StorySubject {
     /// A broker.
     Broker(i32),
     /// A node of the quorum.
     Node(i32),
 }
 
-impl Subject {
+impl StorySubject {
     /// Who has a trouble, if it is a broker or a node.
-    pub const fn of(who: Who) -> Option<Subject> {
+    pub const fn of(who: Who) -> Option<StorySubject> {
         match who {
-            Who::Broker(_, id) => Some(Subject::Broker(id)),
-            Who::Node(_, id) => Some(Subject::Node(id)),
+            Who::Broker(_, id) => Some(StorySubject::Broker(id)),
+            Who::Node(_, id) => Some(StorySubject::Node(id)),
             Who::Client(_) => None,
         }
     }
 }
 
-impl std::fmt::Display for Subject {
+impl std::fmt::Display for StorySubject {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Subject::Broker(id) => write!(f, "broker {id}"),
-            Subject::Node(id) => write!(f, "node {id}"),
+            StorySubject::Broker(id) => write!(f, "broker {id}"),
+            StorySubject::Node(id) => write!(f, "node {id}"),
         }
     }
 }
@@ -97,7 +97,7 @@ impl Row for Sentence {
     ];
 
     fn missing(memory: &Memory) -> u32 {
-        memory.register.journal.missing()
+        memory.state.journal.missing()
     }
 }
 
@@ -113,7 +113,7 @@ pub struct Story {
 
 impl Story {
     /// Returns how often the event was told, this time included; 0 if the story is full.
-    fn tell(&mut self, event: Event, key: Option<Key>, at: At) -> u32 {
+    fn tell(&mut self, event: StoryEvent, key: Option<Key>, at: At) -> u32 {
         let key = key.unwrap_or_else(|| {
             self.singles += 1;
             Key::Single(self.singles)
@@ -125,8 +125,8 @@ impl Story {
     }
 
     fn tell_change(&mut self, change: Change, key: Key, at: At, memory: &Memory) {
-        let is_new = self.tell(Event::Change(change), Some(key), at) == 1;
-        let broker = |process| memory.register.processes.get(process).and_then(|of| Some((of.cluster?, of.broker)));
+        let is_new = self.tell(StoryEvent::Change(change), Some(key), at) == 1;
+        let broker = |process| memory.state.processes.get(process).and_then(|of| Some((of.cluster?, of.broker)));
         match change {
             Change::Registers(process) if is_new => {
                 broker(process).into_iter().for_each(|id| self.attempts.restart(id))
@@ -138,7 +138,7 @@ impl Story {
 
     /// Tells a refusal in place of the findings that have foretold it.
     fn tell_refusal(&mut self, process: ProcessNumber, error: i64, reason: Finding, key: Key, at: At) {
-        if self.tell(Event::Refusal(process, error, reason), Some(key), at) > 0 {
+        if self.tell(StoryEvent::Refusal(process, error, reason), Some(key), at) > 0 {
             self.attempts.add_refusal(&reason, error, key).iter().for_each(|forecast| self.sentences.remove(forecast));
             self.explain_anew(key, reason);
         }
@@ -147,13 +147,13 @@ impl Story {
     /// Later messages may prove what was only likely at the first refusal.
     fn explain_anew(&mut self, refusal: Key, finding: Finding) {
         let sentence = self.sentences.get_mut(&refusal).filter(|_| severity(&finding) == Severity::Error);
-        if let Some(Sentence { event: Event::Refusal(.., reason), .. }) = sentence {
+        if let Some(Sentence { event: StoryEvent::Refusal(.., reason), .. }) = sentence {
             *reason = finding;
         }
     }
 
     /// Tells the findings about a message, without the one that stands with a refusal.
-    fn tell_findings(&mut self, seen: &Seen, told: Option<Wording>, memory: &Memory) {
+    fn tell_findings(&mut self, seen: &CountedPdu, told: Option<Wording>, memory: &Memory) {
         let subject = subject(seen, memory);
         let findings = memory.findings_of(seen.id);
         for finding in findings.iter().copied().chain(memory.repeated_in(seen.id)) {
@@ -166,10 +166,10 @@ impl Story {
             let key = Key::Finding(finding.wording, subject);
             if is_of_log(&finding) {
                 // Each metadata record is different, so its findings are always told. They are not about the node that reads it.
-                self.tell(Event::Finding(finding, None), None, seen.at);
+                self.tell(StoryEvent::Finding(finding, None), None, seen.at);
             } else if let Some(refusal) = self.attempts.refusal_of(&finding) {
                 self.explain_anew(refusal, finding);
-            } else if self.tell(Event::Finding(finding, subject), Some(key), seen.at) == 1 {
+            } else if self.tell(StoryEvent::Finding(finding, subject), Some(key), seen.at) == 1 {
                 self.attempts.add_finding(&finding, key);
             }
         }
@@ -177,18 +177,18 @@ impl Story {
 }
 
 /// The broker that a message or its request names, or else who has sent the request.
-fn subject(seen: &Seen, memory: &Memory) -> Option<Subject> {
+fn subject(seen: &CountedPdu, memory: &Memory) -> Option<StorySubject> {
     if let Some(NamedBroker::Id(id)) = memory.conversations.named_broker(seen.id) {
-        return Some(Subject::Broker(id));
+        return Some(StorySubject::Broker(id));
     }
-    match memory.register.peers.client(seen.connection, seen.asked())? {
-        Client::Broker(process) => Some(Subject::Broker(broker(process, memory))),
-        Client::Node(member) => memory.register.members.get(member).map(|member| Subject::Node(member.node)),
+    match memory.state.peers.client(seen.connection, seen.asked())? {
+        Requester::Broker(process) => Some(StorySubject::Broker(broker(process, memory))),
+        Requester::Node(member) => memory.state.members.get(member).map(|member| StorySubject::Node(member.node)),
     }
 }
 
 /// The finding about the metadata record that a change is from. It contains more details.
-fn is_found(change: &Change, seen: &Seen, memory: &Memory) -> bool {
+fn is_found(change: &Change, seen: &CountedPdu, memory: &Memory) -> bool {
     use BrokerChange::{LogFences, LogUnregisters};
     let Change::Broker(id, LogFences { is_fenced: true, .. } | LogUnregisters { .. }) = *change else { return false };
     memory.findings_of(seen.id).iter().any(|finding| finding.broker == Some(id) && is_event(finding))
@@ -207,11 +207,11 @@ impl Table for Story {
         vec![&mut self.troubles, &mut self.sentences]
     }
 
-    fn count(&mut self, seen: &Seen, memory: &Memory) {
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
         self.troubles.see(seen.at);
         let mut told = None;
         let reason = memory.findings_of(seen.id).iter().copied().find(Finding::is_reason);
-        for (number, change) in memory.register.journal.of(seen.id) {
+        for (number, change) in memory.state.journal.of(seen.id) {
             match (change, reason) {
                 (Change::Refused { process, error }, Some(reason)) => {
                     told = Some(reason.wording);
@@ -226,21 +226,21 @@ impl Table for Story {
 
     fn count_connection(&mut self, finding: &ConnectionFinding, at: At, _: &Memory) {
         self.troubles.add_connection(*finding, at);
-        self.tell(Event::Connection(*finding), None, at);
+        self.tell(StoryEvent::Connection(*finding), None, at);
     }
 }
 
-impl Event {
+impl StoryEvent {
     fn write(&self, memory: &Memory, out: &mut String) {
         match self {
-            Event::Change(change) => change.write(memory, out),
-            Event::Refusal(process, error, reason) => {
+            StoryEvent::Change(change) => change.write(memory, out),
+            StoryEvent::Refusal(process, error, reason) => {
                 write_refusal(*process, *error, memory, out);
                 out.push_str(". ");
                 memory.write(reason, out);
             }
-            Event::Finding(finding, subject) => write_finding(finding, *subject, memory, out),
-            Event::Connection(finding) => write_connection(finding, memory, out),
+            StoryEvent::Finding(finding, subject) => write_finding(finding, *subject, memory, out),
+            StoryEvent::Connection(finding) => write_connection(finding, memory, out),
         }
     }
 }
@@ -263,7 +263,7 @@ fn introduction(severity: Severity) -> Option<&'static str> {
 }
 
 /// `Warning, broker 3: ...`. The name is left out if the text starts with it, or if the finding is about the whole quorum.
-pub fn write_finding(finding: &Finding, subject: Option<Subject>, memory: &Memory, out: &mut String) {
+pub fn write_finding(finding: &Finding, subject: Option<StorySubject>, memory: &Memory, out: &mut String) {
     let introduction = introduction(severity(finding));
     memory.write(finding, out);
     let name = subject.filter(|_| finding.rule.until != Until::Led).map(|subject| subject.to_string());
@@ -282,15 +282,15 @@ pub fn write_finding(finding: &Finding, subject: Option<Subject>, memory: &Memor
 
 /// The id of the broker of a process.
 fn broker(process: ProcessNumber, memory: &Memory) -> i32 {
-    memory.register.processes.get(process).map_or(-1, |process| process.broker)
+    memory.state.processes.get(process).map_or(-1, |process| process.broker)
 }
 
 fn write_registration(process: ProcessNumber, memory: &Memory, out: &mut String) {
-    let Some(process) = memory.register.processes.get(process) else { return };
+    let Some(process) = memory.state.processes.get(process) else { return };
     let _ = write!(out, "Broker {} requested registration", process.broker);
     if process.listener.is_known() {
         out.push_str(", host ");
-        process.listener.write(&memory.register, out);
+        process.listener.write(&memory.state, out);
     }
     if let Some(incarnation) = process.incarnation {
         out.push_str(", process ");
@@ -298,13 +298,13 @@ fn write_registration(process: ProcessNumber, memory: &Memory, out: &mut String)
     }
     if let Some(cluster) = process.cluster {
         out.push_str(", cluster ");
-        text::write_text(&memory.register.bytes(cluster), out);
+        text::write_text(&memory.state.bytes(cluster), out);
     }
 }
 
 fn write_refusal(process: ProcessNumber, error: i64, memory: &Memory, out: &mut String) {
     let _ = write!(out, "Broker {}", broker(process, memory));
-    if let Some(incarnation) = memory.register.processes.get(process).and_then(|process| process.incarnation) {
+    if let Some(incarnation) = memory.state.processes.get(process).and_then(|process| process.incarnation) {
         out.push_str(" (process ");
         write_process(incarnation, out);
         out.push(')');
@@ -336,7 +336,7 @@ impl BrokerChange {
 
 impl GroupChange {
     fn write(self, group: Text, memory: &Memory, out: &mut String) {
-        let name = |text| Named(text, &memory.register);
+        let name = |text| Named(text, &memory.state);
         let mut member = |client: Option<Text>, does: &str| match client {
             Some(client) => write!(out, "{} {does} group {}", name(client), name(group)),
             None => write!(out, "A consumer {does} group {}", name(group)),
@@ -355,7 +355,7 @@ impl Change {
         let _ = match *self {
             Registers(process) => return write_registration(process, memory, out),
             Accepted(process) => {
-                let Some(process) = memory.register.processes.get(process) else { return };
+                let Some(process) = memory.state.processes.get(process) else { return };
                 let epoch = process.accepted.map_or(-1, |(_, epoch)| epoch);
                 write!(out, "Broker {} was accepted with epoch {epoch}", process.broker)
             }
@@ -366,7 +366,7 @@ impl Change {
             }
             Group(group, change) => return change.write(group, memory, out),
             Served { client, target, after_ms } => {
-                let (client, target) = (Named(client, &memory.register), NamedTarget(target, &memory.register));
+                let (client, target) = (Named(client, &memory.state), NamedTarget(target, &memory.state));
                 write!(out, "{client} can use {target}, {:.3} s after it was refused", f64::from(after_ms) / 1e3)
             }
             Canvasses(Round { candidate, epoch, pre_vote: true }) => {

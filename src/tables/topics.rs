@@ -7,10 +7,10 @@ use smallvec::SmallVec;
 
 use super::groups::write_list;
 use super::rows::{Column, Row, Rows, Section, count, text};
-use super::{At, Seen, Table, write_filter};
+use super::{At, CountedPdu, Table, write_filter};
 use crate::bytes::text::write_text;
 use crate::conversation::clients::{ClientName, is_follower};
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::transport::ConnectionFinding;
 use crate::memory::Memory;
 use crate::summary::cargo::{TopicData, TopicUse};
@@ -94,7 +94,7 @@ impl Row for TopicRow {
     type Key = Text;
     const SECTION: &'static str = "Topics";
     const COLUMNS: &'static [Column<TopicRow>] = &[
-        text("Topic", |row, memory, out| write_text(&memory.register.bytes(row.topic), out)),
+        text("Topic", |row, memory, out| write_text(&memory.state.bytes(row.topic), out)),
         text("Written by", |row, memory, out| row.written.write_clients(memory, out)),
         count("Records written", |row| capped(row.written.records)),
         count("Bytes written", |row| capped(row.written.bytes)),
@@ -105,19 +105,19 @@ impl Row for TopicRow {
         text("Written per second", |row, _, out| row.written.write_rate(out)),
         text("Read per second", |row, _, out| row.read.write_rate(out)),
         text("Write to read", |row, _, out| row.delays.write(out)),
-        text("Filter", |row, memory, out| write_filter("kraft.topic.name", &memory.register.bytes(row.topic), out)),
+        text("Filter", |row, memory, out| write_filter("kraft.topic.name", &memory.state.bytes(row.topic), out)),
     ];
 }
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct Topics {
+pub struct TopicTable {
     topics: Rows<TopicRow>,
     /// When the batches that no consumer has read were written, by topic and checksum.
     unread: HashMap<(Text, u32), At>,
 }
 
-impl Table for Topics {
+impl Table for TopicTable {
     fn name(&self) -> &'static str {
         "topics"
     }
@@ -130,7 +130,7 @@ impl Table for Topics {
         vec![&mut self.topics]
     }
 
-    fn count(&mut self, seen: &Seen, memory: &Memory) {
+    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
         let client = memory.conversations.clients.of(seen.connection, seen.asked());
         let is_consumer = !client.is_some_and(|client| is_follower(memory.conversations.clients.text(client)));
         if self.unread.len() >= MAX_UNREAD {

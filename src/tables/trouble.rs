@@ -6,12 +6,12 @@ use std::fmt::Write;
 use foldhash::{HashMap, HashSet};
 
 use super::At;
-use super::rows::{Cell, Kind, MAX_ROWS, Section, Show, show_blank};
-use super::story::{Subject, write_connection, write_finding};
+use super::rows::{Cell, ColumnType, MAX_ROWS, Section, Show, show_blank};
+use super::story::{StorySubject, write_connection, write_finding};
 use super::why::is_of_log;
 use crate::bytes::rule::{Group, Rule, Severity, Until};
 use crate::diagnosis::finding::Finding;
-use crate::diagnosis::register::Register;
+use crate::diagnosis::state::State;
 use crate::diagnosis::transport::{ConnectionFinding, FailedAttempts};
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wording;
@@ -20,15 +20,15 @@ use crate::schema::messages::BROKER_REGISTRATION_REQUEST;
 
 /// A warning or an error.
 #[derive(Clone, Copy, Debug)]
-enum Cause {
+enum AnyFinding {
     Finding(Finding),
     Connection(ConnectionFinding),
 }
 
 /// How often a cause was found, and where.
 #[derive(Clone, Copy, Debug)]
-struct Trouble {
-    cause: Cause,
+struct TroubleRow {
+    cause: AnyFinding,
     at: At,
     times: u32,
     last_frame: u32,
@@ -40,7 +40,7 @@ type TroubleKey = (&'static str, Option<Wording>, Option<Who>);
 /// The section *Trouble* of the story.
 #[derive(Debug, Default)]
 pub struct Troubles {
-    all: Vec<Trouble>,
+    all: Vec<TroubleRow>,
     places: HashMap<TroubleKey, usize>,
     /// The position of the last packet that was counted.
     end: Option<At>,
@@ -60,17 +60,17 @@ impl Troubles {
         // A broker that is refused again and again has one trouble, and its last text knows the most.
         let is_refusal = finding.api == BROKER_REGISTRATION_REQUEST.key && finding.is_reason();
         let wording = (!is_refusal).then_some(finding.wording);
-        self.add(Cause::Finding(finding), finding.rule, (finding.rule.name, wording, finding.who), at);
+        self.add(AnyFinding::Finding(finding), finding.rule, (finding.rule.name, wording, finding.who), at);
     }
 
     /// Adds a finding about a connection, if it is serious.
     pub fn add_connection(&mut self, finding: ConnectionFinding, at: At) {
-        self.add(Cause::Connection(finding), finding.rule, (finding.rule.name, Some(finding.wording), None), at);
+        self.add(AnyFinding::Connection(finding), finding.rule, (finding.rule.name, Some(finding.wording), None), at);
     }
 
-    fn add(&mut self, cause: Cause, rule: &Rule, key: TroubleKey, at: At) {
+    fn add(&mut self, cause: AnyFinding, rule: &Rule, key: TroubleKey, at: At) {
         self.see(at);
-        let has_failed = matches!(cause, Cause::Connection(_)) && rule.group != Group::Undecoded;
+        let has_failed = matches!(cause, AnyFinding::Connection(_)) && rule.group != Group::Undecoded;
         if !rule.is_trouble() && !has_failed {
             return;
         }
@@ -81,17 +81,17 @@ impl Troubles {
             }
         } else if self.all.len() < MAX_ROWS {
             self.places.insert(key, self.all.len());
-            self.all.push(Trouble { cause, at, times: 1, last_frame: at.frame });
+            self.all.push(TroubleRow { cause, at, times: 1, last_frame: at.frame });
         }
     }
 
     /// The troubles that last, the most serious one first. A node with several is named with the worst. If no server answers at all,
     /// each connection that fails is a trouble. Otherwise a single one may only come too early or too late.
-    fn lasting(&self, memory: &Memory) -> Vec<&Trouble> {
+    fn lasting(&self, memory: &Memory) -> Vec<&TroubleRow> {
         let is_any_served = memory.transport.is_any_served();
-        let is_serious = |cause: Cause| cause.rule().is_trouble() || !is_any_served;
-        let counts = |trouble: &&Trouble| is_serious(trouble.cause) && trouble.cause.lasts(memory);
-        let mut lasting: Vec<&Trouble> = self.all.iter().filter(counts).collect();
+        let is_serious = |cause: AnyFinding| cause.rule().is_trouble() || !is_any_served;
+        let counts = |trouble: &&TroubleRow| is_serious(trouble.cause) && trouble.cause.lasts(memory);
+        let mut lasting: Vec<&TroubleRow> = self.all.iter().filter(counts).collect();
         lasting.sort_by_key(|trouble| std::cmp::Reverse(trouble.cause.rule().severity));
         let mut named = HashSet::default();
         lasting.retain(|trouble| trouble.cause.who().is_none_or(|who| named.insert(who)));
@@ -106,7 +106,7 @@ impl Troubles {
                 "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md",
             );
         };
-        write_nothing_found(&memory.register, end, out);
+        write_nothing_found(&memory.state, end, out);
         if memory.transport.handshakes.has_unreadable() {
             out.push_str(", but encrypted connections were not read");
         }
@@ -124,18 +124,18 @@ enum Line {
     Text(Wording),
 }
 
-impl Cause {
+impl AnyFinding {
     const fn rule(&self) -> &'static Rule {
         match self {
-            Cause::Finding(finding) => finding.rule,
-            Cause::Connection(finding) => finding.rule,
+            AnyFinding::Finding(finding) => finding.rule,
+            AnyFinding::Connection(finding) => finding.rule,
         }
     }
 
     const fn wording(&self) -> Wording {
         match self {
-            Cause::Finding(finding) => finding.wording,
-            Cause::Connection(finding) => finding.wording,
+            AnyFinding::Finding(finding) => finding.wording,
+            AnyFinding::Connection(finding) => finding.wording,
         }
     }
 
@@ -143,8 +143,8 @@ impl Cause {
     /// client do not follow from each other, and many programs share a client id.
     fn who(&self) -> Option<Line> {
         let finding = match self {
-            Cause::Finding(finding) => finding,
-            Cause::Connection(finding) => return Some(Line::Attempts(finding.about)),
+            AnyFinding::Finding(finding) => finding,
+            AnyFinding::Connection(finding) => return Some(Line::Attempts(finding.about)),
         };
         let who = finding.who.filter(|_| !is_of_log(finding) && finding.rule.until != Until::Led)?;
         who.id().map(Line::Id)
@@ -152,15 +152,15 @@ impl Cause {
 
     fn lasts(&self, memory: &Memory) -> bool {
         match self {
-            Cause::Finding(finding) => memory.lasts(finding),
-            Cause::Connection(finding) => memory.connection_lasts(finding),
+            AnyFinding::Finding(finding) => memory.lasts(finding),
+            AnyFinding::Connection(finding) => memory.connection_lasts(finding),
         }
     }
 
     fn write(&self, memory: &Memory, out: &mut String) {
         match self {
-            Cause::Finding(finding) => write_finding(finding, finding.who.and_then(Subject::of), memory, out),
-            Cause::Connection(finding) => write_connection(finding, memory, out),
+            AnyFinding::Finding(finding) => write_finding(finding, finding.who.and_then(StorySubject::of), memory, out),
+            AnyFinding::Connection(finding) => write_connection(finding, memory, out),
         }
     }
 }
@@ -177,9 +177,14 @@ impl Section for Troubles {
         "Trouble"
     }
 
-    fn columns(&self) -> Vec<(&'static str, Kind)> {
-        let numbers = [(TIME, Kind::Seconds), (FRAME, Kind::Count), (COUNT, Kind::Count), (LAST_FRAME, Kind::Count)];
-        numbers.into_iter().chain([(TEXT, Kind::Text), (FILTER, Kind::Text)]).collect()
+    fn columns(&self) -> Vec<(&'static str, ColumnType)> {
+        let numbers = [
+            (TIME, ColumnType::Seconds),
+            (FRAME, ColumnType::Count),
+            (COUNT, ColumnType::Count),
+            (LAST_FRAME, ColumnType::Count),
+        ];
+        numbers.into_iter().chain([(TEXT, ColumnType::Text), (FILTER, ColumnType::Text)]).collect()
     }
 
     fn show_changes(&mut self, memory: &Memory, text: &mut String, show: &mut Show) {
@@ -211,7 +216,7 @@ impl Section for Troubles {
 }
 
 /// `No trouble found: 3 controllers, 2 brokers, 18 s`.
-fn write_nothing_found(register: &Register, end: At, out: &mut String) {
+fn write_nothing_found(state: &State, end: At, out: &mut String) {
     let mut count = |number: usize, one: &str| {
         let _ = match number {
             0 => Ok(()),
@@ -219,13 +224,13 @@ fn write_nothing_found(register: &Register, end: At, out: &mut String) {
             _ => write!(out, "{number} {one}s, "),
         };
     };
-    let controllers = register.quorums.clusters().map(|(_, quorum)| quorum.voters().0.len()).sum();
+    let controllers = state.quorums.clusters().map(|(_, quorum)| quorum.voters().0.len()).sum();
     count(controllers, "controller");
-    let brokers = register.processes.count_brokers();
+    let brokers = state.processes.count_brokers();
     count(brokers, "broker");
     // Nodes are clients of each other.
-    count(if controllers == 0 && brokers == 0 { register.clients.count() } else { 0 }, "client");
-    count(register.groups.len(), "group");
+    count(if controllers == 0 && brokers == 0 { state.clients.count() } else { 0 }, "client");
+    count(state.groups.len(), "group");
     out.insert_str(0, "No trouble found: ");
     let _ = write!(out, "{:.0} s", end.seconds());
 }

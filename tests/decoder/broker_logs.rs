@@ -10,7 +10,7 @@ use kraft::schema;
 use kraft::schema::Direction;
 use serde_json::{Map, Value, json};
 
-use crate::support::conversation::{Said, pdus_of};
+use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::rows::{Is, Row, rows};
 
@@ -56,7 +56,7 @@ fn decoded(capture: &Path) -> BTreeMap<Call, Value> {
     requests.map(|request| (place(request), registration(request, answer(request, talk)))).collect()
 }
 
-fn is_registration(said: &Said, direction: Direction) -> bool {
+fn is_registration(said: &Dissected, direction: Direction) -> bool {
     said.summary.direction == direction
         && said
             .summary
@@ -64,16 +64,16 @@ fn is_registration(said: &Said, direction: Direction) -> bool {
             .is_some_and(|body| body.id == schema::api(62).expect("an API of Kafka").message(direction).id)
 }
 
-fn place(request: &Said) -> Call {
+fn place(request: &Dissected) -> Call {
     match header(request, "RequestHeader.CorrelationId") {
         Value::Number(id) => (request.read.source.port().into(), id.as_i64().unwrap_or(-1)),
         other => panic!("a correlation id of {other}"),
     }
 }
 
-fn answer<'a>(request: &Said, talk: &'a [Said]) -> Option<&'a Said> {
+fn answer<'a>(request: &Dissected, talk: &'a [Dissected]) -> Option<&'a Dissected> {
     let partner = request.summary.partner?;
-    let is_answer = |said: &&Said| {
+    let is_answer = |said: &&Dissected| {
         said.read.frame == partner.frame
             && said.read.destination == request.read.source
             && is_registration(said, Direction::Response)
@@ -81,7 +81,7 @@ fn answer<'a>(request: &Said, talk: &'a [Said]) -> Option<&'a Said> {
     talk.iter().find(is_answer)
 }
 
-fn registration(request: &Said, response: Option<&Said>) -> Value {
+fn registration(request: &Dissected, response: Option<&Dissected>) -> Value {
     json!({
         "client_id": header(request, "RequestHeader.ClientId"),
         "api_version": request.summary.body_version,
@@ -90,14 +90,14 @@ fn registration(request: &Said, response: Option<&Said>) -> Value {
     })
 }
 
-fn header(said: &Said, path: &str) -> Value {
+fn header(said: &Dissected, path: &str) -> Value {
     let rows = rows(&said.tape, &said.read.bytes);
     let row = rows.into_iter().find(|row| row.path == path).unwrap_or_else(|| panic!("no {path}"));
     value(row.is)
 }
 
 /// The body of a message as Kafka's request log shows it.
-fn body(said: &Said) -> Value {
+fn body(said: &Dissected) -> Value {
     let mut body = Value::Null;
     for row in rows(&said.tape, &said.read.bytes) {
         if is_logged(&row.path) {

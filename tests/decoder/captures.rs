@@ -6,7 +6,7 @@ use kraft::bytes::rule::Severity;
 use kraft::bytes::tape::{Event, Tape};
 use kraft::schema::Direction;
 
-use crate::support::conversation::{Said, pdus_of};
+use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, files, is_capture, name};
 
 #[test]
@@ -62,7 +62,7 @@ fn severity(event: &Event) -> Option<Severity> {
     }
 }
 
-fn is_odd(said: &Said) -> bool {
+fn is_odd(said: &Dissected) -> bool {
     let is_orphan = said.summary.direction == Direction::Response && said.summary.partner.is_none();
     worst_note(&said.tape).is_some() || said.tape.stop().is_some() || is_orphan
 }

@@ -12,7 +12,7 @@ use kraft::memory::Memory;
 use kraft::schema::{self, Direction, Message};
 
 use crate::support::alone::pdu;
-use crate::support::conversation::{Said, pdus_of};
+use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::captures;
 use crate::support::damage::damaged;
 use crate::support::floods::{
@@ -29,11 +29,11 @@ const PDUS: usize = 12;
 #[test]
 fn damaged_messages_do_not_break_their_connection() {
     let mut random = Random::new();
-    let said: Vec<&Said> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let said: Vec<&Dissected> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let mut segments = Vec::new();
         let from = random.below(said.len());
-        for Said { read, tape, summary } in said[from..].iter().take(1 + random.below(PDUS)) {
+        for Dissected { read, tape, summary } in said[from..].iter().take(1 + random.below(PDUS)) {
             let is_damaged = random.below(3) == 0;
             let bytes = if is_damaged { damaged(&read.bytes, tape, &mut random).0 } else { read.bytes.clone() };
             let mut flags = if summary.direction == Direction::Response { connection::FROM_SERVER } else { 0 };
@@ -52,9 +52,9 @@ fn damaged_messages_do_not_break_their_connection() {
 #[test]
 fn damaged_first_messages_do_no_harm() {
     let mut random = Random::new();
-    let said: Vec<&Said> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let said: Vec<&Dissected> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
-        let Said { read, tape, summary } = &said[random.below(said.len())];
+        let Dissected { read, tape, summary } = &said[random.below(said.len())];
         let (bytes, _) = damaged(&read.bytes, tape, &mut random);
         opening::try_out(&[&[0, random.below(3) as u8], &bytes[..]].concat());
         let (key, version) = summary.api.unwrap_or((62, 4));
@@ -120,7 +120,7 @@ type KindOfMessage = (i16, i16, bool);
 /// that they do not hold, a header alone.
 fn longest_of_each_kind() -> BTreeMap<KindOfMessage, (Vec<u8>, BTreeSet<usize>)> {
     let mut kinds: BTreeMap<_, _> = all_kinds().map(|kind| (kind, header_alone(kind))).collect();
-    for Said { read, tape, summary } in captures().iter().flat_map(|capture| pdus_of(capture)) {
+    for Dissected { read, tape, summary } in captures().iter().flat_map(|capture| pdus_of(capture)) {
         let Some((key, version)) = summary.api else { continue };
         let Some(longest) = kinds.get_mut(&(key, version, summary.direction == Direction::Response)) else { continue };
         if (longest.0.len() + 1..2 * BODY).contains(&read.bytes.len()) {

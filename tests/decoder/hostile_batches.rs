@@ -18,7 +18,7 @@ use kraft::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
 use crate::support::alone::pdu;
 use crate::support::batches::{batch, counted, fence, level, record};
 use crate::support::bombs::{self, FORMS, Form};
-use crate::support::conversation::{Said, look, pdus_of, remembering_nothing_of};
+use crate::support::conversation::{Dissected, look, pdus_of, remembering_nothing_of};
 use crate::support::corpus::captures;
 use crate::support::damage::damaged;
 use crate::support::fuzz::{batches, codecs, sound};
@@ -357,15 +357,15 @@ fn damaged_batches_do_not_affect_the_next_message() {
     assert!(copies > 1000 && answers > 1000, "only {copies}, {answers}");
 }
 
-fn request_of<'a>(talk: &'a [Said], answer: &Said) -> Option<&'a Said> {
+fn request_of<'a>(talk: &'a [Dissected], answer: &Dissected) -> Option<&'a Dissected> {
     let request = answer.summary.request?;
     talk.iter().find(|asked| asked.summary.id == Some(request))
 }
 
 /// The next request of the same connection, and its answer if that comes. A chunk of a snapshot needs those before it.
-fn next_pair(talk: &[Said], number: usize) -> Vec<&Said> {
+fn next_pair(talk: &[Dissected], number: usize) -> Vec<&Dissected> {
     let later = || talk[number + 1..].iter().filter(|next| next.read.stream == talk[number].read.stream);
-    let is_request = |next: &&Said| {
+    let is_request = |next: &&Dissected| {
         next.summary.direction == Direction::Request
             && next.summary.api.is_some_and(|(key, _)| key != FETCH_SNAPSHOT_REQUEST.key)
     };

@@ -10,7 +10,9 @@ use kraft::dissect::{Pass, Pdu, Summary, dissect};
 use kraft::dump;
 use kraft::schema::{Direction, header};
 
-use crate::support::conversation::{Conversation, Said, as_sent, conversation, look, pdus_of, remembering_nothing_of};
+use crate::support::conversation::{
+    Conversation, Dissected, as_sent, conversation, look, pdus_of, remembering_nothing_of,
+};
 use crate::support::corpus::{captures, name};
 use crate::support::damage::damaged;
 use crate::support::random::Random;
@@ -35,7 +37,7 @@ const ROUNDS: u32 = 30_000;
 #[test]
 fn every_pdu_of_every_capture_gives_a_sound_tape() {
     for capture in captures() {
-        for Said { read, tape, .. } in pdus_of(&capture) {
+        for Dissected { read, tape, .. } in pdus_of(&capture) {
             sound(&as_sent(read), tape);
         }
     }
@@ -47,11 +49,11 @@ fn decoding_a_message_again_gives_the_same_tape() {
         let Conversation { talk, mut memory } = conversation(&capture);
         let mut anew = remembering_nothing_of(talk.iter().map(|said| &said.read));
         let mut tape = Tape::new();
-        for Said { read, tape: later, .. } in &talk {
+        for Dissected { read, tape: later, .. } in &talk {
             look(read, Pass::First, &mut anew, &mut tape);
             assert_eq!(tape.events(), later.events(), "{} frame {}, first look", name(&capture), read.frame);
         }
-        for Said { read, tape: before, summary } in talk.iter().rev() {
+        for Dissected { read, tape: before, summary } in talk.iter().rev() {
             look(read, Pass::Again(summary.id), &mut memory, &mut tape);
             assert_eq!(tape.events(), before.events(), "{} frame {}, backwards", name(&capture), read.frame);
         }
@@ -88,7 +90,7 @@ fn a_truncated_message_gives_the_beginning_of_its_tape() {
 #[test]
 fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
     let mut random = Random::new();
-    let originals: Vec<&Said> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
+    let originals: Vec<&Dissected> = captures().iter().flat_map(|capture| pdus_of(capture)).collect();
     for _ in 0..ROUNDS {
         let said = &originals[random.below(originals.len())];
         let (bytes, length) = damaged(&said.read.bytes, &said.tape, &mut random);

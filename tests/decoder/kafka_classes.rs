@@ -15,7 +15,7 @@ use kraft::bytes::tape::Event;
 use kraft::schema::{APIS, Direction, METADATA_RECORDS, Versions};
 use serde_json::Value;
 
-use crate::support::conversation::{Said, conversation, pdus_of};
+use crate::support::conversation::{Dissected, conversation, pdus_of};
 use crate::support::fuzz::{pdu, sound::is_shown};
 use crate::support::kafka_json;
 use crate::support::rows::rows;
@@ -85,7 +85,7 @@ fn file(set: &str, extension: &str) -> PathBuf {
 }
 
 /// Holds a message against what Kafka says of it.
-fn compare(told: &Value, said: &Said) -> Result<(), String> {
+fn compare(told: &Value, said: &Dissected) -> Result<(), String> {
     let is_request = said.summary.direction == Direction::Request;
     let (key, version) = said.summary.api.ok_or("it is not known what it is")?;
     if (&told["apiKey"], &told["version"]) != (&key.into(), &version.into()) {
@@ -115,7 +115,7 @@ fn every_message_with_any_bit_changed_gives_a_sound_tape() {
 
 /// Damages all messages at every byte, which is cut off, and changed by each of the masks that its place gives.
 fn damage_all(masks: fn(usize) -> Vec<u8>) {
-    let talk: Vec<&Said> = SETS.iter().flat_map(|set| pdus_of(&file(set, "pcap"))).collect();
+    let talk: Vec<&Dissected> = SETS.iter().flat_map(|set| pdus_of(&file(set, "pcap"))).collect();
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let copies: usize = thread::scope(|scope| {
         let share = |thread| talk.iter().skip(thread).step_by(threads);
@@ -127,7 +127,7 @@ fn damage_all(masks: fn(usize) -> Vec<u8>) {
 }
 
 /// Cuts and changes a message, as if only it and the header of its request had been captured; gives the number of copies.
-fn damage(said: &Said, masks: fn(usize) -> Vec<u8>) -> usize {
+fn damage(said: &Dissected, masks: fn(usize) -> Vec<u8>) -> usize {
     let bytes = &said.read.bytes;
     let (key, version) = said.summary.api.expect("it is known what it is");
     let flags = if said.summary.direction == Direction::Response { pdu::RESPONSE } else { 0 };

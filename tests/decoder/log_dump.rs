@@ -20,7 +20,7 @@ use kraft::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_R
 use kraft::schema::{Message, metadata_record};
 use serde_json::Value;
 
-use crate::support::conversation::{Said, pdus_of};
+use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::kafka_json;
 use crate::support::rows::{Is, Row, rows};
 
@@ -267,8 +267,8 @@ impl Part {
 }
 
 /// The messages of a capture that hold records, each with whether they are of a log.
-fn with_records(name: &str) -> Vec<(bool, &'static Said)> {
-    let holds = |said: &'static Said| {
+fn with_records(name: &str) -> Vec<(bool, &'static Dissected)> {
+    let holds = |said: &'static Dissected| {
         let body = said.summary.body?.id;
         let is = |message: &Message| message.id == body;
         let is_of_log = is(&FETCH_RESPONSE) || is(&FETCH_SNAPSHOT_RESPONSE);

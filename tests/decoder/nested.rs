@@ -31,13 +31,13 @@ struct Talk {
 }
 
 /// What was made of a PDU: its rows by path, its Info line, its dump.
-struct Said {
+struct Dissected {
     rows: Vec<(String, Is)>,
     info: String,
     dump: String,
 }
 
-impl Said {
+impl Dissected {
     fn find(&self, path: &str) -> Option<&Is> {
         self.rows.iter().find(|(of, _)| of.ends_with(path)).map(|(_, is)| is)
     }
@@ -49,7 +49,7 @@ impl Talk {
         Talk { connection: memory.conversations.connect(), memory, frame: 0 }
     }
 
-    fn say(&mut self, sender: Side, captured: &[u8]) -> Said {
+    fn say(&mut self, sender: Side, captured: &[u8]) -> Dissected {
         self.frame += 1;
         let pdu = pdu(captured, self.connection, sender, self.frame);
         let mut tape = Tape::new();
@@ -61,7 +61,7 @@ impl Talk {
         again.write_info(captured, &tape, &mut info);
         dump::tree(&pdu, &tape, &again, &mut dump);
         let rows = rows(&tape, captured).into_iter().map(|row| (row.path, row.is)).collect();
-        Said { rows, info, dump }
+        Dissected { rows, info, dump }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Compares the state of the quorum at the end of a recording with its messages.
 
-use kraft::diagnosis::register::quorum::Role;
+use kraft::diagnosis::state::quorum::Role;
 
 use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{captures, name};
@@ -12,11 +12,11 @@ type Node = (i32, Role, Option<i64>, Option<i64>);
 fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
     let path = captures().into_iter().find(|path| name(path) == capture).expect("the capture is there");
     let Conversation { memory, .. } = conversation(&path);
-    let quorums = &memory.register.quorums;
+    let quorums = &memory.state.quorums;
     let cluster = quorums.only().expect("there is one cluster");
-    assert_eq!(memory.register.bytes(cluster).len(), 22, "{capture} names its cluster");
+    assert_eq!(memory.state.bytes(cluster).len(), 22, "{capture} names its cluster");
     let quorum = quorums.of(cluster).expect("it is known");
-    let node = |(id, node): (i32, &kraft::diagnosis::register::quorum::Node)| {
+    let node = |(id, node): (i32, &kraft::diagnosis::state::quorum::Node)| {
         (id, quorums.role(cluster, id), node.end, node.lag())
     };
     let mut nodes: Vec<Node> = quorums.nodes(cluster).map(node).collect();

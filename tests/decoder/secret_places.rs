@@ -317,7 +317,7 @@ fn items(tape: &Tape, pdu: &[u8], memory: &Memory, out: &mut String) {
             Event::Open { field, at, len, .. } => {
                 let here = *bytes.last().expect("the PDU is open");
                 let view = View::new(node(&tape.events()[i..]), here, field.message);
-                if !summary::records::write_item(field, &view, &memory.register, out) {
+                if !summary::records::write_item(field, &view, &memory.state, out) {
                     summary::write_label(field, &view, None, out);
                 }
                 out.push('\n');

@@ -13,7 +13,7 @@ use kraft::bytes::tape::Event;
 use kraft::schema::Direction;
 use serde_json::Value;
 
-use crate::support::conversation::{Said, pdus_of};
+use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::reader::Framing;
 use crate::support::rows::{Is, Row, rows};
@@ -120,8 +120,8 @@ fn requests_and_responses_know_each_other() {
 /// A PDU as its sidecar has it, the same PDU dissected, and all PDUs of its capture.
 struct Case<'a> {
     want: &'a Value,
-    said: &'a Said,
-    talk: &'a [Said],
+    said: &'a Dissected,
+    talk: &'a [Dissected],
 }
 
 /// Holds `check` against every PDU of every sidecar, and reports all that does not hold.
@@ -157,7 +157,7 @@ fn sidecar(capture: &Path) -> Option<Value> {
     Some(serde_json::from_slice(&text).unwrap_or_else(|error| panic!("{}: {error}", capture.display())))
 }
 
-fn is_place(want: &Value, said: &Said) -> bool {
+fn is_place(want: &Value, said: &Dissected) -> bool {
     let read = &said.read;
     want["stream"] == read.stream
         && want["stream_offset"] == read.stream_offset
@@ -165,8 +165,8 @@ fn is_place(want: &Value, said: &Said) -> bool {
 }
 
 /// A PDU is not there for the reader if the capture has not all of it, or if it comes after one with a wrong size.
-fn may_be_missing(want: &Value, talk: &[Said]) -> bool {
-    let is_before = |said: &&Said| {
+fn may_be_missing(want: &Value, talk: &[Dissected]) -> bool {
+    let is_before = |said: &&Dissected| {
         want["stream"] == said.read.stream
             && want["srcport"] == said.read.source.port()
             && want["stream_offset"].as_u64() > Some(said.read.stream_offset)
@@ -182,7 +182,7 @@ struct Wanted {
 
 /// Whether a row can be decoded: its own bytes are captured, and the version of its message is known. A struct has no byte of
 /// its own, so none begins where the bytes end.
-fn is_due(want: &Wanted, said: &Said) -> bool {
+fn is_due(want: &Wanted, said: &Dissected) -> bool {
     let Row { at, len, prefix, ref is, .. } = want.row;
     let own = match is {
         Is::Struct => 1,
@@ -193,7 +193,7 @@ fn is_due(want: &Wanted, said: &Said) -> bool {
 }
 
 /// The rows of a sidecar: of the headers, and of the body if its API has a schema here.
-fn wanted_rows(want: &Value, said: &Said) -> Vec<Wanted> {
+fn wanted_rows(want: &Value, said: &Dissected) -> Vec<Wanted> {
     let is_header =
         |path: &str| path == "Size" || path.starts_with("RequestHeader") || path.starts_with("ResponseHeader");
     let rows = array(&want["fields"]).iter().filter(|row| said.summary.body.is_some() || is_header(text(&row[0])));
@@ -202,7 +202,7 @@ fn wanted_rows(want: &Value, said: &Said) -> Vec<Wanted> {
 }
 
 /// What the capture cuts off reaches as far as the capture does.
-fn as_captured(mut wanted: Wanted, said: &Said) -> Wanted {
+fn as_captured(mut wanted: Wanted, said: &Dissected) -> Wanted {
     let captured = said.read.bytes.len() as u32;
     if matches!(wanted.row.is, Is::Array(_) | Is::Tags(_) | Is::Struct) && wanted.row.at + wanted.row.len > captured {
         (wanted.row.len, wanted.is_whole) = (0, false);
@@ -251,7 +251,7 @@ fn tagged_field(row: &Value) -> Vec<Wanted> {
     vec![part("", at, number(&row[3]), Is::Struct), tag, size, data]
 }
 
-fn decoded_rows(said: &Said) -> Vec<Row> {
+fn decoded_rows(said: &Dissected) -> Vec<Row> {
     rows(&said.tape, &said.read.bytes).into_iter().filter(|row| !row.path.ends_with("Undecoded")).collect()
 }
 
@@ -276,7 +276,7 @@ fn severity(want: &Value) -> Option<&str> {
 }
 
 /// Where the things are that Kafka rejects.
-fn errors(said: &Said) -> Vec<u32> {
+fn errors(said: &Dissected) -> Vec<u32> {
     let error = |event: &Event| match event {
         Event::Note { at, fault, .. } if fault.rule().severity == Severity::Error => Some(*at),
         _ => None,
@@ -285,7 +285,7 @@ fn errors(said: &Said) -> Vec<u32> {
 }
 
 /// Kafka rejects a version that it does not know. Here it may just be newer than the schema, which is worth a warning.
-fn is_unknown_version(said: &Said) -> bool {
+fn is_unknown_version(said: &Dissected) -> bool {
     let is_so = |event: &Event| matches!(event, Event::Note { fault: Fault::UnknownVersion { .. }, .. });
     said.tape.events().iter().any(is_so)
 }

@@ -219,7 +219,7 @@ fn reassembled_snapshots_have_their_own_buffer() {
 type Known = (BTreeMap<String, (i16, PduId)>, BTreeMap<i32, (i64, PduId)>);
 
 fn known(memory: &Memory, connection: ConnectionId) -> Known {
-    let register = &memory.register;
+    let register = &memory.state;
     let cluster = register.cluster_of(connection).unwrap_or_else(|| register.text(b""));
     let Some(log) = register.log(cluster) else { return Known::default() };
     let name = |text| String::from_utf8(register.bytes(text).to_vec()).expect("a feature is text");
@@ -328,8 +328,8 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
                 "REGISTER_BROKER_RECORD" => drop(told.1.insert(number("brokerId"), number("brokerEpoch"))),
                 "TOPIC_RECORD" => {
                     let id = BASE64URL_NOPAD.decode(text("topicId").as_bytes()).expect("an id");
-                    let known = memory.register.topics.name(id.try_into().expect("16 bytes")).expect("a known topic");
-                    assert_eq!(&*memory.register.bytes(known.0), text("name").as_bytes());
+                    let known = memory.state.topics.name(id.try_into().expect("16 bytes")).expect("a known topic");
+                    assert_eq!(&*memory.state.bytes(known.0), text("name").as_bytes());
                     told_topics += 1;
                 }
                 _ => {}

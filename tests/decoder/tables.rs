@@ -7,7 +7,7 @@ use kafka_protocol::messages::{FetchRequest, ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kraft::bytes::pdu::PduId;
 use kraft::conversation::recognize::Side;
-use kraft::diagnosis::register::journal::Change;
+use kraft::diagnosis::state::journal::Change;
 use kraft::memory::Memory;
 use kraft::tables::rows::Cell;
 use kraft::tables::{ALL, Item, Tables};
@@ -226,8 +226,8 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
 fn the_story_says_in_its_last_row_how_many_changes_are_missing() {
     let mut memory = Memory::new();
     for node in 0.. {
-        memory.register.journal.note(PduId(node as u32), Some(Change::Fetches { node, offset: 0 }));
-        if memory.register.journal.missing() == 3 {
+        memory.state.journal.note(PduId(node as u32), Some(Change::Fetches { node, offset: 0 }));
+        if memory.state.journal.missing() == 3 {
             break;
         }
     }

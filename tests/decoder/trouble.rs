@@ -9,7 +9,7 @@ use kraft::bytes::rule::Severity;
 use kraft::schema::Direction;
 use serde_json::Value;
 
-use crate::support::conversation::{Conversation, Said, conversation};
+use crate::support::conversation::{Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, files, is_capture, name};
 use crate::support::told::{Told, of_connection, told};
 
@@ -504,7 +504,7 @@ fn words<'a>(line: &'a str, pattern: &str) -> Option<Vec<&'a str>> {
     words.iter().all(|word| !word.contains(' ')).then_some(words)
 }
 
-fn info(said: &Said) -> String {
+fn info(said: &Dissected) -> String {
     let mut info = String::new();
     said.summary.write_info(&said.read.bytes, &said.tape, &mut info);
     info
@@ -545,8 +545,8 @@ fn refusals(log: &Value) -> impl Iterator<Item = (Value, String)> {
 }
 
 /// The response to a registration: to the port of its broker, with its correlation id behind the size prefix.
-fn answer<'a>(talk: &'a Conversation, registration: &Value) -> &'a Said {
-    let is_it = |said: &&Said| {
+fn answer<'a>(talk: &'a Conversation, registration: &Value) -> &'a Dissected {
+    let is_it = |said: &&Dissected| {
         let id = said.read.bytes.get(4..8).and_then(|id| Some(i32::from_be_bytes(*id.first_chunk()?)));
         said.summary.direction == Direction::Response
             && registration["client_port"] == said.read.destination.port()

@@ -12,7 +12,7 @@ use kraft::schema::Direction;
 use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
-use crate::support::conversation::{Said, pdus_of};
+use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::damage::damaged;
 use crate::support::random::Random;
 use crate::support::tshark::tshark;
@@ -25,12 +25,12 @@ const OF_ONE_FILE: usize = 500;
 const ABORT: [&str; 3] = ["env", "WIRESHARK_ABORT_ON_DISSECTOR_BUG=1", "WIRESHARK_ABORT_ON_TOO_MANY_ITEMS=1"];
 
 /// A request, its answer, and which of them is damaged.
-type Exchange<'a> = (&'a Said, Option<&'a Said>, Direction);
+type Exchange<'a> = (&'a Dissected, Option<&'a Dissected>, Direction);
 
 #[test]
 fn mutated_captures_of_every_codec_are_no_bug_of_a_dissector() {
     let mutated = env::var("KRAFT_MUTATED").map_or(MUTATED, |count| count.parse().expect("a number"));
-    let talks: Vec<&[Said]> = captures().iter().map(|capture| pdus_of(capture)).collect();
+    let talks: Vec<&[Dissected]> = captures().iter().map(|capture| pdus_of(capture)).collect();
     let mut random = Random::new();
     for codec in 0..=4 {
         let exchanges: Vec<Exchange> = talks.iter().flat_map(|talk| exchanges(talk, codec)).collect();
@@ -60,8 +60,8 @@ fn captures() -> Vec<PathBuf> {
 }
 
 /// The exchanges of which one message has batches of a codec.
-fn exchanges(talk: &[Said], codec: i64) -> Vec<Exchange<'_>> {
-    let has = |said: &Said| {
+fn exchanges(talk: &[Dissected], codec: i64) -> Vec<Exchange<'_>> {
+    let has = |said: &Dissected| {
         said.tape.events().iter().any(|event| {
             matches!(event, Event::Leaf { field, value: Value::Int(of), .. } if *of == codec && CODEC_OF.contains(field))
         })

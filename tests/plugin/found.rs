@@ -248,7 +248,7 @@ fn assert_is_said_at_the_length(pdml: &str) {
 }
 
 #[test]
-fn bytes_without_framing_are_shown_until_a_segment_begins_with_a_message() {
+fn stray_bytes_are_shown_until_the_next_message() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, CONTROLLER);
     // By its port alone, a connection that begins so would be left to others.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::support::capture_writer::{CaptureWriter, End};
-use crate::support::conversation::{Said, pdus_of};
+use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::instructions::has_valgrind;
 use crate::support::tshark::{statistics, tshark};
@@ -71,13 +71,13 @@ fn is_ours(record: &str) -> bool {
 }
 
 /// A request and its response, as they were sent.
-type Exchange = [&'static Said; 2];
+type Exchange = [&'static Dissected; 2];
 
 /// For each API the exchange with the most items that are not too many, or else the one with the fewest.
 fn exchanges() -> Vec<Exchange> {
     let mut found: BTreeMap<i16, (usize, Exchange)> = BTreeMap::new();
     for capture in captures() {
-        let mut talk: BTreeMap<_, &Said> = BTreeMap::new();
+        let mut talk: BTreeMap<_, &Dissected> = BTreeMap::new();
         for said in pdus_of(&capture) {
             let asked = said.summary.request.and_then(|request| talk.remove(&request));
             match (asked, said.summary.api) {
@@ -99,7 +99,7 @@ fn exchanges() -> Vec<Exchange> {
 }
 
 /// Items of a message in the tree, roughly.
-fn items(said: &Said) -> usize {
+fn items(said: &Dissected) -> usize {
     let count = |event: &Event| match event {
         Event::Close | Event::Buffer { .. } => 0,
         Event::Leaf { value: Value::Uuid, .. } => 4,

@@ -14,7 +14,7 @@ use kraft::memory::Memory;
 use kraft::schema::values::Names;
 use kraft::schema::{self, Class, Direction, Field, Kind, Style};
 
-use crate::support::conversation::{Conversation, Said, conversation};
+use crate::support::conversation::{Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, in_parallel, most_of, name, some_of};
 use crate::support::pdml::{self, Item};
 use crate::support::tshark::tshark;
@@ -115,7 +115,7 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
 
 /// What a PDU should be shown with.
 struct Drawing<'a> {
-    said: &'a Said,
+    said: &'a Dissected,
     memory: &'a Memory,
     findings: FindingsOfPdu<'a>,
     /// For each open node, the bytes that offsets are in.
@@ -127,7 +127,7 @@ struct Drawing<'a> {
 
 impl<'a> Drawing<'a> {
     /// The items that a PDU should be shown with, generated ones and expert items included.
-    fn items(said: &'a Said, memory: &'a Memory) -> Vec<Item> {
+    fn items(said: &'a Dissected, memory: &'a Memory) -> Vec<Item> {
         let findings = said.summary.id.map(|id| memory.findings_of(id)).unwrap_or_default();
         let mut drawing =
             Drawing { said, memory, findings, open: vec![&said.read.bytes], unpacked: None, items: Vec::new() };
@@ -231,7 +231,7 @@ impl<'a> Drawing<'a> {
         if field.names != Names::TopicIds {
             return;
         }
-        let register = &self.memory.register;
+        let register = &self.memory.state;
         match register.topics.name(id) {
             Some((name, seen)) => {
                 let name = String::from_utf8_lossy(&register.bytes(name)).into_owned();
@@ -294,7 +294,7 @@ fn link(finding: &Finding, memory: &Memory) -> Option<Item> {
 }
 
 /// What is not in the bytes of the PDU.
-fn generated(said: &Said, memory: &Memory) -> Vec<Item> {
+fn generated(said: &Dissected, memory: &Memory) -> Vec<Item> {
     let summary = &said.summary;
     let mut items = Vec::new();
     if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {

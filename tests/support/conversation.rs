@@ -22,13 +22,13 @@ pub const PORTS: [u16; 5] = [9093, 9094, 9095, 19092, 19093];
 /// What a capture holds.
 pub struct Conversation {
     /// All PDUs in the order of delivery, as a later look shows them: requests know their answers.
-    pub talk: Vec<Said>,
+    pub talk: Vec<Dissected>,
     /// What is remembered of them.
     pub memory: Memory,
 }
 
 /// One PDU of a capture, dissected.
-pub struct Said {
+pub struct Dissected {
     /// The PDU as it was read.
     pub read: reader::Pdu,
     /// What it consists of.
@@ -38,8 +38,8 @@ pub struct Said {
 }
 
 /// The PDUs of a capture file. It is dissected once, and all tests share the result.
-pub fn pdus_of(path: &Path) -> &'static [Said] {
-    static KNOWN: Mutex<BTreeMap<PathBuf, &OnceLock<Vec<Said>>>> = Mutex::new(BTreeMap::new());
+pub fn pdus_of(path: &Path) -> &'static [Dissected] {
+    static KNOWN: Mutex<BTreeMap<PathBuf, &OnceLock<Vec<Dissected>>>> = Mutex::new(BTreeMap::new());
     let known = || KNOWN.lock().expect("nothing panics while it is locked");
     let pdus = *known().entry(path.to_owned()).or_insert_with(|| Box::leak(Box::default()));
     pdus.get_or_init(|| conversation(path).talk)
@@ -64,7 +64,7 @@ pub fn conversation(path: &Path) -> Conversation {
     for (read, first) in iter::zip(pdus, firsts) {
         let mut tape = Tape::new();
         let summary = look(&read, Pass::Again(first.id), memory, &mut tape);
-        conversation.talk.push(Said { read, tape, summary });
+        conversation.talk.push(Dissected { read, tape, summary });
     }
     conversation
 }

@@ -11,10 +11,10 @@ use kraft::conversation::framing::Segment;
 use kraft::conversation::pairing::{ConnectionId, Sighting};
 use kraft::conversation::recognize::Side;
 use kraft::conversation::transport::{TcpFrame, seen};
-use kraft::diagnosis::register::broker::Address;
+use kraft::diagnosis::state::broker::Address;
 use kraft::dissect::{Pass, Pdu, Summary, dissect};
 use kraft::memory::Memory;
-use kraft::tables::Seen;
+use kraft::tables::CountedPdu;
 
 use super::told::{Told, told};
 
@@ -36,7 +36,7 @@ pub struct Talk {
     /// What is remembered of it.
     pub memory: Memory,
     /// All messages so far.
-    pub said: Vec<Said>,
+    pub said: Vec<Dissected>,
     /// What clients call themselves from now on.
     pub client: &'static str,
     lines: Vec<Connection>,
@@ -57,7 +57,7 @@ struct Connection {
 }
 
 /// One message, as it was dissected at first.
-pub struct Said {
+pub struct Dissected {
     /// The bytes that were captured.
     pub bytes: Vec<u8>,
     /// What they consist of.
@@ -122,7 +122,7 @@ impl Talk {
     }
 
     /// The last message.
-    pub fn last(&self) -> &Said {
+    pub fn last(&self) -> &Dissected {
         &self.said[self.said.len() - 1]
     }
 
@@ -201,21 +201,27 @@ impl Talk {
     }
 
     /// What is said of a message: of its bytes, and by its rules.
-    pub fn told(&self, said: &Said) -> Vec<Told> {
+    pub fn told(&self, said: &Dissected) -> Vec<Told> {
         let id = said.summary.id.expect("every message is recorded");
         said.tape.events().iter().filter_map(of_the_bytes).chain(told(&self.memory, id)).collect()
     }
 
     /// A message as tables take it.
-    pub fn seen(&self, said: &Said) -> Seen {
+    pub fn seen(&self, said: &Dissected) -> CountedPdu {
         let since_start_ns = said.about.sighting.time_ns - BEGINNING_NS;
-        Seen::of(&said.summary, &Pdu { captured: &said.bytes, ..said.about }, &said.tape, &self.memory, since_start_ns)
-            .expect("every message is recorded")
+        CountedPdu::of(
+            &said.summary,
+            &Pdu { captured: &said.bytes, ..said.about },
+            &said.tape,
+            &self.memory,
+            since_start_ns,
+        )
+        .expect("every message is recorded")
     }
 
     /// Looks again at the message at this place.
     pub fn look_again(&mut self, index: usize) -> Tape {
-        let (Said { bytes, summary, about, .. }, mut tape) = (&self.said[index], Tape::new());
+        let (Dissected { bytes, summary, about, .. }, mut tape) = (&self.said[index], Tape::new());
         dissect(&Pdu { captured: bytes, ..*about }, Pass::Again(summary.id), &mut self.memory, &mut tape);
         tape
     }
@@ -257,7 +263,7 @@ impl Talk {
         let about = Pdu { length: about.length.max(bytes.len() as u32), ..about };
         let mut tape = Tape::new();
         let summary = dissect(&Pdu { captured: &bytes, ..about }, Pass::First, &mut self.memory, &mut tape);
-        self.said.push(Said { bytes, tape, summary, about });
+        self.said.push(Dissected { bytes, tape, summary, about });
     }
 }
 

@@ -6,8 +6,8 @@ use crate::bytes::rule::Group::Response;
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Error;
 use crate::diagnosis::case::{Case, Check, Report};
-use crate::diagnosis::register::text::Text;
-use crate::diagnosis::register::topics::Target;
+use crate::diagnosis::state::text::Text;
+use crate::diagnosis::state::topics::Target;
 use crate::schema;
 use crate::schema::messages::*;
 use crate::schema::values::code;
@@ -84,7 +84,7 @@ fn missing(case: &Case, refusal: &Refusal) -> (String, &'static str) {
 
 /// The SASL user, or else the client id.
 pub fn user_or_client(case: &Case) -> String {
-    match (case.user(case.register), case.client_id(case.register)) {
+    match (case.user(case.state), case.client_id(case.state)) {
         (Some(user), _) => format!("User {}", case.name(user)),
         (None, Some(client)) => format!("Client {}", case.name(client)),
         (None, None) => "A client".to_owned(),

@@ -6,12 +6,12 @@ use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::Warn;
 use crate::bytes::tape::{Place, View};
-use crate::conversation::transport::{ClientTrouble, Series};
+use crate::conversation::transport::{ClientTrouble, TcpSeries};
 use crate::diagnosis::case::{Case, Check, Facts, Report, Rules};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::Suspicions;
-use crate::diagnosis::register::client::Search;
-use crate::diagnosis::register::machine::Machine;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::Suspicions;
+use crate::diagnosis::state::client::Search;
+use crate::diagnosis::state::machine::Machine;
 use crate::diagnosis::wording::Located;
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
 
@@ -37,14 +37,14 @@ const WRONG_NS: i64 = 1_000_000_000;
 /// If clients work with other brokers, the address is likely right: the broker may be restarting.
 const DOWN_NS: i64 = 11_000_000_000;
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    let all: Vec<(i32, Machine)> = brokers(&facts.message, register).collect();
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
+    let all: Vec<(i32, Machine)> = brokers(&facts.message, state).collect();
     for (id, machine) in all {
-        let name = register.bytes(machine.host);
-        register.advertised.learn(id, machine, &name);
+        let name = state.bytes(machine.host);
+        state.advertised.learn(id, machine, &name);
     }
     let now_ns = facts.sighting.time_ns;
-    if let Some(client) = name(facts, register).and_then(|name| register.clients.get_mut(name)) {
+    if let Some(client) = name(facts, state).and_then(|name| state.clients.get_mut(name)) {
         let known = client.search.filter(|search| now_ns - search.last_ns <= PAUSE_NS && facts.refusals.is_empty());
         let (since_ns, count) = known.map_or((now_ns, 0), |search| (search.since_ns, search.count));
         client.search = Some(Search { since_ns, last_ns: now_ns, count: count + 1 });
@@ -59,7 +59,7 @@ const PAUSE_NS: i64 = 10_000_000_000;
 
 /// A client that cannot resolve the name of a broker never connects to it. It only asks again and again where the brokers are.
 fn never_connects(case: &Case, report: &mut Report) {
-    let Some(client) = client(case).filter(|_| case.refusals.is_empty() && !case.register.advertised.is_refused) else {
+    let Some(client) = client(case).filter(|_| case.refusals.is_empty() && !case.state.advertised.is_refused) else {
         return;
     };
     let Some(search) = client.search.filter(|search| search.count + 1 >= SEARCHES && client.topic.is_some()) else {
@@ -70,10 +70,10 @@ fn never_connects(case: &Case, report: &mut Report) {
     if lasts_ns < SEARCHES_NS || case.sighting.time_ns - search.last_ns > PAUSE_NS || is_at_work() {
         return;
     }
-    if let Some((id, machine)) = brokers(&case.message, case.register).next() {
+    if let Some((id, machine)) = brokers(&case.message, case.state).next() {
         let (client, address) = (shown(case), case.locate(machine));
         let cause = format!("{client} does not connect to {address}, which broker {id} advertises");
-        let remedy = match case.register.advertised.is_unknown(&case.register.bytes(machine.host)) {
+        let remedy = match case.state.advertised.is_unknown(&case.state.bytes(machine.host)) {
             true => "The name server does not know this name: check advertised.listeners of the brokers",
             false => "Can it resolve this name? Else check advertised.listeners of the brokers",
         };
@@ -82,24 +82,24 @@ fn never_connects(case: &Case, report: &mut Report) {
 }
 
 /// The brokers in a Metadata response, with their addresses.
-fn brokers<'a>(message: &View<'a>, register: &'a Register) -> impl Iterator<Item = (i32, Machine)> + 'a {
+fn brokers<'a>(message: &View<'a>, state: &'a State) -> impl Iterator<Item = (i32, Machine)> + 'a {
     const BROKERS: u16 = METADATA.ord("Brokers");
     const ID: u16 = METADATA.ord("Brokers.Broker.NodeId");
     const HOST: u16 = METADATA.ord("Brokers.Broker.Host");
     const PORT: u16 = METADATA.ord("Brokers.Broker.Port");
     message.structs(BROKERS).take(MOST).filter_map(|broker| {
-        let (host, port) = (register.text(broker.text(HOST)?), broker.int(PORT)?.try_into().ok()?);
+        let (host, port) = (state.text(broker.text(HOST)?), broker.int(PORT)?.try_into().ok()?);
         Some((broker.int(ID)?.try_into().ok()?, Machine { host, port }))
     })
 }
 
 /// The broker that advertises the address of the server, if one does.
 pub fn broker(case: &ConnectionCase) -> Option<(Machine, Option<i32>)> {
-    case.register.advertised.find(case.sight.server()?, case.register)
+    case.state.advertised.find(case.sight.server()?, case.state)
 }
 
 /// The rule that applies to failed attempts to connect to an advertised address.
-pub fn rule(series: &Series, case: &ConnectionCase) -> Option<&'static Rule> {
+pub fn rule(series: &TcpSeries, case: &ConnectionCase) -> Option<&'static Rule> {
     let (count, lasts_ns) = series.extent();
     let is_known = series.was_up || case.conversations.is_any_at_work();
     let (rule, patience_ns) = if is_known { (&BROKER_DOWN, DOWN_NS) } else { (&UNREACHABLE, WRONG_NS) };
@@ -109,7 +109,7 @@ pub fn rule(series: &Series, case: &ConnectionCase) -> Option<&'static Rule> {
 /// The cause, and what to do.
 pub fn cause_and_remedy(rule: &'static Rule, trouble: ClientTrouble, case: &ConnectionCase) -> (String, String) {
     let (machine, id) = broker(case).unwrap_or((Machine::UNKNOWN, None));
-    let (server, broker) = (Located(machine, case.register), id.map_or("a broker".into(), |id| format!("broker {id}")));
+    let (server, broker) = (Located(machine, case.state), id.map_or("a broker".into(), |id| format!("broker {id}")));
     let (fails, or) = match trouble {
         ClientTrouble::Refused => ("refuses", ""),
         _ => ("does not answer", ", or is a firewall in between"),

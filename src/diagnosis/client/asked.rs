@@ -2,8 +2,8 @@
 
 use super::name;
 use crate::diagnosis::case::{Facts, Rules};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::Suspicions;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::Suspicions;
 use crate::schema::messages::{
     API_VERSIONS_REQUEST, FIND_COORDINATOR_REQUEST as FIND, INIT_PRODUCER_ID_REQUEST as INIT,
     METADATA_REQUEST as METADATA,
@@ -15,9 +15,9 @@ pub static ASKED: Rules = Rules::of_each(&[API_VERSIONS_REQUEST.id, METADATA.id,
 /// The type of key in FindCoordinator (`FindCoordinatorRequest.CoordinatorType`).
 const GROUP: i64 = 0;
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    let Some(name) = name(facts, register) else { return };
-    let text = |bytes: Option<&[u8]>| bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| register.text(bytes));
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
+    let Some(name) = name(facts, state) else { return };
+    let text = |bytes: Option<&[u8]>| bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| state.text(bytes));
     let message = &facts.message;
     let (mut topic, mut group, mut transaction) = (None, None, None);
     if facts.kind.id == METADATA.id {
@@ -32,7 +32,7 @@ fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
     } else if facts.kind.id == INIT.id {
         transaction = text(message.text(INIT.ord("TransactionalId")));
     }
-    if let Some(client) = register.clients.get_mut(name) {
+    if let Some(client) = state.clients.get_mut(name) {
         client.topic = topic.or(client.topic);
         client.group = group.or(client.group);
         client.transaction = transaction.or(client.transaction);

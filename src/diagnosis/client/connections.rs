@@ -11,11 +11,11 @@ use crate::conversation::offsets::Offsets;
 use crate::conversation::pairing::{Conversations, Waiting};
 use crate::conversation::recognize::Side;
 use crate::conversation::transport::{
-    ClientTrouble, Event, Series, SeriesId, TcpFrame, Transport, Trouble, is_brokers, seen,
+    ClientTrouble, SeriesId, TcpEvent, TcpFrame, TcpSeries, TcpTrouble, Transport, is_brokers, seen,
 };
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::client::MAX_NAME;
-use crate::diagnosis::register::session::Session;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::client::MAX_NAME;
+use crate::diagnosis::state::session::Session;
 use crate::diagnosis::transport::{ConnectionFinding, FailedAttempts};
 use crate::diagnosis::wording::{Named, Wordings};
 use crate::schema;
@@ -76,7 +76,7 @@ pub struct ConnectionCase<'a> {
     /// How long Fetch requests may wait.
     pub offsets: &'a Offsets,
     /// What was learned from them.
-    pub register: &'a Register,
+    pub state: &'a State,
 }
 
 /// After this time without any message, a connection was idle. Load balancers and firewalls wait longer.
@@ -111,44 +111,43 @@ fn oldest(key: i16) -> Option<i16> {
 }
 
 /// The problem of a client that an event shows, if it is one.
-pub fn trouble(event: Event, case: &ConnectionCase) -> Option<ClientTrouble> {
+pub fn trouble(event: TcpEvent, case: &ConnectionCase) -> Option<ClientTrouble> {
     match event {
-        Event::Refused => unreached(ClientTrouble::Refused, case),
-        Event::Asked { again: true } => unreached(ClientTrouble::Unanswered, case),
-        Event::Closed => loses_large(case).or_else(|| ending(case)).or_else(|| used_once(case)),
-        Event::Accepted => lost_request(case).map(|_| ClientTrouble::Dropped),
-        Event::Repeats => {
+        TcpEvent::Refused => unreached(ClientTrouble::Refused, case),
+        TcpEvent::Asked { again: true } => unreached(ClientTrouble::Unanswered, case),
+        TcpEvent::Closed => loses_large(case).or_else(|| ending(case)).or_else(|| used_once(case)),
+        TcpEvent::Accepted => lost_request(case).map(|_| ClientTrouble::Dropped),
+        TcpEvent::Repeats => {
             let waiting =
                 case.conversations.waiting(lost_request(case).filter(|lost| Some(*lost) == case.connection)?)?;
             (case.sight.sighting.time_ns - waiting.asked_ns >= HANGS_NS).then_some(ClientTrouble::Lost)
         }
-        Event::Asked { .. } => None,
+        TcpEvent::Asked { .. } => None,
     }
 }
 
 /// Records what an event says about the way to a server.
 pub fn learn(
-    event: Event,
+    event: TcpEvent,
     sight: &TcpFrame,
     connection: Option<ConnectionId>,
     conversations: &Conversations,
-    register: &mut Register,
+    state: &mut State,
 ) {
     let Some(path @ (_, server)) = sight.path() else { return };
     match event {
         // A large request may get lost because of its size.
-        Event::Repeats if sight.lost[sight.sender as usize] < LARGE => {
+        TcpEvent::Repeats if sight.lost[sight.sender as usize] < LARGE => {
             let waiting = connection.and_then(|connection| conversations.waiting(connection));
-            let waiting =
-                waiting.filter(|waiting| waiting.silence_ns >= IDLE_NS && !register.is_of_node(waiting.request));
+            let waiting = waiting.filter(|waiting| waiting.silence_ns >= IDLE_NS && !state.is_of_node(waiting.request));
             let waiting = waiting.filter(|waiting| sight.sighting.time_ns - waiting.asked_ns >= CUT_NS);
-            register.clients.set_lost(path, connection.zip(waiting.map(|waiting| waiting.request)));
+            state.clients.set_lost(path, connection.zip(waiting.map(|waiting| waiting.request)));
         }
-        Event::Refused | Event::Asked { again: true } => {
-            register.clients.set_lost(path, None);
-            register.advertised.is_refused |= register.advertised.find(server, register).is_some();
+        TcpEvent::Refused | TcpEvent::Asked { again: true } => {
+            state.clients.set_lost(path, None);
+            state.advertised.is_refused |= state.advertised.find(server, state).is_some();
         }
-        Event::Accepted => register.clients.set_lost(path, None),
+        TcpEvent::Accepted => state.clients.set_lost(path, None),
         _ => {}
     }
 }
@@ -157,7 +156,7 @@ pub fn learn(
 fn unreached(trouble: ClientTrouble, case: &ConnectionCase) -> Option<ClientTrouble> {
     const FIRST_EPHEMERAL_PORT: u16 = 32768;
     let port = case.sight.server()?.port();
-    let is_bootstrap = case.register.advertised.is_empty()
+    let is_bootstrap = case.state.advertised.is_empty()
         && !case.conversations.is_any_at_work()
         && is_brokers(port)
         && port < FIRST_EPHEMERAL_PORT;
@@ -166,7 +165,7 @@ fn unreached(trouble: ClientTrouble, case: &ConnectionCase) -> Option<ClientTrou
 
 /// The idle connection on which a request still has not reached the server. If a new one works, something in between has forgotten it.
 fn lost_request(case: &ConnectionCase) -> Option<ConnectionId> {
-    let (connection, request) = case.register.clients.lost(case.sight.path()?)?;
+    let (connection, request) = case.state.clients.lost(case.sight.path()?)?;
     (case.conversations.waiting(connection)?.request == request).then_some(connection)
 }
 
@@ -195,8 +194,8 @@ fn ending(case: &ConnectionCase) -> Option<ClientTrouble> {
         || large_request(case).filter(|_| sight.sender != client && !has_worked).map(|_| ClientTrouble::TooLarge);
     let Some(waiting) = case.conversations.waiting(connection) else { return too_large() };
     // Old clients do not ask for the versions, so nothing is known of their connections.
-    let session = case.register.session(connection);
-    if case.register.is_of_node(waiting.request) || sight.login.is_some() {
+    let session = case.state.session(connection);
+    if case.state.is_of_node(waiting.request) || sight.login.is_some() {
         return None;
     }
     let is_reset = sight.bits & (seen::RST | seen::FIN) == seen::RST;
@@ -262,7 +261,7 @@ pub fn look(
     findings: &mut Vec<ConnectionFinding>,
 ) {
     let Some(series) = transport.series(id).copied() else { return };
-    let Trouble::OfClient(trouble) = series.trouble else { return };
+    let TcpTrouble::OfClient(trouble) = series.trouble else { return };
     let Some((rule, goes_on)) = rule(trouble, &series, transport, case) else { return };
     if transport.mark_reported(id, goes_on) {
         let (cause, remedy) = cause_and_remedy(rule, trouble, &series, case);
@@ -281,7 +280,7 @@ pub fn has_arrived(finding: &ConnectionFinding, conversations: &Conversations) -
 /// The rule that applies to a series, and whether it is the one for a problem that goes on.
 fn rule(
     trouble: ClientTrouble,
-    series: &Series,
+    series: &TcpSeries,
     transport: &Transport,
     case: &ConnectionCase,
 ) -> Option<(&'static Rule, bool)> {
@@ -315,7 +314,7 @@ fn rule(
 fn cause_and_remedy(
     rule: &'static Rule,
     trouble: ClientTrouble,
-    series: &Series,
+    series: &TcpSeries,
     case: &ConnectionCase,
 ) -> (String, String) {
     const KEEP: &str =
@@ -377,7 +376,7 @@ fn cause_and_remedy(
 fn client(case: &ConnectionCase, waiting: Option<Waiting>) -> String {
     let name = case.connection.zip(waiting).and_then(|(connection, waiting)| {
         let name = case.conversations.clients.name(connection, waiting.request)?;
-        Some(case.register.text(beginning(name, MAX_NAME)))
+        Some(case.state.text(beginning(name, MAX_NAME)))
     });
-    name.map_or_else(|| "A client".to_owned(), |name| format!("Client {}", Named(name, case.register)))
+    name.map_or_else(|| "A client".to_owned(), |name| format!("Client {}", Named(name, case.state)))
 }

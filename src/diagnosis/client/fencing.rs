@@ -5,8 +5,8 @@ use crate::bytes::rule::Group::Response;
 use crate::bytes::rule::Severity::Error;
 use crate::bytes::rule::{Rule, Until};
 use crate::diagnosis::case::{Case, Check, Facts, Report, Rules};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::Suspicions;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::Suspicions;
 use crate::schema::messages::{END_TXN_RESPONSE, INIT_PRODUCER_ID_RESPONSE as INIT};
 use crate::schema::values::code;
 
@@ -27,8 +27,8 @@ fn producer_fenced(case: &Case, report: &mut Report) {
     let Some(refusal) = case.refusals.with_code(&CODES).chain(aborted).next() else { return };
     let Some(transaction) = client(case).and_then(|client| client.transaction) else { return };
     let (fenced, id) = (shown(case), case.name(transaction));
-    let producer = case.register.clients.producer(transaction);
-    let other = producer.filter(|producer| Some(producer.client) != name(case, case.register));
+    let producer = case.state.clients.producer(transaction);
+    let other = producer.filter(|producer| Some(producer.client) != name(case, case.state));
     let seen = producer.map(|producer| producer.seen);
     let own = "Give each instance of the application a transactional.id of its own";
     let (cause, remedy) = match (other, producer) {
@@ -51,9 +51,9 @@ fn producer_fenced(case: &Case, report: &mut Report) {
     report.find_once(&cause, refusal.place, seen, &cause, remedy);
 }
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    let Some(name) = name(facts, register).filter(|_| matches!(facts.error, Some((0, _)))) else { return };
-    if let Some(transaction) = register.clients.get(name).and_then(|client| client.transaction) {
-        register.clients.record_transactional_id(transaction, name, facts.id);
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
+    let Some(name) = name(facts, state).filter(|_| matches!(facts.error, Some((0, _)))) else { return };
+    if let Some(transaction) = state.clients.get(name).and_then(|client| client.transaction) {
+        state.clients.record_transactional_id(transaction, name, facts.id);
     }
 }

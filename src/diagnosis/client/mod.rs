@@ -13,8 +13,8 @@ pub mod refusals;
 pub mod topics;
 
 use super::case::{Case, Check, Facts, Rules};
-use super::register::Register;
-use super::register::client::{Client, Name};
+use super::state::State;
+use super::state::client::{Client, ClientKey};
 use super::wording::Named;
 use crate::conversation::pairing::{ConnectionId, Work};
 use crate::schema::messages::*;
@@ -85,13 +85,13 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The client that sends a request or gets a response, if it has said its client id.
-fn name(facts: &Facts, register: &Register) -> Option<Name> {
-    Some((facts.client_id(register)?, facts.client))
+fn name(facts: &Facts, state: &State) -> Option<ClientKey> {
+    Some((facts.client_id(state)?, facts.client))
 }
 
 /// What is known of that client.
 fn client<'a>(case: &Case<'a>) -> Option<&'a Client> {
-    case.register.clients.get(name(case, case.register)?)
+    case.state.clients.get(name(case, case.state)?)
 }
 
 /// What that client does on its last connections.
@@ -103,7 +103,7 @@ fn work<'a>(case: &Case<'a>) -> impl Iterator<Item = (ConnectionId, Work)> + 'a 
 
 /// The client for a text: `orders-app`.
 fn shown(case: &Case) -> String {
-    name(case, case.register).map_or_else(|| "a client".to_owned(), |(name, _)| Named(name, case.register).to_string())
+    name(case, case.state).map_or_else(|| "a client".to_owned(), |(name, _)| Named(name, case.state).to_string())
 }
 
 /// The topic of an error for a text: `topic orders`.

@@ -33,7 +33,7 @@ pub static OLD_MEMBERS: Rules =
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
 fn no_common_version(case: &Case, report: &mut Report) {
     const IDLE_NS: i64 = 5_000_000_000;
-    let offer = case.register.session(case.connection).and_then(|session| session.offer);
+    let offer = case.state.session(case.connection).and_then(|session| session.offer);
     let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else { return };
     let has_stopped = work(case).any(|(connection, work)| {
         let is_idle = case.sighting.time_ns - work.asked_ns >= IDLE_NS && !case.conversations.is_closed(connection);
@@ -50,7 +50,7 @@ fn no_common_version(case: &Case, report: &mut Report) {
 
 fn out_of_range(case: &Case, report: &mut Report) {
     // A broker that copies a partition begins at offset 0, and learns like this where the log begins.
-    let is_broker = || case.client_id(case.register).is_some_and(|name| is_follower(&case.register.bytes(name)));
+    let is_broker = || case.client_id(case.state).is_some_and(|name| is_follower(&case.state.bytes(name)));
     if case.kind.id != FETCH_RESPONSE.id || is_broker() {
         return;
     }

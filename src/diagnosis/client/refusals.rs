@@ -4,9 +4,9 @@
 use smallvec::SmallVec;
 
 use crate::bytes::tape::{Event, Place, Value, View};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::text::Text;
-use crate::diagnosis::register::topics::Target;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::text::Text;
+use crate::diagnosis::state::topics::Target;
 use crate::schema::errors::{ErrorCode, error_codes};
 use crate::schema::subject::{Subject, subject};
 use crate::schema::values::is_ordinary;
@@ -56,13 +56,13 @@ const DEEPEST: usize = 8;
 
 impl<'a> Refusals<'a> {
     /// Reads a response.
-    pub fn read(message: &'static Message, view: &View<'a>, register: &Register) -> Refusals<'a> {
+    pub fn read(message: &'static Message, view: &View<'a>, state: &State) -> Refusals<'a> {
         if !view.refuses() {
             return Refusals::default();
         }
         let errors =
             error_codes(message, view).filter(|error| error.code != 0 && !is_ordinary(message.key, error.code));
-        let errors = errors.take(MOST).map(|error| refusal(&error, view, register)).collect();
+        let errors = errors.take(MOST).map(|error| refusal(&error, view, state)).collect();
         let throttled = schema::throttle_time(message).and_then(|ord| view.find(ord));
         let throttled = throttled.and_then(|time| Some((time.int()?, time.place()))).filter(|(ms, _)| *ms != 0);
         Refusals { errors, throttled }
@@ -79,7 +79,7 @@ impl<'a> Refusals<'a> {
     }
 
     /// The topics and partitions that the response names without an error. There are none if not all errors were read.
-    pub fn served(&self, message: &Message, response: &View, register: &Register) -> Vec<Target> {
+    pub fn served(&self, message: &Message, response: &View, state: &State) -> Vec<Target> {
         if self.errors.len() == MOST {
             return Vec::new();
         }
@@ -89,7 +89,7 @@ impl<'a> Refusals<'a> {
         let leaves = response.events().iter().filter(is_own).filter_map(|event| leaf(event, response.pdu()));
         let named = leaves.filter_map(|(field, value, bytes)| match subject(field)? {
             Subject::Topic => {
-                topic = topic_name(value, bytes, register);
+                topic = topic_name(value, bytes, state);
                 topic.map(Target::topic)
             }
             Subject::Partition => Some(Target { topic: topic?, partition: Some(partition_number(value)?) }),
@@ -104,10 +104,10 @@ impl<'a> Refusals<'a> {
 }
 
 /// The topic that a name or an id stands for.
-fn topic_name(value: Value, bytes: &[u8], register: &Register) -> Option<Text> {
+fn topic_name(value: Value, bytes: &[u8], state: &State) -> Option<Text> {
     match value {
-        Value::Text { .. } => Some(register.text(bytes)),
-        Value::Uuid => Some(register.topics.name(bytes.try_into().ok()?)?.0),
+        Value::Text { .. } => Some(state.text(bytes)),
+        Value::Uuid => Some(state.topics.name(bytes.try_into().ok()?)?.0),
         _ => None,
     }
 }
@@ -117,19 +117,19 @@ fn partition_number(value: Value) -> Option<i32> {
 }
 
 /// An error, with what the structs around it say.
-fn refusal<'a>(error: &ErrorCode, view: &View<'a>, register: &Register) -> Refusal<'a> {
+fn refusal<'a>(error: &ErrorCode, view: &View<'a>, state: &State) -> Refusal<'a> {
     let (events, pdu, ErrorCode { code, place, at, .. }) = (view.events(), view.pdu(), *error);
     let (topic, partition, group, name, resource, message) = Default::default();
     let mut refusal = Refusal { code, place, topic, partition, group, name, resource, message };
     for start in structs_around(events, at) {
         for (field, value, bytes) in values(&events[start..], pdu) {
-            let text = || matches!(value, Value::Text { .. }).then(|| register.text(bytes));
+            let text = || matches!(value, Value::Text { .. }).then(|| state.text(bytes));
             let is_message = field.name.ends_with("ErrorMessage");
             if !is_message {
                 refusal.name = refusal.name.or_else(text);
             }
             match subject(field) {
-                Some(Subject::Topic) if refusal.topic.is_none() => refusal.topic = topic_name(value, bytes, register),
+                Some(Subject::Topic) if refusal.topic.is_none() => refusal.topic = topic_name(value, bytes, state),
                 Some(Subject::Partition) if refusal.partition.is_none() => refusal.partition = partition_number(value),
                 Some(Subject::Group) if refusal.group.is_none() => refusal.group = text(),
                 None if is_message && refusal.message.is_none() && text().is_some() => refusal.message = Some(bytes),

@@ -7,10 +7,10 @@ use crate::bytes::rule::Severity::{Note, Warn};
 use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Place;
 use crate::diagnosis::case::{Case, Check, Facts, Report, Rules};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::Suspicions;
-use crate::diagnosis::register::text::Text;
-use crate::diagnosis::register::topics::Target;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::Suspicions;
+use crate::diagnosis::state::text::Text;
+use crate::diagnosis::state::topics::Target;
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
 use crate::schema::values::code;
 
@@ -43,7 +43,7 @@ const ELECTION_NS: i64 = 5_000_000_000;
 fn topic_missing(case: &Case, report: &mut Report) {
     for (topic, place, seen) in failing(case, MISSES, CREATION_NS) {
         // Kafka Streams creates these itself, when its source topics exist.
-        if [&b"-repartition"[..], b"-changelog"].iter().any(|end| case.register.bytes(topic).ends_with(end)) {
+        if [&b"-repartition"[..], b"-changelog"].iter().any(|end| case.state.bytes(topic).ends_with(end)) {
             continue;
         }
         let (name, client) = (case.name(topic), shown(case));
@@ -72,14 +72,14 @@ fn leaderless(case: &Case, report: &mut Report) {
 fn failing(case: &Case, error: i64, lasts_ns: i64) -> impl Iterator<Item = (Text, Place, PduId)> {
     let errors = case.refusals.errors.iter().filter(move |refusal| refusal.code == error);
     errors.filter(|_| case.kind.id == METADATA.id).filter_map(move |refusal| {
-        let (since_ns, seen) = case.register.topics.failing(refusal.topic?, error)?;
+        let (since_ns, seen) = case.state.topics.failing(refusal.topic?, error)?;
         (case.sighting.time_ns - since_ns >= lasts_ns).then_some((refusal.topic?, refusal.place, seen))
     })
 }
 
 /// Whether a topic is still missing, or still has no leader.
-pub fn is_failing(topic: Text, register: &Register) -> bool {
-    LASTING.iter().any(|error| register.topics.failing(topic, *error).is_some())
+pub fn is_failing(topic: Text, state: &State) -> bool {
+    LASTING.iter().any(|error| state.topics.failing(topic, *error).is_some())
 }
 
 fn leader_moved(case: &Case, report: &mut Report) {
@@ -99,18 +99,18 @@ fn leader_moved(case: &Case, report: &mut Report) {
     }
 }
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
     const TOPICS: u16 = METADATA.ord("Topics");
     const NAME: u16 = METADATA.ord("Topics.Topic.Name");
     let failing = || facts.refusals.with_code(LASTING).filter_map(|refusal| Some((refusal.topic?, refusal.code)));
     for (topic, error) in failing() {
-        register.topics.record_error(topic, error, (facts.sighting.time_ns, facts.id));
+        state.topics.record_error(topic, error, (facts.sighting.time_ns, facts.id));
     }
-    if register.topics.is_any_failing() {
-        let names = facts.message.structs(TOPICS).filter_map(|topic| Some(register.text(topic.text(NAME)?)));
+    if state.topics.is_any_failing() {
+        let names = facts.message.structs(TOPICS).filter_map(|topic| Some(state.text(topic.text(NAME)?)));
         for name in names.collect::<Vec<_>>() {
             let is_over = |error: &&i64| !failing().any(|known| known == (name, **error));
-            LASTING.iter().filter(is_over).for_each(|error| register.topics.recover(name, *error));
+            LASTING.iter().filter(is_over).for_each(|error| state.topics.recover(name, *error));
         }
     }
 }

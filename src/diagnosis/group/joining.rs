@@ -32,7 +32,7 @@ fn instance_id_twice(case: &Case, report: &mut Report) {
         return;
     };
     let Some(instance) = asked.instance else { return };
-    let members = case.register.groups.get(asked.group).map(|group| group.members.iter());
+    let members = case.state.groups.get(asked.group).map(|group| group.members.iter());
     let others = members
         .into_iter()
         .flatten()

@@ -9,12 +9,12 @@ use crate::bytes::text::beginning;
 use crate::conversation::offsets::{HIGH_WATERMARK, Offsets};
 use crate::decode::records::next_offset;
 use crate::diagnosis::case::{Case, Check, Facts, Report, Rules};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::Suspicions;
-use crate::diagnosis::register::client::MAX_NAME;
-use crate::diagnosis::register::group::Position;
-use crate::diagnosis::register::text::Text;
-use crate::diagnosis::register::topics::Target;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::Suspicions;
+use crate::diagnosis::state::client::MAX_NAME;
+use crate::diagnosis::state::group::Position;
+use crate::diagnosis::state::text::Text;
+use crate::diagnosis::state::topics::Target;
 use crate::schema::messages::FETCH_RESPONSE as RESPONSE;
 
 /// Rules for what a member of a group reads.
@@ -42,17 +42,17 @@ pub struct Lag {
 }
 
 /// The partitions in a Fetch response, if a member of a group gets it. `client` is its client id.
-pub fn read(view: &View, response: PduId, client: Option<&[u8]>, offsets: &Offsets, register: &Register) -> Vec<Lag> {
+pub fn read(view: &View, response: PduId, client: Option<&[u8]>, offsets: &Offsets, state: &State) -> Vec<Lag> {
     const TOPICS: u16 = RESPONSE.ord("Responses");
     const NAME: u16 = RESPONSE.ord("Responses.Response.Topic");
     const ID: u16 = RESPONSE.ord("Responses.Response.TopicId");
     const PARTITIONS: u16 = RESPONSE.ord("Responses.Response.Partitions");
     const NUMBER: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex");
     const RECORDS: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.Records");
-    let client = client.map(|name| register.text(beginning(name, MAX_NAME)));
-    let Some(group) = client.and_then(|client| register.groups.of_client(client)) else { return Vec::new() };
+    let client = client.map(|name| state.text(beginning(name, MAX_NAME)));
+    let Some(group) = client.and_then(|client| state.groups.of_client(client)) else { return Vec::new() };
     let name = |topic: &View| {
-        topic.text(NAME).map(|name| register.text(name)).or_else(|| Some(register.topics.name(topic.uuid(ID)?)?.0))
+        topic.text(NAME).map(|name| state.text(name)).or_else(|| Some(state.topics.name(topic.uuid(ID)?)?.0))
     };
     let topics = view.structs(TOPICS).filter_map(|topic| Some((name(&topic)?, topic)));
     let partitions = topics.flat_map(|(name, topic)| topic.structs(PARTITIONS).map(move |partition| (name, partition)));
@@ -76,7 +76,7 @@ impl Lag {
 
 fn behind(case: &Case, report: &mut Report) {
     for lag in case.lags {
-        let known = case.register.groups.get(lag.group).and_then(|group| group.partitions.get(&lag.partition));
+        let known = case.state.groups.get(lag.group).and_then(|group| group.partitions.get(&lag.partition));
         if known.is_some_and(|known| lag.lag >= known.last.lag && known.is_behind(lag.position(case))) {
             let ((topic, number), group) = (lag.partition, case.name(lag.group));
             report.about(Some(Target { topic, partition: number.try_into().ok() }));
@@ -90,8 +90,8 @@ fn behind(case: &Case, report: &mut Report) {
     }
 }
 
-fn learn(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
     for lag in facts.lags {
-        register.groups.read(lag.group, lag.partition, lag.position(facts));
+        state.groups.read(lag.group, lag.partition, lag.position(facts));
     }
 }

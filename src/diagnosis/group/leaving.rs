@@ -7,8 +7,8 @@ use crate::bytes::rule::Severity::Warn;
 use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Place;
 use crate::diagnosis::case::{Case, Check, Report};
-use crate::diagnosis::register::group::Member;
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::group::GroupMember;
+use crate::diagnosis::state::text::Text;
 
 /// Rules for requests.
 pub const ASKED: &[Check] = &[
@@ -34,9 +34,9 @@ const FEWER: &str = "Handle fewer records (Java: max.poll.records), or raise the
 
 fn poll_too_late(case: &Case, report: &mut Report) {
     let Some(request) = Request::read(case.kind, &case.message) else { return };
-    let group = case.register.text(request.group);
+    let group = case.state.text(request.group);
     for (leaving, place) in request.leaving().filter_map(|leaving| Some((leaving, leaving.is_late()?))) {
-        let groups = &case.register.groups;
+        let groups = &case.state.groups;
         let member = groups.member(group, groups.id(leaving.member));
         let client = client(case, member);
         let (who, name) = (consumer(client, case), case.name(group));
@@ -47,16 +47,16 @@ fn poll_too_late(case: &Case, report: &mut Report) {
 }
 
 /// The client id of a member, or else of the client that sends the request.
-fn client(case: &Case, member: Option<&Member>) -> Option<Text> {
-    member.and_then(|member| member.client).or_else(|| case.client_id(case.register))
+fn client(case: &Case, member: Option<&GroupMember>) -> Option<Text> {
+    member.and_then(|member| member.client).or_else(|| case.client_id(case.state))
 }
 
 /// In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
 fn member_in_circle(case: &Case, report: &mut Report) {
     let request = Request::read(case.kind, &case.message).filter(|request| request.wish == MemberRequest::Join);
     let Some((request, client)) = request.zip(client(case, None)) else { return };
-    if case.register.groups.goes_in_circles(client, case.connection) {
-        let group = case.register.text(request.group);
+    if case.state.groups.goes_in_circles(client, case.connection) {
+        let group = case.state.text(request.group);
         let (who, name, limit) = (consumer(Some(client), case), case.name(group), shown(request.limits.poll_ms));
         let cause = format!(
             "{who} leaves group {name} and joins again and again: it likely calls poll() too late for \
@@ -69,7 +69,7 @@ fn member_in_circle(case: &Case, report: &mut Report) {
 /// A member that was removed learns it from its next request. The leader of the group gets a list without it.
 fn member_silent(case: &Case, report: &mut Report) {
     let Some((asked, response)) = answer(case) else { return };
-    let groups = &case.register.groups;
+    let groups = &case.state.groups;
     let mut say = |client: Option<Text>, place, session_ms| {
         let (who, name, limit) = (consumer(client, case), case.name(asked.group), shown(session_ms));
         let cause =

@@ -3,7 +3,7 @@
 use foldhash::HashSet;
 
 use crate::bytes::tape::{Place, View};
-use crate::diagnosis::register::group::{Groups, Limits, MemberId};
+use crate::diagnosis::state::group::{Groups, Limits, MemberId};
 use crate::schema::messages::*;
 use crate::schema::values::{self, status};
 use crate::schema::{self, Message};

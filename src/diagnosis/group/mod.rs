@@ -8,11 +8,11 @@ pub mod message;
 use message::{MemberRequest, REBALANCES, REQUESTS, RESPONSES, Request, Response, TWICE, UNKNOWN};
 
 use super::case::{Case, Facts, Rules};
-use super::register::Register;
-use super::register::broker::Suspicions;
-use super::register::group::{Limits, Member, PendingRequest};
-use super::register::journal::{Change, GroupChange};
-use super::register::text::Text;
+use super::state::State;
+use super::state::broker::Suspicions;
+use super::state::group::{GroupMember, Limits, PendingGroupRequest};
+use super::state::journal::{Change, GroupChange};
+use super::state::text::Text;
 use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_RESPONSE};
 
 /// Rules for the requests of members.
@@ -23,8 +23,8 @@ pub static REMOVED: Rules = Rules::of_each(RESPONSES).checks(leaving::ANSWERED);
 pub static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(joining::ANSWERED).learn(learn_response);
 
 /// A response with the request that it answers.
-fn answer<'a>(case: &Case<'a>) -> Option<(&'a PendingRequest, Response<'a>)> {
-    Some((case.register.groups.asked(case.request?)?, Response::read(case.kind, &case.message)?))
+fn answer<'a>(case: &Case<'a>) -> Option<(&'a PendingGroupRequest, Response<'a>)> {
+    Some((case.state.groups.asked(case.request?)?, Response::read(case.kind, &case.message)?))
 }
 
 /// `Consumer worker-2`.
@@ -37,18 +37,18 @@ fn shown(ms: Option<i64>) -> String {
     ms.map_or_else(String::new, |ms| format!(" ({} s)", ms as f64 / 1e3))
 }
 
-fn learn_request(facts: &Facts, register: &mut Register, _: &Suspicions) {
+fn learn_request(facts: &Facts, state: &mut State, _: &Suspicions) {
     let Some(request) = Request::read(facts.kind, &facts.message) else { return };
-    let client = facts.client_id(register);
-    let (group, instance) = (register.text(request.group), request.instance.map(|instance| register.text(instance)));
+    let client = facts.client_id(state);
+    let (group, instance) = (state.text(request.group), request.instance.map(|instance| state.text(instance)));
     let joins = request.wish == MemberRequest::Join;
     let has_assignors = facts.kind.id == JOIN_GROUP_REQUEST.id;
-    let assignors = has_assignors.then(|| register.text(&request.assignors()));
-    let (time_ns, groups) = (facts.sighting.time_ns, &mut register.groups);
+    let assignors = has_assignors.then(|| state.text(&request.assignors()));
+    let (time_ns, groups) = (facts.sighting.time_ns, &mut state.groups);
     let id = groups.id(request.member);
     let known = groups.member(group, id).copied();
     let was_silent = known.is_some_and(|member| member.is_silent(time_ns));
-    let asked = PendingRequest {
+    let asked = PendingGroupRequest {
         group,
         member: id,
         client,
@@ -78,20 +78,20 @@ fn learn_request(facts: &Facts, register: &mut Register, _: &Suspicions) {
                 None => _ = groups.get_mut(group),
             }
         }
-        MemberRequest::Leave => learn_leaving(&request, &asked, facts, register),
+        MemberRequest::Leave => learn_leaving(&request, &asked, facts, state),
     }
 }
 
-fn member(asked: &PendingRequest, facts: &Facts) -> Member {
-    let PendingRequest { client, instance, limits, .. } = *asked;
+fn member(asked: &PendingGroupRequest, facts: &Facts) -> GroupMember {
+    let PendingGroupRequest { client, instance, limits, .. } = *asked;
     let seen = facts.request.unwrap_or(facts.id);
     let heard_ns = facts.sighting.time_ns;
-    Member { client, instance, limits, seen, since_ns: asked.time_ns, heard_ns }
+    GroupMember { client, instance, limits, seen, since_ns: asked.time_ns, heard_ns }
 }
 
-fn learn_leaving(request: &Request, asked: &PendingRequest, facts: &Facts, register: &mut Register) {
+fn learn_leaving(request: &Request, asked: &PendingGroupRequest, facts: &Facts, state: &mut State) {
     for leaving in request.leaving() {
-        let groups = &mut register.groups;
+        let groups = &mut state.groups;
         let member = groups.id(leaving.member).and_then(|id| groups.leave(asked.group, id));
         let client = member.map_or(asked.client, |member| member.client);
         // The connection of a member that says why it leaves does not matter.
@@ -101,14 +101,14 @@ fn learn_leaving(request: &Request, asked: &PendingRequest, facts: &Facts, regis
             groups.record_leave(client, member.as_ref(), (connection, is_late), facts.sighting.time_ns);
         }
         let change = Change::Group(asked.group, GroupChange::Left(client));
-        register.journal.note(facts.id, (!is_late).then_some(change));
+        state.journal.note(facts.id, (!is_late).then_some(change));
     }
 }
 
-fn learn_response(facts: &Facts, register: &mut Register, _: &Suspicions) {
-    let asked = facts.request.and_then(|request| register.groups.answered(request));
+fn learn_response(facts: &Facts, state: &mut State, _: &Suspicions) {
+    let asked = facts.request.and_then(|request| state.groups.answered(request));
     let Some((asked, response)) = asked.zip(Response::read(facts.kind, &facts.message)) else { return };
-    let (group, now_ns, groups) = (asked.group, facts.sighting.time_ns, &mut register.groups);
+    let (group, now_ns, groups) = (asked.group, facts.sighting.time_ns, &mut state.groups);
     match response.error.0 {
         0 => {}
         REBALANCES => return groups.get_mut(group).into_iter().for_each(|known| known.is_rebalancing = true),
@@ -139,11 +139,11 @@ fn learn_response(facts: &Facts, register: &mut Register, _: &Suspicions) {
     let is_rebalanced = response.generation.is_some_and(|generation| known.record_generation(generation));
     let changes = [(has_joined, GroupChange::Joined(asked.client)), (is_rebalanced, GroupChange::Rebalanced)];
     for (_, change) in changes.into_iter().filter(|(has_happened, _)| *has_happened) {
-        register.journal.note(facts.id, Some(Change::Group(group, change)));
+        state.journal.note(facts.id, Some(Change::Group(group, change)));
     }
 }
 
 /// The limits of a member, from its record or else from its request.
-fn limits(member: Option<&Member>, asked: Limits) -> Limits {
+fn limits(member: Option<&GroupMember>, asked: Limits) -> Limits {
     member.map_or(asked, |member| member.limits)
 }

@@ -10,7 +10,7 @@ pub fn for_duplicates<T: PartialEq + AsRef<[u8]>>(
     values: impl Iterator<Item = (Place, T)> + Clone,
     mut found: impl FnMut(Place, T),
 ) {
-    let mut seen = Seen::default();
+    let mut seen = Fingerprints::default();
     for (i, (place, value)) in values.clone().take(COMPARED).enumerate() {
         if seen.may_repeat(value.as_ref()) && values.clone().take(i).any(|(_, before)| before == value) {
             found(place, value);
@@ -20,9 +20,9 @@ pub fn for_duplicates<T: PartialEq + AsRef<[u8]>>(
 
 /// The 9-bit fingerprints of values, as bits. Values are only compared if an earlier one has the same fingerprint.
 #[derive(Default)]
-pub struct Seen([u64; 8]);
+pub struct Fingerprints([u64; 8]);
 
-impl Seen {
+impl Fingerprints {
     /// Adds a value. Returns whether it may have been added before.
     #[inline]
     pub fn may_repeat(&mut self, value: &[u8]) -> bool {

@@ -1,13 +1,13 @@
 //! Rules for the features in BrokerRegistration requests.
 
-use super::duplicates::{COMPARED, Seen, for_duplicates};
+use super::duplicates::{COMPARED, Fingerprints, for_duplicates};
 use crate::bytes::rule::Group::Request;
 use crate::bytes::rule::Severity::{Error, Warn};
 use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::View;
 use crate::diagnosis::case::{Case, Check, Facts, Report};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::{Suspicion, Unsupported};
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::{Suspicion, Unsupported};
 use crate::diagnosis::wording::Level;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
@@ -35,8 +35,8 @@ pub const CHECKS: &[Check] = &[
 ];
 
 /// Whether a rule may apply. Nearly all registrations are in order, and one look at each value is enough for them.
-pub fn may_be_wrong(facts: &Facts, _: &Register) -> bool {
-    let (mut names, mut has_metadata_version, mut min) = (Seen::default(), false, i64::MIN);
+pub fn may_be_wrong(facts: &Facts, _: &State) -> bool {
+    let (mut names, mut has_metadata_version, mut min) = (Fingerprints::default(), false, i64::MIN);
     let is_wrong = facts.message.all_values(FEATURES).any(|(ord, found)| match ord {
         FEATURE_NAME => {
             has_metadata_version |= found.payload() == METADATA_VERSION;
@@ -81,7 +81,7 @@ pub const fn narrow(min: i64, max: i64) -> (i16, i16) {
 /// The text for a finalized level that the broker does not support.
 pub fn unsupported_level(case: &Case, Unsupported { feature, range: (min, max), level }: Unsupported) -> String {
     let name = case.name(feature);
-    if *case.register.bytes(feature) == *METADATA_VERSION {
+    if *case.state.bytes(feature) == *METADATA_VERSION {
         let level = Level(level.into());
         return format!("The broker supports {name} {min}-{max}, but the finalized level is {level}");
     }
@@ -91,7 +91,7 @@ pub fn unsupported_level(case: &Case, Unsupported { feature, range: (min, max), 
 fn feature_range_inverted(case: &Case, report: &mut Report) {
     let is_inverted = |view: &View| view.int(MIN) > view.int(MAX) && view.int(MAX).is_some();
     for Feature { view, name, min, max } in case.message.structs(FEATURES).filter(is_inverted).filter_map(feature) {
-        let text = case.register.text(name);
+        let text = case.state.text(name);
         let feature = case.name(text);
         let cause = format!("{feature} {min}-{max} has its minimum above its maximum, so no level is supported");
         report.find(view.place(), None, cause, "Refused with UNSUPPORTED_VERSION (35)");
@@ -103,7 +103,7 @@ fn duplicate_feature(case: &Case, report: &mut Report) {
     let features = case.message.structs(FEATURES);
     let names = features.filter_map(|feature| Some((feature.place(), feature.text(FEATURE_NAME)?)));
     for_duplicates(names, |place, name| {
-        let name = case.name(case.register.text(name));
+        let name = case.name(case.state.text(name));
         let cause = format!("Feature {name} is listed twice; Kafka's own brokers list each feature once");
         report.find(place, None, cause, "");
     });

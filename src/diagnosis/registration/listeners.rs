@@ -1,14 +1,14 @@
 //! Rules for the listeners in BrokerRegistration requests.
 
-use super::duplicates::{COMPARED, Seen, for_duplicates};
+use super::duplicates::{COMPARED, Fingerprints, for_duplicates};
 use crate::bytes::rule::Group::Request;
 use crate::bytes::rule::Severity::{Error, Note, Warn};
 use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Found;
 use crate::diagnosis::case::{Case, Check, Facts, Report};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::Suspicion;
-use crate::diagnosis::register::machine::is_loopback;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::Suspicion;
+use crate::diagnosis::state::machine::is_loopback;
 use crate::diagnosis::wording::{Words, words};
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use crate::schema::values::code;
@@ -41,8 +41,8 @@ pub const CHECKS: &[Check] = &[
 ];
 
 /// Whether a rule may apply. Nearly all registrations are in order, and one look at each value is enough for them.
-pub fn may_be_wrong(facts: &Facts, _: &Register) -> bool {
-    let mut names = Seen::default();
+pub fn may_be_wrong(facts: &Facts, _: &State) -> bool {
+    let mut names = Fingerprints::default();
     facts.message.all_values(LISTENERS).any(|(ord, found)| match ord {
         LISTENER_NAME => names.may_repeat(found.payload()),
         HOST => !is_for_others(found.payload()),
@@ -94,7 +94,7 @@ fn unusable_host(case: &Case, report: &mut Report) {
     for found in listeners(case, HOST).take(COMPARED) {
         let Some(host) = found.text() else { continue };
         let mut find = |cause: Words| report.find(found.place(), None, cause, "");
-        let name = || case.name(case.register.text(host));
+        let name = || case.name(case.state.text(host));
         match host {
             b"" => find(words!("Listener has no host: check advertised.listeners")),
             _ if is_unreachable && is_loopback(host) => {
@@ -117,7 +117,7 @@ fn local_listener(case: &Case, report: &mut Report) {
     let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
     if local.peek().is_some() && !case.is_local && is_reachable(case) {
         local.for_each(|(found, host)| {
-            let host = case.name(case.register.text(host));
+            let host = case.name(case.state.text(host));
             let cause = format!(
                 "Only clients on the broker's own machine can use the listener at {host}; others have another listener"
             );
@@ -136,7 +136,7 @@ fn duplicate_listener(case: &Case, report: &mut Report) {
     let listeners = case.message.structs(LISTENERS);
     let names = listeners.filter_map(|listener| Some((listener.place(), listener.text(LISTENER_NAME)?)));
     for_duplicates(names, |place, name| {
-        let name = case.name(case.register.text(name));
+        let name = case.name(case.state.text(name));
         report.find(place, None, words!("Listener name {name} is used twice", name), "");
     });
 }

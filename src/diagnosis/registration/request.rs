@@ -11,13 +11,13 @@ use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
 use crate::bytes::rule::{Evidence, Rule, Until};
 use crate::bytes::tape::{Found, Place};
 use crate::diagnosis::case::{Case, Check, Facts, Report};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::{
-    Accepted, Attempt, Broker, MAX_DIRECTORIES, Origin, Suspicion, Suspicions, Unsupported, Waiting,
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::{
+    Accepted, Attempt, Broker, MAX_DIRECTORIES, Origin, PendingRegistration, Suspicion, Suspicions, Unsupported,
 };
-use crate::diagnosis::register::machine::Machine;
-use crate::diagnosis::register::session::Session;
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::machine::Machine;
+use crate::diagnosis::state::session::Session;
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::twins::{self, SameId};
 use crate::diagnosis::wording::{KafkaError, KafkaUuid, Level, Words, words};
 use crate::schema::Direction;
@@ -117,8 +117,8 @@ pub const CHECKS: &[Check] = &[
 ];
 
 /// The broker that registers.
-pub fn subject(facts: &Facts, register: &Register) -> Option<(Text, i32)> {
-    Some((register.text(facts.message.text(CLUSTER_ID)?), id(facts)?))
+pub fn subject(facts: &Facts, state: &State) -> Option<(Text, i32)> {
+    Some((state.text(facts.message.text(CLUSTER_ID)?), id(facts)?))
 }
 
 fn id(facts: &Facts) -> Option<i32> {
@@ -126,10 +126,10 @@ fn id(facts: &Facts) -> Option<i32> {
 }
 
 /// Where a registration comes from.
-fn origin(facts: &Facts, register: &Register) -> Origin {
+fn origin(facts: &Facts, state: &State) -> Origin {
     const LISTENER: [u16; 3] =
         [REQUEST.ord("Listeners"), REQUEST.ord("Listeners.Listener.Host"), REQUEST.ord("Listeners.Listener.Port")];
-    let listener = Machine::of_broker(&facts.message, LISTENER, register);
+    let listener = Machine::of_broker(&facts.message, LISTENER, state);
     Origin { listener, client: Some((facts.connection, facts.client_side)) }
 }
 
@@ -139,12 +139,12 @@ fn place(case: &Case, ord: u16) -> Place {
 
 /// The finalized feature levels that the controller has sent on this connection, and the response with them.
 fn finalized(case: &Case) -> impl Iterator<Item = (Text, i64, PduId)> {
-    let finalized = case.register.session(case.connection).and_then(|session| session.finalized.as_ref());
+    let finalized = case.state.session(case.connection).and_then(|session| session.finalized.as_ref());
     let told = finalized
         .into_iter()
         .flat_map(|(seen, levels)| levels.iter().map(|(name, level)| (*name, i64::from(*level), *seen)));
     // If the controller has not sent them on this connection, use those in its metadata log.
-    let log = case.subject.filter(|_| finalized.is_none()).and_then(|(cluster, _)| case.register.log(cluster));
+    let log = case.subject.filter(|_| finalized.is_none()).and_then(|(cluster, _)| case.state.log(cluster));
     told.chain(
         log.into_iter()
             .flat_map(|log| log.levels.iter().map(|(name, (level, seen))| (*name, i64::from(*level), *seen))),
@@ -178,7 +178,7 @@ fn too_old_for_log_dirs(case: &Case) -> Option<(i64, PduId)> {
 
 /// The finalized metadata.version, and the response with it.
 fn finalized_metadata_version(case: &Case) -> Option<(i64, PduId)> {
-    let (_, level, seen) = finalized(case).find(|(name, ..)| *case.register.bytes(*name) == *METADATA_VERSION)?;
+    let (_, level, seen) = finalized(case).find(|(name, ..)| *case.state.bytes(*name) == *METADATA_VERSION)?;
     Some((level, seen))
 }
 
@@ -262,7 +262,7 @@ fn level_not_supported(case: &Case, report: &mut Report) {
     let mut found = 0;
     for (name, level, seen) in finalized(case) {
         let Some((_, list)) = case.message.count(FEATURES) else { return };
-        let bytes = case.register.bytes(name);
+        let bytes = case.state.bytes(name);
         let offered = features(case).find(|feature| *feature.name == *bytes);
         let is_metadata_version = *bytes == *METADATA_VERSION;
         let (place, min, max) = offered.as_ref().map_or_else(
@@ -411,9 +411,7 @@ impl RegisteredProcess {
     fn of(case: &Case, broker: &Broker) -> RegisteredProcess {
         match broker.rival_heartbeat() {
             Some(_) => RegisteredProcess::Alive,
-            None if broker.may_live(case.sighting.time_ns, case.register.session_timeout_ns) => {
-                RegisteredProcess::Unknown
-            }
+            None if broker.may_live(case.sighting.time_ns, case.state.session_timeout_ns) => RegisteredProcess::Unknown,
             None => RegisteredProcess::Gone,
         }
     }
@@ -421,10 +419,10 @@ impl RegisteredProcess {
 
 /// The registered process, if it is another one than that of this request and in this state: its registration, the place of the
 /// incarnation id, and the broker id.
-fn registered_process(case: &Case, state: RegisteredProcess) -> Option<(Accepted, Place, i32)> {
+fn registered_process(case: &Case, wanted: RegisteredProcess) -> Option<(Accepted, Place, i32)> {
     let (broker, (_, id)) = case.broker.zip(case.subject)?;
     let (before, now) = (broker.accepted.as_ref()?, case.message.find(INCARNATION_ID)?);
-    let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(case, broker) == state;
+    let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(case, broker) == wanted;
     is_it.then(|| (*before, now.place(), id))
 }
 
@@ -436,7 +434,7 @@ fn restart(case: &Case, report: &mut Report) {
 
 fn another_process(case: &Case, report: &mut Report) {
     let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else { return };
-    let (there, here) = (before.origin.listener, origin(case, case.register).listener);
+    let (there, here) = (before.origin.listener, origin(case, case.state).listener);
     if there.is_known() && there != here {
         let there = case.locate(there);
         let cause =
@@ -453,7 +451,7 @@ fn another_process(case: &Case, report: &mut Report) {
 
 fn second_process(case: &Case, report: &mut Report) {
     let Some((before, place, id)) = registered_process(case, RegisteredProcess::Alive) else { return };
-    let twins = SameId::of(case, id, before.origin, origin(case, case.register));
+    let twins = SameId::of(case, id, before.origin, origin(case, case.state));
     report.find(place, Some(before.request), twins, "");
 }
 
@@ -493,7 +491,7 @@ fn two_processes(case: &Case, report: &mut Report) {
     };
     let (Some(last), Some(earlier)) = (broker.last, broker.earlier) else { return };
     if earlier.incarnation == now && last.incarnation != now {
-        let twins = SameId::of(case, id, last.origin, origin(case, case.register));
+        let twins = SameId::of(case, id, last.origin, origin(case, case.state));
         report.find(place(case, INCARNATION_ID), Some(last.request), twins, "");
     }
 }
@@ -501,11 +499,11 @@ fn two_processes(case: &Case, report: &mut Report) {
 fn two_addresses(case: &Case, report: &mut Report) {
     let (Some(broker), Some(id)) = (case.broker, id(case)) else { return };
     let Some(before) = broker.accepted else { return };
-    let timeout_ns = case.subject.map_or(0, |(cluster, _)| case.register.timeout_ns(cluster));
+    let timeout_ns = case.subject.map_or(0, |(cluster, _)| case.state.timeout_ns(cluster));
     let is_alive =
         broker.heartbeat.is_some_and(|heartbeat| case.sighting.time_ns - heartbeat.pulse.last.time_ns < timeout_ns);
     if before.address != case.client && is_alive && Some(before.incarnation) != case.message.uuid(INCARNATION_ID) {
-        let addresses = [before.origin, origin(case, case.register)].map(|origin| case.address(origin));
+        let addresses = [before.origin, origin(case, case.state)].map(|origin| case.address(origin));
         let Some([one, other]) = twins::pair(case, addresses) else { return };
         report.find(
             place(case, BROKER_ID),
@@ -522,20 +520,20 @@ fn two_addresses(case: &Case, report: &mut Report) {
 }
 
 /// Stores the request, with the reasons why it may be refused.
-pub fn learn(facts: &Facts, register: &mut Register, suspicions: &Suspicions) {
+pub fn learn(facts: &Facts, state: &mut State, suspicions: &Suspicions) {
     let message = &facts.message;
     let (Some(id), Some(cluster), Some(incarnation)) =
         (id(facts), message.text(CLUSTER_ID), message.uuid(INCARNATION_ID))
     else {
         return;
     };
-    let (cluster, origin) = (register.text(cluster), origin(facts, register));
-    if let Some(Session { cluster: of_session, .. }) = register.session_mut(facts.connection) {
+    let (cluster, origin) = (state.text(cluster), origin(facts, state));
+    if let Some(Session { cluster: of_session, .. }) = state.session_mut(facts.connection) {
         *of_session = Some(cluster);
     }
-    register.wait(
+    state.wait(
         facts.id,
-        Waiting {
+        PendingRegistration {
             cluster,
             broker: id,
             incarnation,
@@ -547,7 +545,7 @@ pub fn learn(facts: &Facts, register: &mut Register, suspicions: &Suspicions) {
             is_whole: facts.is_whole,
         },
     );
-    let Some(broker) = register.broker_mut(cluster, id) else { return };
+    let Some(broker) = state.broker_mut(cluster, id) else { return };
     let (request, time_ns) = (facts.id, facts.sighting.time_ns);
     let same = broker.last.filter(|last| last.incarnation == incarnation);
     if same.is_none() {

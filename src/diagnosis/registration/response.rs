@@ -12,10 +12,10 @@ use crate::bytes::rule::Group::{Response, Sequence};
 use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Error, Note, Warn};
 use crate::diagnosis::case::{Case, Check, Facts, Report};
-use crate::diagnosis::register::Register;
-use crate::diagnosis::register::broker::{Broker, Origin, Suspicion, Suspicions, Waiting};
-use crate::diagnosis::register::quorum::Leader;
-use crate::diagnosis::register::text::Text;
+use crate::diagnosis::state::State;
+use crate::diagnosis::state::broker::{Broker, Origin, PendingRegistration, Suspicion, Suspicions};
+use crate::diagnosis::state::quorum::Leader;
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::twins::{self, SameId};
 use crate::diagnosis::wording::{KafkaError, KafkaUuid, Timeout, Words, words};
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
@@ -95,24 +95,24 @@ pub const CHECKS: &[Check] = &[
 ];
 
 /// Whether the registration was refused.
-pub fn is_refused(facts: &Facts, _: &Register) -> bool {
+pub fn is_refused(facts: &Facts, _: &State) -> bool {
     facts.error.is_some_and(|(code, _)| code != NONE)
 }
 
 /// The registration that is answered: the request, and what it asked for.
-fn waiting<'a>(case: &Case<'a>) -> Option<(PduId, &'a Waiting)> {
+fn waiting<'a>(case: &Case<'a>) -> Option<(PduId, &'a PendingRegistration)> {
     let request = case.request?;
-    Some((request, case.register.waiting(request)?))
+    Some((request, case.state.waiting(request)?))
 }
 
 /// The session timeout of the cluster, as far as it is known.
 fn timeout(case: &Case) -> Timeout {
-    Timeout(case.subject.map_or(0, |(cluster, _)| case.register.named_timeout(cluster)))
+    Timeout(case.subject.map_or(0, |(cluster, _)| case.state.named_timeout(cluster)))
 }
 
 /// The broker whose registration is answered.
-pub fn subject(facts: &Facts, register: &Register) -> Option<(Text, i32)> {
-    register.waiting(facts.request?).map(|waiting| (waiting.cluster, waiting.broker))
+pub fn subject(facts: &Facts, state: &State) -> Option<(Text, i32)> {
+    state.waiting(facts.request?).map(|waiting| (waiting.cluster, waiting.broker))
 }
 
 fn timed_out(case: &Case, report: &mut Report) {
@@ -158,7 +158,7 @@ fn unsupported(case: &Case, report: &mut Report) {
             _ => {}
         }
     }
-    let named = case.register.session(case.connection).and_then(|session| session.finalized.as_ref());
+    let named = case.state.session(case.connection).and_then(|session| session.finalized.as_ref());
     match named {
         Some((seen, _)) => report.find(
             place,
@@ -177,7 +177,7 @@ fn unsupported(case: &Case, report: &mut Report) {
 
 fn not_authorized(case: &Case, report: &mut Report) {
     let place = case.place_of_error();
-    match case.user(case.register) {
+    match case.user(case.state) {
         Some(user) => report.find(
             place,
             None,
@@ -197,13 +197,13 @@ fn not_authorized(case: &Case, report: &mut Report) {
 pub fn not_controller(case: &Case, report: &mut Report) {
     let (place, server) = (case.place_of_error(), case.server_address());
     let cluster = case.subject.map(|(cluster, _)| cluster);
-    if let Some((nodes, first)) = cluster.and_then(|cluster| case.register.nobody_leads(cluster, case.server)) {
+    if let Some((nodes, first)) = cluster.and_then(|cluster| case.state.nobody_leads(cluster, case.server)) {
         let cause =
             format!("There is likely no active controller: all {nodes} controllers seen here answered NOT_CONTROLLER");
         return report.find(place, Some(first), cause, "Check the quorum");
     }
     let cause = format!("{server} is not the active controller");
-    match cluster.and_then(|cluster| case.register.last_leader(cluster)) {
+    match cluster.and_then(|cluster| case.state.last_leader(cluster)) {
         Some(Leader { node, seen, .. }) => {
             report.find(place, Some(seen), cause, words!("The last leader seen here was node {node}", node));
         }
@@ -218,10 +218,10 @@ fn allowed_shutdown(case: &Case) -> Option<PduId> {
 
 /// The process that is registered with the broker id, or else the last one that tried: where it came from, and the message that
 /// says so.
-fn holder(case: &Case, waiting: &Waiting) -> Option<(Origin, PduId)> {
+fn holder(case: &Case, waiting: &PendingRegistration) -> Option<(Origin, PduId)> {
     let accepted = case.broker.and_then(|broker| broker.accepted);
     // The refused broker may have read in the metadata log who has its id.
-    let logged = || case.register.log(waiting.cluster)?.brokers.get(&waiting.broker);
+    let logged = || case.state.log(waiting.cluster)?.brokers.get(&waiting.broker);
     let logged = || logged().filter(|logged| logged.incarnation != waiting.incarnation && !logged.fenced);
     let earlier = || case.broker?.earlier.filter(|earlier| earlier.incarnation != waiting.incarnation);
     match accepted {
@@ -258,7 +258,7 @@ fn duplicate(case: &Case, report: &mut Report) {
     };
     let (id, here, holder) = (waiting.broker, waiting.origin, holder(case, waiting));
     let rival = case.broker.and_then(Broker::rival_heartbeat).filter(|_| holder.is_some()).map(|beat| beat.request);
-    let node = case.register.quorums.node(waiting.cluster, waiting.broker);
+    let node = case.state.quorums.node(waiting.cluster, waiting.broker);
     // Both processes send heartbeats, or both read the metadata log.
     if let Some(proof) = rival.or_else(|| node?.turns.proof_of_two_processes()) {
         let twins = holder.map_or(SameId::unnamed(id), |(other, _)| SameId::of(case, id, here, other));
@@ -309,11 +309,11 @@ fn migration(case: &Case, report: &mut Report) {
 fn other_cluster(case: &Case, report: &mut Report) {
     let (place, server) = (case.place_of_error(), case.server_address());
     let compare = "Compare cluster.id in meta.properties on both";
-    let Some((_, &Waiting { cluster: meant, .. })) = waiting(case) else {
+    let Some((_, &PendingRegistration { cluster: meant, .. })) = waiting(case) else {
         let cause = format!("Controller {server} belongs to another cluster than the broker");
         return report.find(place, None, cause, compare);
     };
-    let Some((cluster, broker, request)) = case.register.newest() else {
+    let Some((cluster, broker, request)) = case.state.newest() else {
         let cause = format!("Controller {server} does not belong to cluster {}", case.name(meant));
         return report.find(place, None, cause, compare);
     };
@@ -402,7 +402,7 @@ fn failed(case: &Case, report: &mut Report) {
 }
 
 fn epoch_changed(case: &Case, report: &mut Report) {
-    let waiting = case.request.and_then(|request| case.register.waiting(request));
+    let waiting = case.request.and_then(|request| case.state.waiting(request));
     let before = waiting
         .and_then(|waiting| case.broker?.accepted.filter(|accepted| accepted.incarnation == waiting.incarnation));
     let found = case.message.find(EPOCH);
@@ -423,33 +423,31 @@ fn epoch_changed(case: &Case, report: &mut Report) {
 }
 
 /// Records the result of the registration.
-pub fn learn(case: &Facts, register: &mut Register, _: &Suspicions) {
+pub fn learn(case: &Facts, state: &mut State, _: &Suspicions) {
     if let Some(request) = case.request {
         let error = case.error.map(|(code, _)| code);
-        if let Some((cluster, _)) = subject(case, register) {
-            register.controller_answered(cluster, case.server, case.id, error != Some(NOT_CONTROLLER));
+        if let Some((cluster, _)) = subject(case, state) {
+            state.controller_answered(cluster, case.server, case.id, error != Some(NOT_CONTROLLER));
         }
-        learn_timeout(case, request, error, register);
+        learn_timeout(case, request, error, state);
         let epoch = case.message.int(EPOCH).filter(|_| error == Some(NONE));
-        register.answer(request, case.id, error, epoch);
+        state.answer(request, case.id, error, epoch);
     }
 }
 
 /// Learns the session timeout: another process is refused until the session of the previous one has timed out.
-fn learn_timeout(case: &Facts, request: PduId, error: Option<i64>, register: &mut Register) {
-    let Some(waiting) = register.waiting(request) else { return };
+fn learn_timeout(case: &Facts, request: PduId, error: Option<i64>, state: &mut State) {
+    let Some(waiting) = state.waiting(request) else { return };
     let (cluster, now_ns) = (waiting.cluster, case.sighting.time_ns);
-    let Some(broker) = register.broker(cluster, waiting.broker) else { return };
+    let Some(broker) = state.broker(cluster, waiting.broker) else { return };
     let is_other = broker.accepted.is_some_and(|accepted| accepted.incarnation != waiting.incarnation);
     let Some(pulse) = broker.heartbeat.map(|heartbeat| heartbeat.pulse).filter(|_| is_other) else { return };
     let asked_ns = broker.last.filter(|last| last.request == request).map_or(now_ns, |last| last.time_ns);
     let Some(lived) = pulse.silent_ns(asked_ns) else { return };
     let ended = now_ns - pulse.last.time_ns;
     match error {
-        Some(DUPLICATE_BROKER_REGISTRATION) => {
-            register.change_timeout(cluster, |timeout| timeout.survived_silence(lived))
-        }
-        Some(NONE) => register.change_timeout(cluster, |timeout| timeout.ends_within(ended)),
+        Some(DUPLICATE_BROKER_REGISTRATION) => state.change_timeout(cluster, |timeout| timeout.survived_silence(lived)),
+        Some(NONE) => state.change_timeout(cluster, |timeout| timeout.ends_within(ended)),
         _ => {}
     }
 }

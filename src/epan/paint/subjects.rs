@@ -8,7 +8,7 @@ use super::{Painter, generated, payload};
 use crate::bytes::tape::{Event, FieldId, Value};
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::dissect::Summary;
-use crate::epan::kafka::{Kafka, Name, kafka};
+use crate::epan::kafka::{Kafka, KafkaField, kafka};
 use crate::epan::register::Hf;
 use crate::epan::sys;
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
@@ -89,11 +89,11 @@ impl<'p> Painter<'p> {
         }
         let registered = self.registered;
         let (name, old, line) = match subject {
-            Subject::Error => (Some(registered.error), Name::Error, None),
-            Subject::Topic => (Some(registered.topic_name), Name::Topic, Some(0)),
-            Subject::Partition => (Some(registered.partition_id), Name::PartitionId, Some(1)),
-            Subject::Group => (Some(registered.group_id), Name::ConsumerGroup, Some(2)),
-            Subject::Offset => (None, Name::Offset, None),
+            Subject::Error => (Some(registered.error), KafkaField::Error, None),
+            Subject::Topic => (Some(registered.topic_name), KafkaField::Topic, Some(0)),
+            Subject::Partition => (Some(registered.partition_id), KafkaField::PartitionId, Some(1)),
+            Subject::Group => (Some(registered.group_id), KafkaField::ConsumerGroup, Some(2)),
+            Subject::Offset => (None, KafkaField::Offset, None),
         };
         let old = kafka.and_then(|kafka| kafka.asked_for(old));
         let has_name = registered.hf(field) == name || value == Value::Uuid;
@@ -141,8 +141,8 @@ impl<'p> Painter<'p> {
         self.text.clear();
         let bytes = payload(self.pdu, at, len, value.prefix());
         match (value, bytes.first_chunk::<16>()) {
-            (Value::Uuid, Some(id)) => match self.memory.register.topics.name(*id) {
-                Some((name, _)) => self.text.push_str(&String::from_utf8_lossy(&self.memory.register.bytes(name))),
+            (Value::Uuid, Some(id)) => match self.memory.state.topics.name(*id) {
+                Some((name, _)) => self.text.push_str(&String::from_utf8_lossy(&self.memory.state.bytes(name))),
                 None if *id == METADATA_TOPIC_ID => self.text.push_str(&String::from_utf8_lossy(METADATA_TOPIC)),
                 None => return false,
             },
@@ -156,12 +156,12 @@ impl<'p> Painter<'p> {
     unsafe fn header(&mut self, kafka: &Kafka, id: FieldId, (at, len, value): (u32, u32, Value)) {
         const ASKED: FieldId = REQUEST_HEADER.id_of("CorrelationId");
         const ANSWERED: FieldId = RESPONSE_HEADER.id_of("CorrelationId");
-        let names: &[Name] = match id {
-            header::SIZE => &[Name::Length],
-            header::API_KEY => &[Name::ApiKey, Name::RequestKey],
-            header::API_VERSION => &[Name::ApiVersion, Name::RequestVersion],
-            ASKED | ANSWERED => &[Name::CorrelationId],
-            header::CLIENT_ID => &[Name::ClientId],
+        let names: &[KafkaField] = match id {
+            header::SIZE => &[KafkaField::Length],
+            header::API_KEY => &[KafkaField::ApiKey, KafkaField::RequestKey],
+            header::API_VERSION => &[KafkaField::ApiVersion, KafkaField::RequestVersion],
+            ASKED | ANSWERED => &[KafkaField::CorrelationId],
+            header::CLIENT_ID => &[KafkaField::ClientId],
             _ => return,
         };
         for name in names {
@@ -190,10 +190,10 @@ impl<'p> Painter<'p> {
             let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) else { return };
             let frame = summary.partner.map(|request| request.frame);
             for (name, value) in [
-                (Name::ApiKey, Some(key.into())),
-                (Name::ResponseKey, Some(key.into())),
-                (Name::ResponseVersion, Some(version.into())),
-                (Name::RequestFrame, frame.map(i64::from)),
+                (KafkaField::ApiKey, Some(key.into())),
+                (KafkaField::ResponseKey, Some(key.into())),
+                (KafkaField::ResponseVersion, Some(version.into())),
+                (KafkaField::RequestFrame, frame.map(i64::from)),
             ] {
                 if let Some(value) = value {
                     self.hide_number(kafka.asked_for(name), value);

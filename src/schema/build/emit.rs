@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;
 
-use super::facts::{Field, Message, Versions, is_plain};
+use super::facts::{FieldFacts, MessageFacts, VersionRange, is_plain};
 use super::{naming, overlay, words};
 
 /// Generates the tables. Messages are numbered in this order: surrounding structures and headers, requests and responses by API
 /// key, metadata records by number, other structures.
-pub fn tables(mut messages: Vec<Message>) -> String {
+pub fn tables(mut messages: Vec<MessageFacts>) -> String {
     messages.sort_by_key(|message| (rank(message), message.key.unwrap_or(0), message.kind == "response"));
-    let names = naming::Names::of(&messages);
-    let mut tables = Tables { names, ..Tables::default() };
+    let names = naming::FilterNames::of(&messages);
+    let mut tables = Emitter { names, ..Emitter::default() };
     for (id, message) in messages.iter().enumerate() {
         tables.message(id, message);
     }
@@ -19,7 +19,7 @@ pub fn tables(mut messages: Vec<Message>) -> String {
     tables.finish(&messages)
 }
 
-fn rank(message: &Message) -> u8 {
+fn rank(message: &MessageFacts) -> u8 {
     match message.kind.as_str() {
         "around" => 0,
         "header" => 1,
@@ -31,8 +31,8 @@ fn rank(message: &Message) -> u8 {
 }
 
 #[derive(Default)]
-struct Tables {
-    names: naming::Names,
+struct Emitter {
+    names: naming::FilterNames,
     /// The content of the module `parts`: arrays of fields, and elements of arrays.
     parts: String,
     count: usize,
@@ -40,13 +40,13 @@ struct Tables {
     messages: String,
     /// References to all fields, in the order of message and `ord`.
     fields: Vec<String>,
-    filters: Vec<Filter>,
+    filters: Vec<FilterEntry>,
     places: HashMap<(String, &'static str, &'static str), usize>,
     /// The overlay rules that apply to at least one field.
     used: Vec<&'static str>,
 }
 
-struct Filter {
+struct FilterEntry {
     name: String,
     class: &'static str,
     names: &'static str,
@@ -55,15 +55,15 @@ struct Filter {
 }
 
 /// The field being written, and its message.
-struct Place<'a> {
-    message: &'a Message,
+struct CurrentField<'a> {
+    message: &'a MessageFacts,
     /// The field itself, or the array if this is its element.
-    field: &'a Field,
+    field: &'a FieldFacts,
     filter: String,
 }
 
-impl Tables {
-    fn message(&mut self, id: usize, message: &Message) {
+impl Emitter {
+    fn message(&mut self, id: usize, message: &MessageFacts) {
         let first = self.fields.len();
         let constant = constant(&message.name);
         self.fields.push(format!("&messages::{constant}.root"));
@@ -85,7 +85,7 @@ impl Tables {
 
     /// Writes the fields of a struct with everything below them. Returns the name of the generated array and the number of
     /// `ord`s that it uses. `path` contains the names of the surrounding structs and elements, outermost first.
-    fn structure(&mut self, message: &Message, fields: &[Field], path: &[String]) -> (String, usize) {
+    fn structure(&mut self, message: &MessageFacts, fields: &[FieldFacts], path: &[String]) -> (String, usize) {
         let array = self.part("S");
         let (mut text, mut total) = (String::new(), 0);
         for (i, field) in fields.iter().enumerate() {
@@ -102,8 +102,13 @@ impl Tables {
             };
             debug_assert_eq!(self.fields.len(), place + 1 + below);
             let filter = self.names.field(message, path, field);
-            let written =
-                self.field(&Place { message, field, filter }, &field.name, &kind, field.kind.as_str(), below + 1);
+            let written = self.field(
+                &CurrentField { message, field, filter },
+                &field.name,
+                &kind,
+                field.kind.as_str(),
+                below + 1,
+            );
             let _ = writeln!(text, "        {written},");
             total += below + 1;
         }
@@ -112,7 +117,7 @@ impl Tables {
     }
 
     /// Writes the element of an array. Returns the kind of the array and the number of `ord`s that the element uses.
-    fn array(&mut self, message: &Message, field: &Field, path: &[String]) -> (String, usize) {
+    fn array(&mut self, message: &MessageFacts, field: &FieldFacts, path: &[String]) -> (String, usize) {
         let (element, kind) = (self.part("E"), field.element().unwrap_or_default());
         self.fields.push(format!("&parts::{element}"));
         let name = naming::element(field);
@@ -124,7 +129,7 @@ impl Tables {
             (format!("Kind::Struct(&{fields})"), span)
         };
         let filter = self.names.element_of(message, path, field);
-        let place = Place { message, field, filter };
+        let place = CurrentField { message, field, filter };
         let written = self.field(&place, &name, &inner, kind, below + 1);
         let _ = writeln!(self.parts, "    pub static {element}: Field = {written};");
         (format!("Kind::Array(&{element})"), below + 1)
@@ -135,8 +140,8 @@ impl Tables {
         format!("{letter}{}", self.count)
     }
 
-    fn field(&mut self, place: &Place, name: &str, kind: &str, facts_kind: &str, span: usize) -> String {
-        let Place { message, field, filter } = place;
+    fn field(&mut self, place: &CurrentField, name: &str, kind: &str, facts_kind: &str, span: usize) -> String {
+        let CurrentField { message, field, filter } = place;
         let is_element = field.element() == Some(facts_kind);
         let is_array = kind.starts_with("Kind::Array");
         let style = if is_array { "Plain" } else { self.style(message, field) };
@@ -170,7 +175,7 @@ impl Tables {
         let next = self.filters.len();
         let place = *self.places.entry((name.to_owned(), family(class), names)).or_insert(next);
         if place == next {
-            self.filters.push(Filter { name: name.to_owned(), class, names, unit, is_array });
+            self.filters.push(FilterEntry { name: name.to_owned(), class, names, unit, is_array });
         }
         let filter = &mut self.filters[place];
         if width(class) > width(filter.class) {
@@ -179,7 +184,7 @@ impl Tables {
         place
     }
 
-    fn style(&mut self, message: &Message, field: &Field) -> &'static str {
+    fn style(&mut self, message: &MessageFacts, field: &FieldFacts) -> &'static str {
         let styles = [
             ("Secret", overlay::SECRETS),
             ("Config", overlay::CONFIG_VALUES),
@@ -206,7 +211,7 @@ impl Tables {
         "Plain"
     }
 
-    fn names_of(&mut self, message: &Message, field: &Field, kind: &str) -> &'static str {
+    fn names_of(&mut self, message: &MessageFacts, field: &FieldFacts, kind: &str) -> &'static str {
         if !matches!(kind, "int8" | "int16" | "int32" | "int64" | "uvarint" | "uuid") {
             return "Names::None";
         }
@@ -214,24 +219,24 @@ impl Tables {
         rule.map_or("Names::None", |(_, names)| *names)
     }
 
-    fn holds(&mut self, message: &Message, field: &Field) -> &'static str {
+    fn holds(&mut self, message: &MessageFacts, field: &FieldFacts) -> &'static str {
         let rule = overlay::HOLDS.iter().find(|(rules, _)| self.follows(rules, message, field));
         rule.map_or("Nothing", |(_, holds)| *holds)
     }
 
-    fn unit(&mut self, message: &Message, field: &Field) -> Option<(&'static str, &'static str)> {
+    fn unit(&mut self, message: &MessageFacts, field: &FieldFacts) -> Option<(&'static str, &'static str)> {
         let rule = overlay::UNITS.iter().find(|(rules, ..)| self.follows(rules, message, field));
         rule.map(|(_, one, many)| (*one, *many))
     }
 
-    fn follows(&mut self, rules: &'static [&'static str], message: &Message, field: &Field) -> bool {
+    fn follows(&mut self, rules: &'static [&'static str], message: &MessageFacts, field: &FieldFacts) -> bool {
         let rule = rules.iter().find(|rule| overlay::follows(rule, &message.name, &field.name));
         self.used.extend(rule);
         rule.is_some()
     }
 
     /// Fails if a field looks like a secret, and nobody has decided whether it is one.
-    fn check_secrets(&mut self, message: &Message, fields: &[Field]) {
+    fn check_secrets(&mut self, message: &MessageFacts, fields: &[FieldFacts]) {
         for field in fields {
             let is_value = field.fields.is_empty() && message.kind != "around";
             if is_value && overlay::looks_secret(&field.name, &field.kind) {
@@ -271,7 +276,7 @@ impl Tables {
         }
     }
 
-    fn finish(self, messages: &[Message]) -> String {
+    fn finish(self, messages: &[MessageFacts]) -> String {
         let mut out = String::new();
         let _ = write!(
             out,
@@ -287,7 +292,7 @@ impl Tables {
             messages.iter().map(|message| format!("&messages::{}", constant(&message.name))),
         );
         list(&mut out, "All fields, by message and ordinal.", "FIELDS", "&Field", self.fields.into_iter());
-        list(&mut out, "All filters.", "FILTERS", "Filter", self.filters.iter().map(Filter::written));
+        list(&mut out, "All filters.", "FILTERS", "Filter", self.filters.iter().map(FilterEntry::written));
         list(&mut out, "All APIs, by their keys.", "APIS", "Api", apis(messages).into_iter());
         list(
             &mut out,
@@ -300,9 +305,9 @@ impl Tables {
     }
 }
 
-impl Filter {
+impl FilterEntry {
     fn written(&self) -> String {
-        let Filter { name, class, names, unit, is_array } = self;
+        let FilterEntry { name, class, names, unit, is_array } = self;
         let title = title(name);
         let about = match words::meaning(name) {
             Some((_, about)) => about.to_owned(),
@@ -325,13 +330,13 @@ fn list(out: &mut String, about: &str, name: &str, kind: &str, rows: impl Iterat
     out.push_str("];\n\n");
 }
 
-fn apis(messages: &[Message]) -> Vec<String> {
-    let by_key: BTreeMap<i16, &Message> = messages
+fn apis(messages: &[MessageFacts]) -> Vec<String> {
+    let by_key: BTreeMap<i16, &MessageFacts> = messages
         .iter()
         .filter(|message| message.kind == "request")
         .filter_map(|message| Some((message.key?, message)))
         .collect();
-    let row = |(place, (key, request)): (usize, (i16, &Message))| {
+    let row = |(place, (key, request)): (usize, (i16, &MessageFacts))| {
         let name =
             request.name.strip_suffix("Request").unwrap_or_else(|| panic!("{} is no name of a request", request.name));
         assert_eq!(place as i16, key, "{name}: the API keys have a gap");
@@ -358,7 +363,7 @@ fn apis(messages: &[Message]) -> Vec<String> {
 }
 
 /// Records of the metadata log by number. Some numbers were never used.
-fn records(messages: &[Message]) -> Vec<String> {
+fn records(messages: &[MessageFacts]) -> Vec<String> {
     let records = || messages.iter().filter(|message| message.kind == "metadata");
     let last = records().filter_map(|message| message.key).max().unwrap_or(-1);
     let row = |number| {
@@ -375,8 +380,8 @@ fn secrets() -> impl Iterator<Item = &'static [&'static str]> {
 }
 
 /// Whether one of these fields follows one of the rules.
-fn has(rules: &[&str], message: &Message, fields: &[Field]) -> bool {
-    let follows = |field: &Field| rules.iter().any(|rule| overlay::follows(rule, &message.name, &field.name));
+fn has(rules: &[&str], message: &MessageFacts, fields: &[FieldFacts]) -> bool {
+    let follows = |field: &FieldFacts| rules.iter().any(|rule| overlay::follows(rule, &message.name, &field.name));
     fields.iter().any(|field| follows(field) || has(rules, message, &field.fields))
 }
 
@@ -417,7 +422,7 @@ fn width(class: &str) -> u8 {
     }
 }
 
-fn range(versions: Versions) -> String {
+fn range(versions: VersionRange) -> String {
     match versions {
         None => "Versions::NONE".to_owned(),
         Some((0, i16::MAX)) => "Versions::ALL".to_owned(),
@@ -426,7 +431,7 @@ fn range(versions: Versions) -> String {
 }
 
 /// `v0-v18`, `v3`.
-fn told(versions: Versions) -> String {
+fn told(versions: VersionRange) -> String {
     match versions {
         None => "in no version".to_owned(),
         Some((first, last)) if first == last => format!("v{first}"),

@@ -5,10 +5,10 @@
 use serde_json::{Map, Value};
 
 /// A range of versions, including both ends; `None` for no version.
-pub type Versions = Option<(i16, i16)>;
+pub type VersionRange = Option<(i16, i16)>;
 
 /// One message, record or structure.
-pub struct Message {
+pub struct MessageFacts {
     /// Kafka's name, `FetchRequest`.
     pub name: String,
     /// `request`, `response`, `metadata`, `data`, `header` or `around`.
@@ -18,23 +18,23 @@ pub struct Message {
     /// The listeners that support a request: `broker`, `controller`, `zkBroker`.
     pub listeners: Vec<String>,
     /// The known versions.
-    pub versions: Versions,
+    pub versions: VersionRange,
     /// The flexible versions, with compact lengths and tagged field sections.
-    pub flexible: Versions,
+    pub flexible: VersionRange,
     /// In wire order.
-    pub fields: Vec<Field>,
+    pub fields: Vec<FieldFacts>,
 }
 
 /// One field.
-pub struct Field {
+pub struct FieldFacts {
     /// Kafka's name, `BrokerId`.
     pub name: String,
     /// Kafka's type: `int32`, `[]int32`, `[]Listener`, `Cursor`.
     pub kind: String,
     /// The versions of the message that contain the field.
-    pub versions: Versions,
+    pub versions: VersionRange,
     /// The versions in which it is nullable.
-    pub nullable: Versions,
+    pub nullable: VersionRange,
     /// The tag, if the field is in the tagged field section.
     pub tag: Option<u32>,
     /// True for strings that keep their int16 length in flexible versions.
@@ -44,10 +44,10 @@ pub struct Field {
     /// The name of an element, if it does not follow the general rule.
     pub element_name: Option<String>,
     /// The fields of a struct, or of the structs in an array.
-    pub fields: Vec<Field>,
+    pub fields: Vec<FieldFacts>,
 }
 
-impl Field {
+impl FieldFacts {
     /// The type of an element, if it is an array.
     pub fn element(&self) -> Option<&str> {
         self.kind.strip_prefix("[]")
@@ -66,12 +66,12 @@ pub fn is_plain(kind: &str) -> bool {
 }
 
 /// Reads a facts file.
-pub fn read(text: &str, file: &str) -> Vec<Message> {
+pub fn read(text: &str, file: &str) -> Vec<MessageFacts> {
     let value: Value = serde_json::from_str(text).unwrap_or_else(|error| panic!("{file}: {error}"));
     let messages = value.as_array().unwrap_or_else(|| panic!("{file} is no list of messages"));
-    let messages: Vec<Message> = messages.iter().map(|message| self::message(message, file)).collect();
+    let messages: Vec<MessageFacts> = messages.iter().map(|message| self::message(message, file)).collect();
     for (i, message) in messages.iter().enumerate() {
-        let is_same = |before: &&Message| {
+        let is_same = |before: &&MessageFacts| {
             before.name == message.name
                 || message.key.is_some() && (&before.kind, before.key) == (&message.kind, message.key)
         };
@@ -106,13 +106,13 @@ fn check_words(object: &Map<String, Value>, known: &[&str], place: &str) {
     }
 }
 
-fn message(value: &Value, file: &str) -> Message {
+fn message(value: &Value, file: &str) -> MessageFacts {
     let object = value.as_object().unwrap_or_else(|| panic!("{file}: a message is no object"));
     let name = text(object, "name", file);
     let place = format!("{file}, {name}");
     check_words(object, OF_MESSAGE, &place);
     let versions = versions(object, "versions", &place);
-    let message = Message {
+    let message = MessageFacts {
         kind: text(object, "type", &place),
         key: object.get("apiKey").map(|key| number(key, &place)),
         listeners: list(object, "listeners").iter().filter_map(Value::as_str).map(str::to_owned).collect(),
@@ -125,11 +125,11 @@ fn message(value: &Value, file: &str) -> Message {
     message
 }
 
-fn fields(object: &Map<String, Value>, place: &str) -> Vec<Field> {
+fn fields(object: &Map<String, Value>, place: &str) -> Vec<FieldFacts> {
     list(object, "fields").iter().map(|value| field(value, place)).collect()
 }
 
-fn field(value: &Value, place: &str) -> Field {
+fn field(value: &Value, place: &str) -> FieldFacts {
     let object = value.as_object().unwrap_or_else(|| panic!("{place}: a field is no object"));
     let name = text(object, "name", place);
     let place = format!("{place}.{name}");
@@ -138,7 +138,7 @@ fn field(value: &Value, place: &str) -> Field {
     assert!(flexible.is_none_or(|flexible| flexible == "none"), "{place}: flexible is {flexible:?}");
     let tagged = object.get("tag").and(object.get("versions"));
     assert_eq!(object.get("tagged"), tagged, "{place} is tagged in other versions than it is there");
-    Field {
+    FieldFacts {
         kind: text(object, "type", &place),
         versions: versions(object, "versions", &place),
         nullable: object.get("nullable").and_then(|_| versions(object, "nullable", &place)),
@@ -152,7 +152,7 @@ fn field(value: &Value, place: &str) -> Field {
 }
 
 /// Checks the fields of a struct.
-fn check(fields: &[Field], message: &Message, place: &str) {
+fn check(fields: &[FieldFacts], message: &MessageFacts, place: &str) {
     for (i, field) in fields.iter().enumerate() {
         let place = format!("{place}.{}", field.name);
         let kind = field.element().unwrap_or(&field.kind);
@@ -179,7 +179,7 @@ fn check(fields: &[Field], message: &Message, place: &str) {
 }
 
 /// Whether a field exists only in the given versions of its message.
-fn is_within(field: Versions, of_message: Versions) -> bool {
+fn is_within(field: VersionRange, of_message: VersionRange) -> bool {
     let (Some((first, last)), Some((from, to))) = (field, of_message) else { return false };
     from <= first && last <= to
 }
@@ -202,7 +202,7 @@ fn tag_of(value: &Value, place: &str) -> u32 {
 }
 
 /// `0-3`, `2+`, `4`, `none`.
-fn versions(object: &Map<String, Value>, key: &str, place: &str) -> Versions {
+fn versions(object: &Map<String, Value>, key: &str, place: &str) -> VersionRange {
     let text = text(object, key, place);
     if text == "none" {
         return None;

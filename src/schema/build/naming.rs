@@ -4,7 +4,7 @@
 //! its array. If messages use the same name for different types, the type in [`KEEPERS`] has the short name, and the others get
 //! the name of their message as a prefix.
 
-use super::facts::{Field, Message, is_plain};
+use super::facts::{FieldFacts, MessageFacts, is_plain};
 
 /// Short names with several types, and the type that has the name. This table keeps names stable when Kafka adds new fields.
 const KEEPERS: &[(&str, &str)] = &[
@@ -27,11 +27,11 @@ const KEEPERS: &[(&str, &str)] = &[
 
 /// The names of all fields.
 #[derive(Default)]
-pub struct Names;
+pub struct FilterNames;
 
-impl Names {
+impl FilterNames {
     /// Checks the names of all fields. The build fails if a short name has two types and is not in [`KEEPERS`].
-    pub fn of(messages: &[Message]) -> Names {
+    pub fn of(messages: &[MessageFacts]) -> FilterNames {
         let mut seen = std::collections::HashMap::new();
         for message in messages.iter().filter(|message| message.kind != "around" && message.kind != "header") {
             each(&message.fields, &[], &mut |short, class| {
@@ -44,11 +44,11 @@ impl Names {
                 );
             });
         }
-        Names
+        FilterNames
     }
 
     /// The name of a field, without `kraft.`. `path` contains the names of the surrounding elements and structs.
-    pub fn field(&self, message: &Message, path: &[String], field: &Field) -> String {
+    pub fn field(&self, message: &MessageFacts, path: &[String], field: &FieldFacts) -> String {
         let given =
             super::overlay::FILTERS.iter().find(|(rule, _)| super::overlay::follows(rule, &message.name, &field.name));
         if let Some(filter) = given.map(|(_, filter)| (*filter).to_owned()).or_else(|| field.filter.clone()) {
@@ -58,14 +58,14 @@ impl Names {
     }
 
     /// The name of an array's element. `path` contains the names of the elements and structs around the array.
-    pub fn element_of(&self, message: &Message, path: &[String], field: &Field) -> String {
+    pub fn element_of(&self, message: &MessageFacts, path: &[String], field: &FieldFacts) -> String {
         let kind = field.element().unwrap_or_default();
         long(message, short_of_element(path, field), class(kind))
     }
 }
 
 /// Adds the name of the message as a prefix if another type has the short name.
-fn long(message: &Message, short: String, class: &str) -> String {
+fn long(message: &MessageFacts, short: String, class: &str) -> String {
     match KEEPERS.iter().find(|(name, _)| *name == short) {
         Some((_, keeper)) if *keeper != class => format!("{}.{short}", snake(stem(&message.name))),
         _ => short,
@@ -76,7 +76,7 @@ fn stem(name: &str) -> &str {
     ["Request", "Response", "Record", "Data", "Message"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(name)
 }
 
-fn each(fields: &[Field], path: &[String], visit: &mut dyn FnMut(&str, &'static str)) {
+fn each(fields: &[FieldFacts], path: &[String], visit: &mut dyn FnMut(&str, &'static str)) {
     for field in fields {
         visit(&below(path, &snake(&field.name)), class(&field.kind));
         let mut name = field.name.clone();
@@ -88,7 +88,7 @@ fn each(fields: &[Field], path: &[String], visit: &mut dyn FnMut(&str, &'static 
     }
 }
 
-fn short_of_element(path: &[String], field: &Field) -> String {
+fn short_of_element(path: &[String], field: &FieldFacts) -> String {
     let name = snake(&element(field));
     if field.element().is_some_and(is_plain) { below(path, &name) } else { name }
 }
@@ -120,7 +120,7 @@ const ELEMENTS: &[(&str, &str)] = &[("ApiKeys", "SupportedApi"), ("Status", "Gro
 
 /// The name of an array's element, such as `Partition` for `Partitions`. If the array has no plural form, structs use the name
 /// of their type, and plain values use the name of the array with `Element`. [`ELEMENTS`] contains the exceptions.
-pub fn element(field: &Field) -> String {
+pub fn element(field: &FieldFacts) -> String {
     let kind = field.element().unwrap_or_default();
     if let Some(name) = &field.element_name {
         return name.clone();

@@ -1,7 +1,7 @@
 //! Test cases for the rules about heartbeats and ApiVersions.
 
 use kafka_protocol::messages::{ApiVersionsResponse, BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use kraft::diagnosis::register::broker::Address;
+use kraft::diagnosis::state::broker::Address;
 
 use super::messages::{alive, directory, finalized, heartbeat, registration};
 use super::pair::Pair;
@@ -27,11 +27,11 @@ const REQUEST: &[Pair] = &[
         // The other timeout is a preference.
         rule: "heartbeat_gap",
         said: |talk| {
-            talk.memory.register.session_timeout_ns = 6_000_000_000;
+            talk.memory.state.session_timeout_ns = 6_000_000_000;
             silent_for(talk, 8_500, 7);
         },
         unsaid: |talk| {
-            talk.memory.register.session_timeout_ns = 18_500_000_000;
+            talk.memory.state.session_timeout_ns = 18_500_000_000;
             silent_for(talk, 18_500, 7);
         },
         at: "",
@@ -87,7 +87,7 @@ const REQUEST: &[Pair] = &[
 
 /// Brokers send a heartbeat, of which no more than one is remembered.
 fn beats_as(talk: &mut Talk, brokers: &[i32]) {
-    talk.memory.register.most_brokers = 1;
+    talk.memory.state.most_brokers = 1;
     let line = joins(talk, &registration(1), 7);
     brokers.iter().for_each(|id| talk.ask(line, 1, &heartbeat(*id, 7)));
 }

@@ -26,8 +26,8 @@ use kraft::bytes::fault::RULES;
 use kraft::bytes::tape::{Event, Place};
 use kraft::diagnosis::case::Check;
 use kraft::diagnosis::finding::Finding;
-use kraft::diagnosis::register::Register;
-use kraft::diagnosis::register::broker::Address;
+use kraft::diagnosis::state::State;
+use kraft::diagnosis::state::broker::Address;
 use messages::{
     CLUSTER, OTHER_CLUSTER, alive, directory, feature, finalized, heartbeat, incarnation, refused, registration,
 };
@@ -35,7 +35,7 @@ use pair::Pair;
 use scenes::{NEWEST, asks, beats, gets, joins, learns};
 use uuid::Uuid;
 
-use crate::support::talk::{CONTROLLER, CONTROLLER_2, HOST_1, Said, Talk};
+use crate::support::talk::{CONTROLLER, CONTROLLER_2, Dissected, HOST_1, Talk};
 
 /// Bytes of a text that Wireshark shows without cutting it: its labels have 239, and what stands before the text is no longer
 /// than `Expert Info (Warning/Sequence): `.
@@ -85,12 +85,12 @@ fn every_finding_stands_on_exactly_one_item() {
 #[test]
 fn later_looks_in_any_order_change_nothing() {
     for mut talk in pairs().map(Pair::held) {
-        let (before, register) = (everything_told(&talk), format!("{:?}", talk.memory.register));
+        let (before, state) = (everything_told(&talk), format!("{:?}", talk.memory.state));
         for index in (0..talk.said.len()).rev().chain(0..talk.said.len()) {
             talk.look_again(index);
             assert_eq!(everything_told(&talk), before);
         }
-        assert_eq!(format!("{:?}", talk.memory.register), register);
+        assert_eq!(format!("{:?}", talk.memory.state), state);
     }
 }
 
@@ -185,7 +185,7 @@ fn fenced_brokers_are_found_without_their_registration() {
 }
 
 /// What the Info column says of a message.
-fn line_of(talk: &Talk, said: &Said) -> String {
+fn line_of(talk: &Talk, said: &Dissected) -> String {
     let mut line = String::new();
     said.summary.write_line(&said.bytes, &said.tape, &talk.memory, &mut line);
     line
@@ -205,9 +205,9 @@ fn a_failed_log_directory_is_reported_once() {
 #[test]
 fn the_number_of_brokers_is_limited() {
     let mut talk = Talk::new();
-    let register = &mut talk.memory.register;
-    let cluster = register.text(CLUSTER.as_bytes());
-    let remembered = (1..1_000_000).take_while(|id| register.broker_mut(cluster, *id).is_some()).count() as i32;
+    let state = &mut talk.memory.state;
+    let cluster = state.text(CLUSTER.as_bytes());
+    let remembered = (1..1_000_000).take_while(|id| state.broker_mut(cluster, *id).is_some()).count() as i32;
     for broker in [remembered, remembered + 1] {
         asks(&mut talk, &registration(broker));
         asks(&mut talk, &registration(broker));
@@ -218,7 +218,7 @@ fn the_number_of_brokers_is_limited() {
 #[test]
 fn the_number_of_texts_is_limited() {
     let mut talk = Talk::new();
-    fill_texts(&mut talk.memory.register);
+    fill_texts(&mut talk.memory.state);
     joins(&mut talk, &registration(1).with_cluster_id(OTHER_CLUSTER.into()), 7);
     asks(&mut talk, &registration(1).with_incarnation_id(incarnation(2)));
     no_faults(everything_told(&talk).into_iter());
@@ -383,9 +383,9 @@ fn last_told(talk: &Talk, rule: &str) -> String {
 }
 
 /// Texts until no more is remembered.
-fn fill_texts(register: &mut Register) {
-    let filled = (0..1_000_000_i64).find(|i| *register.bytes(register.text(&i.to_be_bytes())) == *b"");
-    assert!(filled.is_some(), "the register has no limit");
+fn fill_texts(state: &mut State) {
+    let filled = (0..1_000_000_i64).find(|i| *state.bytes(state.text(&i.to_be_bytes())) == *b"");
+    assert!(filled.is_some(), "the state has no limit");
 }
 
 fn no_faults(faults: impl Iterator<Item = String>) {

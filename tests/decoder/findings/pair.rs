@@ -3,7 +3,7 @@
 use kraft::bytes::tape::Place;
 
 use crate::support::rows::{Row, rows};
-use crate::support::talk::{Said, Talk};
+use crate::support::talk::{Dissected, Talk};
 use crate::support::told::Told;
 
 /// Two conversations. Every text of a rule has a pair of its own.
@@ -57,11 +57,11 @@ fn held(conversation: fn(&mut Talk)) -> Talk {
 }
 
 /// What a rule says of a message.
-fn told(talk: &Talk, said: &Said, rule: &str) -> Vec<Told> {
+fn told(talk: &Talk, said: &Dissected, rule: &str) -> Vec<Told> {
     talk.told(said).into_iter().filter(|told| told.rule.name == rule).collect()
 }
 
-fn shown(told: &Told, said: &Said) -> String {
+fn shown(told: &Told, said: &Dissected) -> String {
     let by = told.evidence.map_or(String::new(), |(_, frame)| format!(", frame {frame}"));
     format!("{:?}{by}: {}", spot(told.place, &rows(&said.tape, &said.bytes)), told.text)
 }

@@ -16,7 +16,7 @@ use crate::bytes::pdu::{ConnectionId, PduId};
 
 /// Who sends the requests on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Client {
+pub enum Requester {
     /// A broker that registers or sends heartbeats.
     Broker(ProcessNumber),
     /// A node that reads the metadata log or takes part in elections. For an administrator: the voter that is added or removed.
@@ -26,7 +26,7 @@ pub enum Client {
 /// Who is at the ends of all connections.
 #[derive(Debug, Default)]
 pub struct Peers {
-    clients: History<Client>,
+    clients: History<Requester>,
     servers: History<MemberNumber>,
     /// The last node that has answered from an address.
     listeners: HashMap<Address, MemberNumber>,
@@ -39,7 +39,7 @@ type History<T> = HashMap<ConnectionId, SmallVec<[(PduId, T); 1]>>;
 
 impl Peers {
     /// A request shows who the client is.
-    pub fn set_client(&mut self, connection: ConnectionId, client: Client, seen: PduId) {
+    pub fn set_client(&mut self, connection: ConnectionId, client: Requester, seen: PduId) {
         add(&mut self.clients, connection, client, seen);
     }
 
@@ -74,7 +74,7 @@ impl Peers {
     }
 
     /// Who has sent a request.
-    pub fn client(&self, connection: ConnectionId, request: PduId) -> Option<Client> {
+    pub fn client(&self, connection: ConnectionId, request: PduId) -> Option<Requester> {
         find(&self.clients, connection, request)
     }
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use foldhash::HashMap;
 
-use super::Register;
+use super::State;
 use super::machine::Machine;
 use super::text::Text;
 
@@ -57,15 +57,15 @@ impl Advertised {
 
     /// The broker that advertises the address of a server, and how it does. A host name may stand for any IP address, so if it is not
     /// known which broker is meant, there is no id.
-    pub fn find(&self, server: SocketAddr, register: &Register) -> Option<(Machine, Option<i32>)> {
+    pub fn find(&self, server: SocketAddr, state: &State) -> Option<(Machine, Option<i32>)> {
         let only = *self.hosts.get(&server.port())?;
-        let machine = Machine::at(server.ip(), server.port(), register);
+        let machine = Machine::at(server.ip(), server.port(), state);
         let broker = |host| self.brokers.get(&(host, server.port())).copied();
         if let Some(id) = broker(machine.host) {
             return Some((machine, Some(id)));
         }
         match only {
-            Some(host) if is_address(&register.bytes(host)) => None,
+            Some(host) if is_address(&state.bytes(host)) => None,
             Some(host) => Some((Machine { host, ..machine }, broker(host))),
             None => Some((machine, None)),
         }
@@ -83,13 +83,13 @@ mod tests {
 
     #[test]
     fn a_name_may_stand_for_any_address() {
-        let (register, mut advertised) = (Register::default(), Advertised::default());
-        let machine = |host: &str, port| Machine { host: register.text(host.as_bytes()), port };
+        let (state, mut advertised) = (State::default(), Advertised::default());
+        let machine = |host: &str, port| Machine { host: state.text(host.as_bytes()), port };
         let listed = [("10.0.0.1", 9092), ("10.0.0.2", 9092), ("localhost", 9999), ("10.0.0.3", 9094)];
         for (id, (host, port)) in (1..).zip(listed) {
             advertised.learn(id, machine(host, port), host.as_bytes());
         }
-        let find = |server: &str| advertised.find(server.parse().expect("an address"), &register);
+        let find = |server: &str| advertised.find(server.parse().expect("an address"), &state);
         assert_eq!(find("10.0.0.2:9092"), Some((machine("10.0.0.2", 9092), Some(2))));
         assert_eq!(find("127.0.0.1:9999"), Some((machine("localhost", 9999), Some(3))));
         assert_eq!(find("10.0.0.4:9094"), None, "an address stands for itself");

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::net::IpAddr;
 
-use super::Register;
+use super::State;
 use super::text::Text;
 use crate::bytes::tape::View;
 use crate::bytes::text::beginning;
@@ -34,20 +34,20 @@ impl Machine {
     pub const UNKNOWN: Machine = Machine { host: Text::FORGOTTEN, port: 0 };
 
     /// A machine with this IP address.
-    pub fn at(ip: IpAddr, port: u16, register: &Register) -> Machine {
+    pub fn at(ip: IpAddr, port: u16, state: &State) -> Machine {
         let mut text = [0; MAX_ADDRESS];
         let mut rest = &mut text[..];
         let _ = write!(rest, "{ip}");
         let length = MAX_ADDRESS - rest.len();
-        Machine { host: register.text(&text[..length]), port }
+        Machine { host: state.text(&text[..length]), port }
     }
 
     /// The first listener of a broker, which other brokers use. Takes the `ord`s of the listeners, their hosts and their ports.
-    pub fn of_broker(message: &View, [listeners, host, port]: [u16; 3], register: &Register) -> Machine {
+    pub fn of_broker(message: &View, [listeners, host, port]: [u16; 3], state: &State) -> Machine {
         let read = || {
             let first = message.structs(listeners).next()?;
             let host = first.text(host).filter(|host| !host.is_empty())?;
-            Some(Machine { host: register.text(beginning(host, MAX_HOST)), port: first.int(port)?.try_into().ok()? })
+            Some(Machine { host: state.text(beginning(host, MAX_HOST)), port: first.int(port)?.try_into().ok()? })
         };
         read().unwrap_or(Machine::UNKNOWN)
     }
@@ -58,8 +58,8 @@ impl Machine {
     }
 
     /// Writes its address.
-    pub fn write(self, register: &Register, out: &mut String) {
-        let _ = write!(out, "{}", Located(self, register));
+    pub fn write(self, state: &State, out: &mut String) {
+        let _ = write!(out, "{}", Located(self, state));
     }
 }
 
@@ -69,13 +69,13 @@ mod tests {
 
     #[test]
     fn machines_are_written_like_addresses() {
-        let register = Register::default();
+        let state = State::default();
         let text = |machine: Machine| {
             let mut out = String::new();
-            machine.write(&register, &mut out);
+            machine.write(&state, &mut out);
             out
         };
-        let at = |ip: &str, port| text(Machine::at(ip.parse().expect("an address"), port, &register));
+        let at = |ip: &str, port| text(Machine::at(ip.parse().expect("an address"), port, &state));
         assert_eq!([at("10.0.0.5", 0), at("10.0.0.5", 9093)], ["10.0.0.5", "10.0.0.5:9093"]);
         assert_eq!([at("2001:db8::1", 0), at("2001:db8::1", 9093)], ["2001:db8::1", "[2001:db8::1]:9093"]);
         let longest = "1111:2222:3333:4444:5555:6666:7777:8888";

@@ -39,7 +39,7 @@ pub struct Limits {
 
 /// A member of a group.
 #[derive(Clone, Copy, Debug)]
-pub struct Member {
+pub struct GroupMember {
     /// Its client id.
     pub client: Option<Text>,
     /// Its `group.instance.id`.
@@ -54,7 +54,7 @@ pub struct Member {
     pub heard_ns: i64,
 }
 
-impl Member {
+impl GroupMember {
     /// Whether it has been silent for so long that the broker removes it.
     pub fn is_silent(&self, now_ns: i64) -> bool {
         now_ns - self.heard_ns >= self.limits.session_ms.unwrap_or(SESSION_MS).saturating_mul(1_000_000)
@@ -79,14 +79,14 @@ pub struct Position {
 
 /// How a group reads a partition.
 #[derive(Clone, Copy, Debug)]
-pub struct Reading {
+pub struct GroupProgress {
     /// The last time that the lag was as small as it has ever been.
     pub best: Position,
     /// The last time.
     pub last: Position,
 }
 
-impl Reading {
+impl GroupProgress {
     /// Whether the lag at this position has grown for some time, and is much.
     pub fn is_behind(&self, now: Position) -> bool {
         /// For how long a group must fall behind.
@@ -101,7 +101,7 @@ impl Reading {
 
 /// A group.
 #[derive(Clone, Debug, Default)]
-pub struct Group {
+pub struct ConsumerGroup {
     /// The last generation. In the new protocol (KIP-848), this is the highest epoch of a member.
     pub generation: Option<i64>,
     /// How often its partitions were distributed anew, after the first time in the capture.
@@ -111,12 +111,12 @@ pub struct Group {
     /// Whether it is a streams application that lacks its source topics.
     pub lacks_topics: bool,
     /// Its members.
-    pub members: HashMap<MemberId, Member>,
+    pub members: HashMap<MemberId, GroupMember>,
     /// The partitions that it reads, by topic and number.
-    pub partitions: HashMap<(Text, i64), Reading>,
+    pub partitions: HashMap<(Text, i64), GroupProgress>,
 }
 
-impl Group {
+impl ConsumerGroup {
     /// Records its generation. Returns whether it has changed.
     pub fn record_generation(&mut self, generation: i64) -> bool {
         let is_newer = self.generation.is_some_and(|known| generation > known);
@@ -128,7 +128,7 @@ impl Group {
     }
 
     /// Its members, without those that have been silent for so long that the broker removes them.
-    pub fn present(&self, now_ns: i64) -> impl Iterator<Item = &Member> {
+    pub fn present(&self, now_ns: i64) -> impl Iterator<Item = &GroupMember> {
         self.members.values().filter(move |member| !member.is_silent(now_ns))
     }
 
@@ -151,7 +151,7 @@ impl Group {
 
 /// A client id, as far as it belongs to members of groups. Several processes may share it.
 #[derive(Clone, Copy, Debug)]
-pub struct Client {
+pub struct GroupClient {
     /// Its group; `None` if it has several.
     pub group: Option<Text>,
     /// The connection on which a member has left after a long time, without a reason.
@@ -166,7 +166,7 @@ pub struct Client {
 
 /// A request of a member.
 #[derive(Clone, Copy, Debug)]
-pub struct PendingRequest {
+pub struct PendingGroupRequest {
     /// The group.
     pub group: Text,
     /// The member, if it has an id already.
@@ -191,9 +191,9 @@ pub struct PendingRequest {
 #[derive(Debug, Default)]
 pub struct Groups {
     hasher: RandomState,
-    all: HashMap<Text, Group>,
-    clients: HashMap<Text, Client>,
-    waiting: HashMap<PduId, PendingRequest>,
+    all: HashMap<Text, ConsumerGroup>,
+    clients: HashMap<Text, GroupClient>,
+    waiting: HashMap<PduId, PendingGroupRequest>,
     /// The number of members of all groups.
     members: usize,
     /// The number of partitions of all groups.
@@ -217,12 +217,12 @@ impl Groups {
     }
 
     /// A group.
-    pub fn get(&self, group: Text) -> Option<&Group> {
+    pub fn get(&self, group: Text) -> Option<&ConsumerGroup> {
         self.all.get(&group)
     }
 
     /// A group, to update it.
-    pub fn get_mut(&mut self, group: Text) -> Option<&mut Group> {
+    pub fn get_mut(&mut self, group: Text) -> Option<&mut ConsumerGroup> {
         let is_full = self.all.len() >= MAX_GROUPS;
         match self.all.entry(group) {
             Entry::Vacant(_) if is_full || group == Text::FORGOTTEN => None,
@@ -231,7 +231,7 @@ impl Groups {
     }
 
     /// A member.
-    pub fn member(&self, group: Text, member: Option<MemberId>) -> Option<&Member> {
+    pub fn member(&self, group: Text, member: Option<MemberId>) -> Option<&GroupMember> {
         self.get(group)?.members.get(&member?)
     }
 
@@ -241,24 +241,24 @@ impl Groups {
     }
 
     /// Adds a request that waits for its response.
-    pub fn ask(&mut self, request: PduId, asked: PendingRequest) {
+    pub fn ask(&mut self, request: PduId, asked: PendingGroupRequest) {
         if self.waiting.len() < MAX_WAITING {
             self.waiting.insert(request, asked);
         }
     }
 
     /// The waiting request with this id.
-    pub fn asked(&self, request: PduId) -> Option<&PendingRequest> {
+    pub fn asked(&self, request: PduId) -> Option<&PendingGroupRequest> {
         self.waiting.get(&request)
     }
 
     /// Removes a request after its response.
-    pub fn answered(&mut self, request: PduId) -> Option<PendingRequest> {
+    pub fn answered(&mut self, request: PduId) -> Option<PendingGroupRequest> {
         self.waiting.remove(&request)
     }
 
     /// Records that a member belongs to a group. Returns whether this is new.
-    pub fn join(&mut self, group: Text, id: MemberId, member: Member) -> bool {
+    pub fn join(&mut self, group: Text, id: MemberId, member: GroupMember) -> bool {
         let is_full = self.members >= MAX_MEMBERS;
         let Some(known) = self.get_mut(group) else { return false };
         let is_new = match known.members.entry(id) {
@@ -277,7 +277,7 @@ impl Groups {
     }
 
     /// Removes a member from a group.
-    pub fn leave(&mut self, group: Text, id: MemberId) -> Option<Member> {
+    pub fn leave(&mut self, group: Text, id: MemberId) -> Option<GroupMember> {
         let member = self.all.get_mut(&group)?.members.remove(&id)?;
         self.members -= 1;
         Some(member)
@@ -309,14 +309,14 @@ impl Groups {
             }
             Entry::Vacant(_) if is_full => {}
             Entry::Vacant(place) => {
-                place.insert(Reading { best: now, last: now });
+                place.insert(GroupProgress { best: now, last: now });
                 self.partitions += 1;
             }
         }
     }
 
     /// How far the group of a client has read a partition.
-    pub fn reading(&self, client: Text, target: Target) -> Option<&Reading> {
+    pub fn reading(&self, client: Text, target: Target) -> Option<&GroupProgress> {
         self.get(self.of_client(client)?)?.partitions.get(&(target.topic, target.partition?.into()))
     }
 
@@ -331,7 +331,7 @@ impl Groups {
             Entry::Vacant(_) if is_full || client == Text::FORGOTTEN => {}
             Entry::Vacant(place) => {
                 let group = Some(group);
-                place.insert(Client { group, left: None, returns: 0, is_waiting: false, settled_ns: i64::MAX });
+                place.insert(GroupClient { group, left: None, returns: 0, is_waiting: false, settled_ns: i64::MAX });
             }
         }
     }
@@ -361,7 +361,7 @@ impl Groups {
     pub fn record_leave(
         &mut self,
         client: Text,
-        member: Option<&Member>,
+        member: Option<&GroupMember>,
         (connection, is_late): (Option<ConnectionId>, bool),
         now_ns: i64,
     ) {
@@ -389,9 +389,9 @@ impl Groups {
 mod tests {
     use super::*;
 
-    fn member(heard_ns: i64) -> Member {
+    fn member(heard_ns: i64) -> GroupMember {
         let limits = Limits { session_ms: Some(10), poll_ms: Some(20) };
-        Member { client: None, instance: None, limits, seen: PduId(0), since_ns: 0, heard_ns }
+        GroupMember { client: None, instance: None, limits, seen: PduId(0), since_ns: 0, heard_ns }
     }
 
     #[test]
@@ -406,7 +406,7 @@ mod tests {
             groups.join(Text(i % 7), MemberId(i.into()), member(0));
             let position = Position { time_ns: 0, offset: 0, lag: 1 };
             groups.read(Text(i % 7), (Text(0), i.into()), position);
-            groups.ask(PduId(i), PendingRequest { group: Text(0), ..asked() });
+            groups.ask(PduId(i), PendingGroupRequest { group: Text(0), ..asked() });
         }
         assert_eq!((groups.members, groups.partitions), (MAX_MEMBERS, MAX_PARTITIONS));
         assert_eq!(groups.waiting.len(), MAX_WAITING);
@@ -416,8 +416,8 @@ mod tests {
         assert_eq!(groups.members, 0);
     }
 
-    fn asked() -> PendingRequest {
-        PendingRequest {
+    fn asked() -> PendingGroupRequest {
+        PendingGroupRequest {
             group: Text(0),
             member: None,
             client: None,
@@ -432,7 +432,7 @@ mod tests {
 
     #[test]
     fn the_first_generation_in_a_capture_is_not_a_rebalance() {
-        let mut group = Group::default();
+        let mut group = ConsumerGroup::default();
         assert_eq!([5, 5, 7, 6].map(|generation| group.record_generation(generation)), [false, false, true, false]);
         assert_eq!((group.rebalances, group.generation), (1, Some(7)));
     }

@@ -3,7 +3,7 @@
 //! Its last answers from a controller say what it was then. Since then, the metadata log may have fenced it, its session may have ended,
 //! or there may be no controller left that could say anything.
 
-use super::Register;
+use super::State;
 use super::broker::Broker;
 use super::log::Logged;
 use super::process::{Process, ProcessNumber, Registration};
@@ -17,7 +17,7 @@ const MISSED_NS: i64 = 3_000_000_000;
 
 /// The state of a broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum State {
+pub enum Standing {
     /// Nothing is known yet.
     #[default]
     Unknown,
@@ -33,16 +33,16 @@ pub enum State {
     Gone,
 }
 
-impl State {
+impl Standing {
     /// Its name.
     pub const fn name(self) -> &'static str {
         match self {
-            State::Unknown => "unknown",
-            State::Fenced => "fenced",
-            State::CatchingUp => "catching up",
-            State::Running => "running",
-            State::ShuttingDown => "shutting down",
-            State::Gone => "gone",
+            Standing::Unknown => "unknown",
+            Standing::Fenced => "fenced",
+            Standing::CatchingUp => "catching up",
+            Standing::Running => "running",
+            Standing::ShuttingDown => "shutting down",
+            Standing::Gone => "gone",
         }
     }
 }
@@ -55,7 +55,7 @@ pub enum BrokerState {
     /// The controller has refused it.
     Refused,
     /// The state is known.
-    Is(State),
+    Is(Standing),
     /// Its session has ended. Contains its last heartbeat.
     Over(PduId, SessionEnd),
     /// Nobody could say what it is: since this last answer, there is no leader, or no controller can be reached.
@@ -64,20 +64,20 @@ pub enum BrokerState {
 
 impl Logged {
     /// The state of the broker.
-    pub fn state(&self) -> State {
+    pub fn standing(&self) -> Standing {
         match self {
-            Logged { unregistered: true, .. } => State::Gone,
-            Logged { shutting_down: true, .. } => State::ShuttingDown,
-            Logged { fenced: true, .. } => State::Fenced,
-            _ => State::Running,
+            Logged { unregistered: true, .. } => Standing::Gone,
+            Logged { shutting_down: true, .. } => Standing::ShuttingDown,
+            Logged { fenced: true, .. } => Standing::Fenced,
+            _ => Standing::Running,
         }
     }
 }
 
-impl Register {
+impl State {
     /// The state of a process at the end of the capture.
     pub fn standing(&self, process: ProcessNumber) -> BrokerState {
-        let Some(process) = self.processes.get(process) else { return BrokerState::Is(State::Unknown) };
+        let Some(process) = self.processes.get(process) else { return BrokerState::Is(Standing::Unknown) };
         match process.registration {
             Registration::Requested => return BrokerState::Registering,
             Registration::Refused => return BrokerState::Refused,
@@ -85,20 +85,20 @@ impl Register {
         }
         let known = self.sending(process.cluster, process.broker);
         match known.and_then(|of| Some((of, self.broker(of, process.broker)?))) {
-            Some((_, broker)) if is_replaced(process, broker) => BrokerState::Is(State::Gone),
-            Some((of, broker)) if broker.state != State::Unknown => self.standing_of(of, broker),
+            Some((_, broker)) if is_replaced(process, broker) => BrokerState::Is(Standing::Gone),
+            Some((of, broker)) if broker.standing != Standing::Unknown => self.standing_of(of, broker),
             _ => {
                 let of = process.cluster.or_else(|| self.quorums.only());
                 let logged = of.and_then(|of| self.log(of)?.brokers.get(&process.broker));
-                BrokerState::Is(logged.map_or(State::Unknown, Logged::state))
+                BrokerState::Is(logged.map_or(Standing::Unknown, Logged::standing))
             }
         }
     }
 
     /// The state of a broker on its last connection, if its heartbeats do not reveal its cluster.
-    pub fn nameless_state(&self, id: i32, epoch: i64) -> Option<State> {
+    pub fn nameless_state(&self, id: i32, epoch: i64) -> Option<Standing> {
         let broker = self.broker(self.nameless.get(&id)?.newest, id)?;
-        broker.heartbeat.filter(|beat| beat.pulse.last.epoch == epoch).map(|_| broker.state)
+        broker.heartbeat.filter(|beat| beat.pulse.last.epoch == epoch).map(|_| broker.standing)
     }
 
     /// The cluster under which a broker is stored. If its heartbeats do not reveal it, that is a placeholder.
@@ -116,14 +116,15 @@ impl Register {
     fn standing_of(&self, cluster: Text, broker: &Broker) -> BrokerState {
         // The heartbeats may be those of the process before.
         let is_current = |epoch| broker.accepted.is_none_or(|accepted| accepted.epoch <= epoch);
-        let beat = broker.heartbeat.filter(|beat| broker.state != State::Gone && is_current(beat.pulse.last.epoch));
-        let Some(beat) = beat else { return BrokerState::Is(broker.state) };
+        let beat =
+            broker.heartbeat.filter(|beat| broker.standing != Standing::Gone && is_current(beat.pulse.last.epoch));
+        let Some(beat) = beat else { return BrokerState::Is(broker.standing) };
         let over = beat.pulse.session_end(self.now_ns, &self.timeout(cluster), self.session_timeout_ns);
         match (over, self.last_answer(cluster, broker)) {
             (Some(over @ SessionEnd::Logged(_)), _) => BrokerState::Over(beat.request, over),
             (_, Some(answer)) => BrokerState::Unheard(answer),
             (Some(over), None) => BrokerState::Over(beat.request, over),
-            (None, None) => BrokerState::Is(broker.state),
+            (None, None) => BrokerState::Is(broker.standing),
         }
     }
 
@@ -159,87 +160,87 @@ mod tests {
     const S: i64 = 1_000_000_000;
 
     /// What broker 1 is at the end.
-    fn standing(register: &mut Register, cluster: Option<Text>) -> BrokerState {
-        let process = register.processes.beat(cluster, 1, 7, PduId(0)).expect("there is room");
-        register.standing(process)
+    fn standing(state: &mut State, cluster: Option<Text>) -> BrokerState {
+        let process = state.processes.beat(cluster, 1, 7, PduId(0)).expect("there is room");
+        state.standing(process)
     }
 
     /// Broker 1 of a cluster was running and has sent heartbeats every two seconds, the last one after 20 s.
-    fn runs(register: &mut Register, cluster: Text) {
-        let mut timeout = register.timeout(cluster);
+    fn runs(state: &mut State, cluster: Text) {
+        let mut timeout = state.timeout(cluster);
         let beat = |second| Heartbeat { time_ns: second * S, epoch: 7, offset: 100, is_leaving: false };
         let mut pulse = Heartbeats::new(beat(0));
         for second in (0..=20).step_by(2) {
             pulse.beats(beat(second), &mut timeout);
             pulse.answer(second * S, true);
         }
-        let broker = register.broker_mut(cluster, 1).expect("there is room");
-        broker.heartbeat = Some(broker::Heartbeat { request: PduId(20), pulse });
-        (broker.state, broker.answered) = (State::Running, Some((PduId(21), 20 * S)));
+        let broker = state.broker_mut(cluster, 1).expect("there is room");
+        broker.heartbeat = Some(broker::LastHeartbeat { request: PduId(20), pulse });
+        (broker.standing, broker.answered) = (Standing::Running, Some((PduId(21), 20 * S)));
     }
 
     #[test]
     fn each_cluster_has_its_own_session_timeout() {
-        let mut register = Register::default();
-        let clusters = [b"a", b"b"].map(|name| register.text(name));
-        clusters.iter().for_each(|cluster| runs(&mut register, *cluster));
-        register.change_timeout(clusters[0], |timeout| timeout.ends_after(18 * S));
-        register.change_timeout(clusters[1], |timeout| timeout.ends_after(6 * S));
-        register.now_ns = 30 * S;
-        let standings = clusters.map(|cluster| standing(&mut register, Some(cluster)));
+        let mut state = State::default();
+        let clusters = [b"a", b"b"].map(|name| state.text(name));
+        clusters.iter().for_each(|cluster| runs(&mut state, *cluster));
+        state.change_timeout(clusters[0], |timeout| timeout.ends_after(18 * S));
+        state.change_timeout(clusters[1], |timeout| timeout.ends_after(6 * S));
+        state.now_ns = 30 * S;
+        let standings = clusters.map(|cluster| standing(&mut state, Some(cluster)));
         let over = BrokerState::Over(PduId(20), SessionEnd::Silent(6 * S));
-        assert_eq!(standings, [BrokerState::Is(State::Running), over]);
+        assert_eq!(standings, [BrokerState::Is(Standing::Running), over]);
     }
 
     #[test]
     fn without_a_controller_nobody_knows_whether_a_broker_is_fenced() {
-        let mut register = Register::default();
-        let cluster = register.text(b"a");
-        runs(&mut register, cluster);
-        let standing = |register: &mut Register| standing(register, Some(cluster));
-        (register.cut_off_ns, register.now_ns) = (Some(21 * S), 22 * S);
-        assert_eq!(standing(&mut register), BrokerState::Is(State::Running), "it has not missed an answer yet");
-        register.now_ns = 60 * S;
-        assert_eq!(standing(&mut register), BrokerState::Unheard(PduId(21)));
-        register.cut_off_ns = Some(10 * S);
-        assert!(matches!(standing(&mut register), BrokerState::Over(..)), "that was before its last heartbeat");
+        let mut state = State::default();
+        let cluster = state.text(b"a");
+        runs(&mut state, cluster);
+        let standing = |state: &mut State| standing(state, Some(cluster));
+        (state.cut_off_ns, state.now_ns) = (Some(21 * S), 22 * S);
+        assert_eq!(standing(&mut state), BrokerState::Is(Standing::Running), "it has not missed an answer yet");
+        state.now_ns = 60 * S;
+        assert_eq!(standing(&mut state), BrokerState::Unheard(PduId(21)));
+        state.cut_off_ns = Some(10 * S);
+        assert!(matches!(standing(&mut state), BrokerState::Over(..)), "that was before its last heartbeat");
     }
 
     #[test]
     fn a_broker_without_a_cluster_stays_the_same_on_its_next_connection() {
-        let mut register = Register::default();
+        let mut state = State::default();
         for connection in [1, 2] {
-            let cluster = register.unnamed_cluster(ConnectionId(connection));
-            register.learn_nameless(1, cluster);
-            assert_eq!(register.nameless_state(1, 7), None, "no heartbeat on this connection yet");
-            runs(&mut register, cluster);
-            register.now_ns = 21 * S;
-            assert_eq!(standing(&mut register, None), BrokerState::Is(State::Running));
-            assert_eq!([7, 8].map(|epoch| register.nameless_state(1, epoch)), [Some(State::Running), None]);
+            let cluster = state.unnamed_cluster(ConnectionId(connection));
+            state.learn_nameless(1, cluster);
+            assert_eq!(state.nameless_state(1, 7), None, "no heartbeat on this connection yet");
+            runs(&mut state, cluster);
+            state.now_ns = 21 * S;
+            assert_eq!(standing(&mut state, None), BrokerState::Is(Standing::Running));
+            assert_eq!([7, 8].map(|epoch| state.nameless_state(1, epoch)), [Some(Standing::Running), None]);
         }
     }
 
     #[test]
     fn a_process_that_was_replaced_is_gone() {
-        let mut register = Register::default();
-        let cluster = register.text(b"a");
-        runs(&mut register, cluster);
-        register.now_ns = 21 * S;
-        let mut beats = |epoch| register.processes.beat(Some(cluster), 1, epoch, PduId(0)).expect("there is room");
+        let mut state = State::default();
+        let cluster = state.text(b"a");
+        runs(&mut state, cluster);
+        state.now_ns = 21 * S;
+        let mut beats = |epoch| state.processes.beat(Some(cluster), 1, epoch, PduId(0)).expect("there is room");
         let [before, now] = [beats(5), beats(7)];
-        let standings = [before, now].map(|process| register.standing(process));
-        assert_eq!(standings, [BrokerState::Is(State::Gone), BrokerState::Is(State::Running)]);
+        let standings = [before, now].map(|process| state.standing(process));
+        assert_eq!(standings, [BrokerState::Is(Standing::Gone), BrokerState::Is(Standing::Running)]);
     }
 
     #[test]
     fn who_is_refused_does_not_take_the_state_of_the_registered_process() {
-        let mut register = Register::default();
-        let cluster = register.text(b"a");
-        runs(&mut register, cluster);
-        let process = register.processes.register((Some(cluster), 1), Some([2; 16]), Machine::UNKNOWN, PduId(30));
+        let mut state = State::default();
+        let cluster = state.text(b"a");
+        runs(&mut state, cluster);
+        let process = state.processes.register((Some(cluster), 1), Some([2; 16]), Machine::UNKNOWN, PduId(30));
         let process = process.expect("there is room");
-        assert_eq!(register.standing(process), BrokerState::Registering);
-        register.processes.answer(PduId(30), Err(101), PduId(31));
-        assert_eq!(register.standing(process), BrokerState::Refused);
+        assert_eq!(state.standing(process), BrokerState::Registering);
+        state.processes.answer(PduId(30), Err(101), PduId(31));
+        assert_eq!(state.standing(process), BrokerState::Refused);
     }
 }

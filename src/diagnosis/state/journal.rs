@@ -1,6 +1,6 @@
 //! The journal: what has changed in the capture, in order, each change with the PDU that shows it.
 //!
-//! The first pass writes it, when a message updates the register. Tables read it. A change that a rule reports is not in here,
+//! The first pass writes it, when a message updates the state. Tables read it. A change that a rule reports is not in here,
 //! because the finding says more. The number of changes is limited. Of a repetition, only its PDU is stored, so that a filter can count
 //! it.
 

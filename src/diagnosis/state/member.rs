@@ -7,7 +7,7 @@
 
 use foldhash::HashMap;
 
-use super::Register;
+use super::State;
 use super::quorum::{LogFetch, Node, Role};
 use super::text::Text;
 
@@ -31,7 +31,7 @@ pub struct Member {
 
 /// How far a second process has read the metadata log.
 #[derive(Clone, Copy, Debug)]
-struct Reading {
+struct SecondProgress {
     epoch: i32,
     offset: i64,
     /// The end of the log at that time.
@@ -44,7 +44,7 @@ pub struct Members {
     all: Vec<Member>,
     numbers: HashMap<Member, MemberNumber>,
     /// Second processes are refused, so little is known about them.
-    seconds: HashMap<MemberNumber, Reading>,
+    seconds: HashMap<MemberNumber, SecondProgress>,
     /// The last request of each process for records.
     fetches: HashMap<MemberNumber, LogFetch>,
 }
@@ -105,14 +105,14 @@ impl Members {
 
     /// A second process requests records. `end` is the end of the log at this time.
     pub fn second_fetches(&mut self, number: MemberNumber, epoch: i32, offset: i64, end: Option<i64>) {
-        self.seconds.insert(number, Reading { epoch, offset, end });
+        self.seconds.insert(number, SecondProgress { epoch, offset, end });
     }
 }
 
-impl Register {
+impl State {
     /// What a member is at the end of the capture.
     pub fn member_state(&self, number: MemberNumber) -> MemberState {
-        if let Some(Reading { epoch, offset, end }) = self.members.seconds.get(&number) {
+        if let Some(SecondProgress { epoch, offset, end }) = self.members.seconds.get(&number) {
             let lag = end.map(|end| end.saturating_sub(*offset).max(0));
             return MemberState { role: Role::Duplicate, epoch: Some(*epoch), end: Some(*offset), lag };
         }

@@ -1,4 +1,4 @@
-//! The register: everything that was learned from the capture and that rules need.
+//! The state: everything that was learned from the capture and that rules need.
 //!
 //! The first pass fills it, PDU by PDU. Its size does not depend on the number of messages: it contains the last state of each
 //! broker and connection, and the requests that wait for their response. All of these have limits. Beyond a limit, nothing more
@@ -25,22 +25,22 @@ pub mod topics;
 use std::rc::Rc;
 
 use advertised::Advertised;
-use broker::{Accepted, Address, Broker, Directories, PendingHeartbeat, Waiting};
+use broker::{Accepted, Address, Broker, Directories, PendingHeartbeat, PendingRegistration};
 use client::Clients;
 use foldhash::{HashMap, HashMapExt, HashSet};
-use forward::{RefusedForward, Sender};
+use forward::{Forwarder, RefusedForward};
 use group::Groups;
 use journal::{Change, Journal};
 use log::Log;
 use machine::Machine;
 use member::Members;
-use peers::{Client, Peers};
+use peers::{Peers, Requester};
 use process::Processes;
 use pulse::SessionTimeout;
-use quorum::{Leader, PendingRequest, Quorums};
+use quorum::{Leader, PendingQuorumRequest, Quorums};
 use session::Session;
 use smallvec::SmallVec;
-use standing::State;
+use standing::Standing;
 use text::{Text, Texts};
 use topics::Topics;
 
@@ -88,7 +88,7 @@ struct Controllers {
 
 /// A node that reads the metadata log but has sent neither a registration nor a heartbeat.
 #[derive(Clone, Copy, Debug)]
-pub struct Reader {
+pub struct LogReader {
     /// The first successful response to the node.
     pub first: PduId,
     /// The time of that response.
@@ -107,7 +107,7 @@ type Brokers = HashMap<(Text, i32), Box<Broker>>;
 
 /// The last known state of all clusters, brokers and connections.
 #[derive(Debug)]
-pub struct Register {
+pub struct State {
     /// The session timeout of brokers in nanoseconds (`broker.session.timeout.ms`), unless the capture shows another one.
     pub session_timeout_ns: i64,
     /// For each cluster, the session timeout that the capture shows.
@@ -133,7 +133,7 @@ pub struct Register {
     clusters: HashMap<Text, Cluster>,
     controllers: HashMap<Text, Controllers>,
     sessions: HashMap<ConnectionId, Session>,
-    waiting: HashMap<PduId, Waiting>,
+    waiting: HashMap<PduId, PendingRegistration>,
     /// Heartbeats that wait for their response.
     beating: HashMap<PduId, PendingHeartbeat>,
     /// The last accepted registration of all: cluster, broker and request.
@@ -149,17 +149,17 @@ pub struct Register {
     /// The metadata log of each cluster.
     logs: HashMap<Text, Log>,
     /// Requests to the quorum that wait for their response.
-    asking: HashMap<PduId, PendingRequest>,
+    asking: HashMap<PduId, PendingQuorumRequest>,
     /// For each server, the last cluster id that it accepted, and the response.
     servers: HashMap<Address, (Text, PduId)>,
     /// Nodes that read the metadata log; `None` if it is known what they are.
-    readers: HashMap<i32, Option<Reader>>,
+    readers: HashMap<i32, Option<LogReader>>,
     /// The quorum of each cluster.
     pub quorums: Quorums,
     /// What has changed.
     pub journal: Journal,
     /// For each broker, the last request that it has forwarded, if that was refused.
-    pub forwards: HashMap<Sender, RefusedForward>,
+    pub forwards: HashMap<Forwarder, RefusedForward>,
     /// The users that have logged in.
     pub users: HashSet<Text>,
     /// Whether any client logs in with SASL.
@@ -171,9 +171,9 @@ pub struct Register {
 /// Kafka's default of `broker.session.timeout.ms`, in nanoseconds.
 pub const DEFAULT_SESSION_TIMEOUT_NS: i64 = 9_000_000_000;
 
-impl Default for Register {
-    fn default() -> Register {
-        Register {
+impl Default for State {
+    fn default() -> State {
+        State {
             session_timeout_ns: DEFAULT_SESSION_TIMEOUT_NS,
             timeouts: HashMap::new(),
             nameless: HashMap::new(),
@@ -210,7 +210,7 @@ impl Default for Register {
     }
 }
 
-impl Register {
+impl State {
     /// The number of a text; see [`Texts::number`].
     pub fn text(&self, bytes: &[u8]) -> Text {
         self.texts.number(bytes)
@@ -228,7 +228,7 @@ impl Register {
 
     /// A broker, to update it.
     pub fn broker_mut(&mut self, cluster: Text, id: i32) -> Option<&mut Broker> {
-        Register::entry(&mut self.brokers, self.most_brokers, cluster, id)
+        State::entry(&mut self.brokers, self.most_brokers, cluster, id)
     }
 
     /// Whether the maximum number of brokers is reached.
@@ -347,7 +347,7 @@ impl Register {
 
     /// Assigns log directories to a broker, unless they belong to another one.
     pub fn own_directories(&mut self, cluster: Text, broker: i32, directories: &Directories, seen: PduId) {
-        let Some(known) = Register::facts(&mut self.clusters, cluster) else { return };
+        let Some(known) = State::facts(&mut self.clusters, cluster) else { return };
         if known.directories.len() < MAX_BROKERS {
             for directory in directories {
                 known.directories.entry(u128::from_be_bytes(*directory)).or_insert((broker, seen));
@@ -388,14 +388,14 @@ impl Register {
     }
 
     /// Adds a registration that waits for its response.
-    pub fn wait(&mut self, request: PduId, waiting: Waiting) {
+    pub fn wait(&mut self, request: PduId, waiting: PendingRegistration) {
         if self.waiting.len() < MAX_WAITING {
             self.waiting.insert(request, waiting);
         }
     }
 
     /// The waiting registration with this id.
-    pub fn waiting(&self, request: PduId) -> Option<&Waiting> {
+    pub fn waiting(&self, request: PduId) -> Option<&PendingRegistration> {
         self.waiting.get(&request)
     }
 
@@ -417,19 +417,19 @@ impl Register {
     }
 
     /// Adds a request to the quorum that waits for its response.
-    pub fn ask(&mut self, request: PduId, question: PendingRequest) {
+    pub fn ask(&mut self, request: PduId, question: PendingQuorumRequest) {
         if self.asking.len() < MAX_WAITING {
             self.asking.insert(request, question);
         }
     }
 
     /// The waiting request to the quorum with this id.
-    pub fn asked(&self, request: PduId) -> Option<PendingRequest> {
+    pub fn asked(&self, request: PduId) -> Option<PendingQuorumRequest> {
         self.asking.get(&request).copied()
     }
 
     /// Removes a request to the quorum after its response.
-    pub fn answered(&mut self, request: PduId) -> Option<PendingRequest> {
+    pub fn answered(&mut self, request: PduId) -> Option<PendingQuorumRequest> {
         self.asking.remove(&request)
     }
 
@@ -467,22 +467,22 @@ impl Register {
             process
         };
         if let Some(process) = process {
-            self.peers.set_client(connection, Client::Broker(process), request);
+            self.peers.set_client(connection, Requester::Broker(process), request);
         }
     }
 
     /// The cluster of a client, if its id is known.
-    pub fn cluster_of_client(&self, client: Client) -> Option<Text> {
+    pub fn cluster_of_client(&self, client: Requester) -> Option<Text> {
         match client {
-            Client::Broker(process) => self.processes.get(process)?.cluster,
-            Client::Node(member) => self.named(self.members.get(member)?.cluster),
+            Requester::Broker(process) => self.processes.get(process)?.cluster,
+            Requester::Node(member) => self.named(self.members.get(member)?.cluster),
         }
     }
 
     /// Records that a node may read the metadata log.
     pub fn reads(&mut self, node: i32, answer: PduId, time_ns: i64) {
         if self.readers.len() < MAX_BROKERS {
-            self.readers.entry(node).or_insert(Some(Reader { first: answer, since_ns: time_ns }));
+            self.readers.entry(node).or_insert(Some(LogReader { first: answer, since_ns: time_ns }));
         }
     }
 
@@ -504,7 +504,7 @@ impl Register {
     }
 
     /// A node that reads the metadata log, if neither its messages nor the log show what it is.
-    pub fn reader(&self, node: i32) -> Option<Reader> {
+    pub fn reader(&self, node: i32) -> Option<LogReader> {
         let is_logged = || self.logs.values().any(|log| log.brokers.contains_key(&node));
         self.readers.get(&node).copied().flatten().filter(|_| !is_logged())
     }
@@ -542,8 +542,8 @@ impl Register {
         let answer = if error == Some(0) { Ok(epoch.unwrap_or(-1)) } else { Err(error.unwrap_or(0)) };
         self.journal.note(response, self.processes.answer(request, answer, response));
         let Some(waiting) = self.waiting.remove(&request) else { return };
-        let Waiting { cluster, broker: id, incarnation, address, origin, rack, directories, .. } = waiting;
-        let Some(broker) = Register::entry(&mut self.brokers, self.most_brokers, cluster, id) else { return };
+        let PendingRegistration { cluster, broker: id, incarnation, address, origin, rack, directories, .. } = waiting;
+        let Some(broker) = State::entry(&mut self.brokers, self.most_brokers, cluster, id) else { return };
         if let Some(last) = broker.last.as_mut().filter(|last| last.request == request) {
             last.error = error;
         }
@@ -551,7 +551,7 @@ impl Register {
         broker.failed.clear();
         // A running process that only updates its registration stays what it is.
         if broker.accepted.is_none_or(|before| before.incarnation != incarnation) {
-            broker.state = State::Fenced;
+            broker.standing = Standing::Fenced;
         }
         broker.accepted = Some(Accepted { request, response, incarnation, epoch, address, origin });
         (broker.fenced, broker.fenced_said) = (None, false);
@@ -561,7 +561,7 @@ impl Register {
         }
         let before = std::mem::replace(&mut broker.directories, directories);
         self.newest = Some((cluster, id, request));
-        let Some(cluster_known) = Register::facts(&mut self.clusters, cluster) else { return };
+        let Some(cluster_known) = State::facts(&mut self.clusters, cluster) else { return };
         for given_up in before.iter().filter(|directory| !broker.directories.contains(directory)) {
             let given_up = u128::from_be_bytes(*given_up);
             if cluster_known.directories.get(&given_up).is_some_and(|(owner, _)| *owner == id) {
@@ -586,8 +586,8 @@ mod tests {
 
     #[test]
     fn waiting_requests_are_limited() {
-        let mut register = Register::default();
-        let waiting = Waiting {
+        let mut state = State::default();
+        let waiting = PendingRegistration {
             cluster: Text(0),
             broker: 1,
             incarnation: [0; 16],
@@ -599,8 +599,8 @@ mod tests {
             is_whole: true,
         };
         for i in 0..=MAX_WAITING as u32 {
-            register.wait(PduId(i), waiting.clone());
+            state.wait(PduId(i), waiting.clone());
         }
-        assert_eq!(register.waiting.len(), MAX_WAITING);
+        assert_eq!(state.waiting.len(), MAX_WAITING);
     }
 }

@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use super::journal::BrokerChange;
 use super::machine::Machine;
 use super::pulse::Heartbeats;
-use super::standing::State;
+use super::standing::Standing;
 use super::text::Text;
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::conversation::recognize::Side;
@@ -67,7 +67,7 @@ pub struct Attempt {
 
 /// The last heartbeat of a broker, with what is known about earlier ones.
 #[derive(Clone, Copy, Debug)]
-pub struct Heartbeat {
+pub struct LastHeartbeat {
     /// The request.
     pub request: PduId,
     /// The intervals of the heartbeats.
@@ -97,9 +97,9 @@ pub struct Broker {
     /// The last attempt of the previous incarnation that tried to register.
     pub earlier: Option<Attempt>,
     /// Its last heartbeat.
-    pub heartbeat: Option<Heartbeat>,
+    pub heartbeat: Option<LastHeartbeat>,
     /// What it is, according to the last answer of a controller, its own request to shut down, or the metadata log.
-    pub state: State,
+    pub standing: Standing,
     /// The last answer without an error to a heartbeat, and its time.
     pub answered: Option<(PduId, i64)>,
     /// Set if the broker is fenced and not shutting down.
@@ -120,26 +120,27 @@ pub struct Broker {
 
 impl Broker {
     /// Changes the state, as an answer of a controller or the broker itself says.
-    pub fn enter(&mut self, state: State) -> Option<BrokerChange> {
-        let before = std::mem::replace(&mut self.state, state);
-        match state {
-            _ if before == state => None,
-            State::Fenced | State::CatchingUp if before == State::Running => Some(BrokerChange::Fenced),
-            State::CatchingUp => Some(BrokerChange::CatchesUp),
-            State::Fenced => Some(BrokerChange::StaysFenced),
-            State::Running => Some(BrokerChange::Unfenced),
-            State::ShuttingDown => Some(BrokerChange::AsksToShutDown),
-            State::Gone => Some(BrokerChange::ShutsDown),
-            State::Unknown => None,
+    pub fn enter(&mut self, standing: Standing) -> Option<BrokerChange> {
+        let before = std::mem::replace(&mut self.standing, standing);
+        match standing {
+            _ if before == standing => None,
+            Standing::Fenced | Standing::CatchingUp if before == Standing::Running => Some(BrokerChange::Fenced),
+            Standing::CatchingUp => Some(BrokerChange::CatchesUp),
+            Standing::Fenced => Some(BrokerChange::StaysFenced),
+            Standing::Running => Some(BrokerChange::Unfenced),
+            Standing::ShuttingDown => Some(BrokerChange::AsksToShutDown),
+            Standing::Gone => Some(BrokerChange::ShutsDown),
+            Standing::Unknown => None,
         }
     }
 
     /// Changes the state, as a record of the metadata log says. Returns whether that is news. Replicas may read a record late, when
     /// heartbeats have told more. That a broker is fenced is a part of its shutdown.
-    pub fn follow_log(&mut self, state: State, offset: i64) -> bool {
+    pub fn follow_log(&mut self, standing: Standing, offset: i64) -> bool {
         let is_late = self.heartbeat.is_some_and(|beat| offset <= beat.pulse.last.offset.max(beat.pulse.last.epoch));
-        let is_leaving = matches!(self.state, State::ShuttingDown | State::Gone) && state == State::Fenced;
-        !is_late && !is_leaving && std::mem::replace(&mut self.state, state) != state
+        let is_leaving =
+            matches!(self.standing, Standing::ShuttingDown | Standing::Gone) && standing == Standing::Fenced;
+        !is_late && !is_leaving && std::mem::replace(&mut self.standing, standing) != standing
     }
 
     /// The response that allowed the registered process to shut down. Its session may not end at once (Kafka 4.1 and later).
@@ -157,7 +158,7 @@ impl Broker {
 
     /// The last heartbeat of the registered process, if it was sent after another process had tried to use the same broker id.
     /// In that case, both processes are running.
-    pub fn rival_heartbeat(&self) -> Option<Heartbeat> {
+    pub fn rival_heartbeat(&self) -> Option<LastHeartbeat> {
         let (accepted, last) = (self.accepted?, self.last?);
         let is_other = accepted.incarnation != last.incarnation;
         self.heartbeat.filter(|beat| {
@@ -235,7 +236,7 @@ pub type Directories = SmallVec<[[u8; 16]; 4]>;
 
 /// A registration that waits for its response.
 #[derive(Clone, Debug)]
-pub struct Waiting {
+pub struct PendingRegistration {
     /// The cluster id in the request.
     pub cluster: Text,
     /// The broker.

@@ -18,7 +18,7 @@ impl Text {
     pub const FORGOTTEN: Text = Text(u32::MAX);
 }
 
-/// All stored texts. Adding one does not need a mutable reference, because rules only read the register.
+/// All stored texts. Adding one does not need a mutable reference, because rules only read the state.
 #[derive(Debug, Default)]
 pub struct Texts(RefCell<Known>);
 

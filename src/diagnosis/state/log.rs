@@ -136,7 +136,7 @@ const MAX_BROKERS: usize = 100_000;
 
 /// How far a metadata log has been learned. Several replicas read the same records.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Progress {
+pub struct LogProgress {
     /// The offset after the last learned record.
     next: i64,
     /// The connection of that record if it was part of a snapshot. All records of a snapshot count as the same offset, so more of
@@ -144,7 +144,7 @@ pub struct Progress {
     snapshot: Option<ConnectionId>,
 }
 
-impl Progress {
+impl LogProgress {
     /// Returns whether a record is new.
     pub fn is_new(&self, entry: &Entry, connection: ConnectionId) -> bool {
         let goes_on = entry.in_snapshot && self.snapshot == Some(connection);
@@ -166,7 +166,7 @@ impl Progress {
 #[derive(Debug, Default)]
 pub struct Log {
     /// Which records have been learned.
-    pub progress: Progress,
+    pub progress: LogProgress,
     /// Brokers by their ids.
     pub brokers: HashMap<i32, Logged>,
     /// The finalized level of each feature, and the PDU with the record.

@@ -15,7 +15,7 @@ pub const MAX_NAME: usize = 64;
 const MAX_CLIENTS: usize = 10_000;
 
 /// A client: its client id, and the address of its machine. Two programs on one machine may share both.
-pub type Name = (Text, Address);
+pub type ClientKey = (Text, Address);
 
 /// What is known of a client.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +45,7 @@ pub struct Search {
 #[derive(Clone, Copy, Debug)]
 pub struct Producer {
     /// The client.
-    pub client: Name,
+    pub client: ClientKey,
     /// The response that gave it the id.
     pub seen: PduId,
     /// Whether the same client has got it more than once.
@@ -55,7 +55,7 @@ pub struct Producer {
 /// All clients.
 #[derive(Debug, Default)]
 pub struct Clients {
-    all: HashMap<Name, Client>,
+    all: HashMap<ClientKey, Client>,
     producers: HashMap<Text, Producer>,
     /// For each machine and server, the last request that has not arrived on an idle connection.
     lost: HashMap<Path, (ConnectionId, PduId)>,
@@ -63,7 +63,7 @@ pub struct Clients {
 
 impl Clients {
     /// What is known of a client.
-    pub fn get(&self, name: Name) -> Option<&Client> {
+    pub fn get(&self, name: ClientKey) -> Option<&Client> {
         self.all.get(&name)
     }
 
@@ -73,7 +73,7 @@ impl Clients {
     }
 
     /// A client, to update it.
-    pub fn get_mut(&mut self, name: Name) -> Option<&mut Client> {
+    pub fn get_mut(&mut self, name: ClientKey) -> Option<&mut Client> {
         let is_full = self.all.len() >= MAX_CLIENTS;
         match self.all.entry(name) {
             Entry::Vacant(_) if is_full || name.0 == Text::FORGOTTEN => None,
@@ -100,7 +100,7 @@ impl Clients {
     }
 
     /// Records that a client has got a transactional id.
-    pub fn record_transactional_id(&mut self, transaction: Text, client: Name, seen: PduId) {
+    pub fn record_transactional_id(&mut self, transaction: Text, client: ClientKey, seen: PduId) {
         let before = self.producers.get(&transaction);
         let again = before.is_some_and(|before| before.client == client);
         if before.is_some() || self.producers.len() < MAX_CLIENTS {

@@ -2,12 +2,12 @@
 
 use super::broker::Address;
 use super::text::Text;
-use super::{MAX_CONNECTIONS, Register};
+use super::{MAX_CONNECTIONS, State};
 use crate::bytes::pdu::PduId;
 use crate::diagnosis::case::Facts;
 
 /// The broker: its address and client id. Several brokers may run on one machine.
-pub type Sender = (Address, Option<Text>);
+pub type Forwarder = (Address, Option<Text>);
 
 /// A forwarded request that was refused.
 #[derive(Clone, Copy, Debug)]
@@ -22,14 +22,14 @@ pub struct RefusedForward {
 
 impl RefusedForward {
     /// Who sends a request, or gets its response.
-    pub fn sender(facts: &Facts, register: &Register) -> Sender {
-        (facts.client, facts.client_id(register))
+    pub fn sender(facts: &Facts, state: &State) -> Forwarder {
+        (facts.client, facts.client_id(state))
     }
 }
 
-impl Register {
+impl State {
     /// Records that a forwarded request was refused. The time counts from the first one.
-    pub fn refuse_forward(&mut self, who: Sender, forward: RefusedForward) {
+    pub fn refuse_forward(&mut self, who: Forwarder, forward: RefusedForward) {
         if self.forwards.len() < MAX_CONNECTIONS {
             self.forwards.entry(who).or_insert(forward);
         }

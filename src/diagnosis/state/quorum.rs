@@ -98,7 +98,7 @@ impl Role {
 
 /// The progress of a node in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Reading {
+pub struct NodeProgress {
     /// The last requested offset.
     pub offset: i64,
     /// The first request for this offset.
@@ -199,7 +199,7 @@ pub struct Node {
     /// The time of that message.
     pub seen_ns: i64,
     /// Its progress in the log.
-    pub reading: Option<Reading>,
+    pub reading: Option<NodeProgress>,
     /// The connections on which it reads the log.
     pub turns: LastLogFetches,
     /// The leader that it was last told of, and has not asked since.
@@ -274,7 +274,7 @@ impl Node {
 
     /// The number of records that it had not read yet when it last fetched. After that, the log may have grown without it.
     pub fn lag(&self) -> Option<i64> {
-        let Reading { offset, end_then, .. } = self.reading?;
+        let NodeProgress { offset, end_then, .. } = self.reading?;
         end_then.map(|end| end.saturating_sub(offset).max(0))
     }
 
@@ -528,7 +528,7 @@ pub struct Vote {
 
 /// A request to the quorum that waits for its response.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct PendingRequest {
+pub struct PendingQuorumRequest {
     /// The node that sent it.
     pub node: Option<i32>,
     /// The cluster id in the request.
@@ -742,7 +742,7 @@ impl Quorums {
         known.removal_said |= known.still_runs(seen_ns);
         known.stall_said |= known.stalled_ns(seen_ns).is_some_and(|stalled| stalled >= LONG_NS && has_leader);
         let is_behind = end_then.is_some_and(|end| end > offset);
-        let new = Reading {
+        let new = NodeProgress {
             offset,
             since: seen,
             last: seen,
@@ -799,7 +799,7 @@ impl Quorums {
     }
 }
 
-impl Reading {
+impl NodeProgress {
     /// How much the log has grown since the last request: the old and the new end.
     pub fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
         Some((self.end_then?, quorum.end?)).filter(|(from, to)| to > from)
