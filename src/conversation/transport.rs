@@ -5,7 +5,8 @@
 //! has changed. Events of the same kind and server form a [`TcpSeries`], because a broker may try to connect twice per second, but
 //! the cause should be reported only once.
 //!
-//! Only servers that may be controllers count: those that have answered like one, those on a port that the user has configured,
+//! The troubles of [clients](ClientTrouble) count at any server. For all others,
+//! only servers that may be controllers count: those that have answered like one, those on a port that the user has configured,
 //! and those on a port that controllers [usually have](is_customary), or one near a controller's (a likely configuration error).
 //! The number of servers and series is limited. Other connections need one byte each.
 

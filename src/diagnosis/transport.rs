@@ -3,7 +3,7 @@
 //! Wireshark calls the dissector only for segments with data, so it never sees a refused SYN. There are three ways to see such
 //! frames. A listener on the tap `tcp` is called too late to add items to a frame, and not at all in the first of tshark's two
 //! passes. A postdissector is called for every frame of every protocol, which costs time. The dissector of TCP's MSS option is
-//! called for each SYN. `epan/connections.c` combines the last two: the first SYN to a port that a controller may use, or the
+//! called for each SYN. `epan/connections.c` combines the last two: the first SYN to a port that Kafka may use, or the
 //! first Kafka message, registers the postdissector. For captures without Kafka, the cost is one comparison per SYN.
 //!
 //! Each cause is reported once as a note, and once more as a warning if it continues. Short interruptions are part of every
