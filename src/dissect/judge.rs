@@ -96,11 +96,6 @@ fn note_controller(summary: &Summary, pdu: &Pdu, memory: &mut Memory) {
     }
 }
 
-/// The correlation id of a request.
-fn correlation_id(pdu: &Pdu) -> Option<i32> {
-    Some(i32::from_be_bytes(*pdu.captured.get(8..)?.first_chunk()?))
-}
-
 /// Applies the rules to one message, and updates the state.
 fn judge_one(
     summary: &Summary,
@@ -159,7 +154,7 @@ fn judge_one(
         request: summary.request,
         error: error.and_then(|found| Some((found.int()?, found.place()))),
         refusals: &refusals,
-        correlation_id: correlation_id(pdu).filter(|_| summary.direction == Direction::Request),
+        correlation_id: pdu.correlation_id().filter(|_| summary.direction == Direction::Request),
         lags: &lags,
         log,
         quorum_message: quorum_message

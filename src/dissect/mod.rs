@@ -38,8 +38,7 @@ fn learn(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
     if LargestBatches::may_matter(message.id, pdu.length) {
         memory.conversations.batches.read(pdu.connection, id, &view());
     }
-    let correlation_id = pdu.captured.get(8..).and_then(|rest| rest.first_chunk()).map(|id| i32::from_be_bytes(*id));
-    if let (Some(correlation_id), true) = (correlation_id, is_one_way(message, view)) {
+    if let (Some(correlation_id), true) = (pdu.correlation_id(), is_one_way(message, view)) {
         memory.conversations.expect_no_answer(pdu.connection, correlation_id, id);
     }
 }

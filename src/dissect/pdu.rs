@@ -39,6 +39,13 @@ pub struct Pdu<'a> {
     pub records: fn() -> Wanted,
 }
 
+impl Pdu<'_> {
+    /// The correlation id, if the PDU is a request.
+    pub(super) fn correlation_id(&self) -> Option<i32> {
+        Some(i32::from_be_bytes(*self.captured.get(8..)?.first_chunk()?))
+    }
+}
+
 /// Whether the PDU is seen for the first time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pass {
