@@ -348,7 +348,7 @@ extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
         None => {}
     }
     plugin.findings.clear();
-    if let Some(id) = summary.as_ref().and_then(|summary| summary.id) {
+    if let Some(id) = summary.as_ref().and_then(|summary| summary.id).filter(|_| pdu.needs_items()) {
         plugin.findings.extend_from_slice(&plugin.memory.findings_of(id));
     }
     plugin.summary = summary;
@@ -473,6 +473,11 @@ impl sys::kraft_pdu {
             stray: self.stray != 0,
             records: self.records(),
         }
+    }
+
+    /// Whether fields or expert items are needed. If not, Wireshark only shows the highest severity, and that cannot get higher.
+    fn needs_items(&self) -> bool {
+        self.is_wanted != 0 || self.experts_heard != 0 || self.severity < sys::PI_ERROR as c_int
     }
 
     /// Writes the results that the shim needs.

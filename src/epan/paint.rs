@@ -127,6 +127,9 @@ pub unsafe fn paint(
         // The item of the protocol is expensive. Without it, needed fields are added to the packet's tree.
         let has_protocol = packet.has_protocol != 0;
         let root = if has_protocol { protocol_tree(packet, registered, text) } else { packet.tree };
+        if !packet.needs_items() {
+            return;
+        }
         let (mut open, mut named);
         let levels = if wanted {
             open = [MaybeUninit::uninit(); DEPTH];
@@ -176,10 +179,7 @@ pub unsafe fn paint(
         } else {
             painter.notes(tape);
         }
-        // Otherwise, only the highest severity of the file is shown, and it cannot get higher.
-        if wanted || painter.needs_texts || packet.severity < sys::PI_ERROR as c_int {
-            painter.add_findings_of_pdu();
-        }
+        painter.add_findings_of_pdu();
         painter.tell_worst();
     }
 }
