@@ -151,7 +151,14 @@ impl Memory {
 
     /// Whether the trouble in a finding lasts until the end of the capture.
     pub fn lasts(&self, finding: &Finding) -> bool {
-        who::lasts(finding, &self.state, &self.refused)
+        let last = finding.series.and_then(|series| self.series.get(series)).map_or(finding.pdu, |series| series.last);
+        let found_ns = self.conversations.sighting(last).map_or(i64::MAX, |last| last.time_ns);
+        who::lasts(finding, found_ns, &self.state, &self.refused)
+    }
+
+    /// Whether the capture proves the cause. All other texts say "likely", or have no evidence.
+    pub fn is_proven(&self, finding: &Finding) -> bool {
+        finding.evidence.is_some() && !self.cause(finding).contains("likely")
     }
 
     /// The same for a finding about a connection.

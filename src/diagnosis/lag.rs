@@ -11,7 +11,6 @@ use crate::bytes::rule::Severity::{Error, Note, Warn};
 use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Place;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
-use crate::schema::values::code;
 
 /// Rules for Fetch requests.
 pub static FETCHES: Rules = Rules::of(&FETCH_REQUEST).checks(FETCH_CHECKS);
@@ -30,11 +29,7 @@ const FETCH_CHECKS: &[Check] = &[
         Rule::new("controller_id_twice", Error, Sequence, "Node has the id of a controller"),
         controller_id_twice,
     ),
-    Check::new(
-        Rule::new("node_id_twice", Error, Sequence, "Node id is used by two processes")
-            .leads_to(code("DUPLICATE_BROKER_REGISTRATION")),
-        node_id_twice,
-    ),
+    Check::new(Rule::new("node_id_twice", Error, Sequence, "Node id is used by two processes"), node_id_twice),
     Check::new(
         Rule::new("replica_stalled", Warn, Sequence, "Node is stuck in the metadata log").until(Until::Reads),
         replica_stalled,

@@ -41,11 +41,12 @@ use crate::bytes::rule::Rule;
 use crate::schema::MESSAGES;
 
 /// The rules of all messages.
-pub static RULES: [&Rules; 56] = [
+pub static RULES: [&Rules; 57] = [
     &versions::ANSWERED,
     &registration::LISTENERS,
     &registration::FEATURES,
     &registration::ASKED,
+    &registration::PROCESSES,
     &registration::REFUSED,
     &registration::ANSWERED,
     &heartbeat::ASKED,

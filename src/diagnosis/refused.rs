@@ -61,6 +61,11 @@ impl Refused {
         Some(since_ns)
     }
 
+    /// Since when a request is refused, without a success in between.
+    pub fn since_ns(&self, attempt: RequestKey) -> Option<i64> {
+        *self.since.get(&attempt)?
+    }
+
     /// Whether a request has succeeded since it was refused last.
     pub fn is_over(&self, attempt: RequestKey) -> bool {
         self.since.get(&attempt) == Some(&None)

@@ -68,8 +68,8 @@ impl Display for WhoText<'_> {
     }
 }
 
-/// Whether the trouble in a finding lasts until the end of the capture. See [`Until`].
-pub fn lasts(finding: &Finding, state: &State, refused: &Refused) -> bool {
+/// Whether the trouble in a finding lasts until the end of the capture. It was last found at `found_ns`. See [`Until`].
+pub fn lasts(finding: &Finding, found_ns: i64, state: &State, refused: &Refused) -> bool {
     let Some(who) = finding.who else { return true };
     let node = || match who {
         Who::Node(cluster, id) => state.quorums.node(cluster, id),
@@ -79,8 +79,11 @@ pub fn lasts(finding: &Finding, state: &State, refused: &Refused) -> bool {
         Who::Node(cluster, _) => state.quorums.of(cluster),
         _ => state.quorums.only().and_then(|cluster| state.quorums.of(cluster)),
     };
+    let request = RequestKey { api: finding.api, who, target: finding.target };
     match (finding.rule.until, who) {
-        (Until::Succeeds, _) => !refused.is_over(RequestKey { api: finding.api, who, target: finding.target }),
+        // It was accepted in between, and now has another trouble. Of clients, that is unknown: many share a name.
+        (Until::Succeeds, Who::Broker(..)) if refused.since_ns(request) > Some(found_ns) => false,
+        (Until::Succeeds, _) => !refused.is_over(request),
         (Until::Unfenced, Who::Broker(cluster, id)) => {
             let standing = state.broker(cluster, id).map_or(Standing::Unknown, |broker| broker.standing);
             matches!(standing, Standing::Fenced | Standing::CatchingUp | Standing::Unknown)

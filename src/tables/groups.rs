@@ -28,10 +28,10 @@ impl Row for GroupRow {
     const SECTION: &'static str = "Groups";
     const COLUMNS: &'static [Column<GroupRow>] = &[
         text("Group", |row, memory, out| write_text(&memory.state.bytes(row.group), out)),
-        text("Why", |row, memory, out| row.why.write(memory, out)),
         text("State", |row, memory, out| {
             out.push_str(row.of(memory).map_or("", |group| group.state(memory.state.now_ns)));
         }),
+        text("Why", |row, memory, out| row.why.write(memory, out)),
         number("Members", |row, memory| {
             let members = row.of(memory)?.present(memory.state.now_ns).count();
             Some(members.try_into().unwrap_or(i32::MAX))

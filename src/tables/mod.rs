@@ -8,7 +8,6 @@
 //! size is limited. Texts are written when the table is shown, and the first pass is over by then. So the result is the same with one or
 //! two passes.
 
-mod attempts;
 pub mod brokers;
 pub mod clients;
 pub mod failures;

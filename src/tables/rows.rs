@@ -122,7 +122,7 @@ pub struct Rows<R: Row> {
     /// The rows that have changed since they were last shown.
     changed: BTreeSet<usize>,
     /// The rows that are not shown any more, in order.
-    removed: Vec<usize>,
+    hidden: Vec<usize>,
     /// The first row that has moved up since the rows were last shown.
     moved_from: Option<usize>,
     /// The number of rows that were last shown.
@@ -139,7 +139,7 @@ impl<R: Row> Default for Rows<R> {
             rows: Vec::new(),
             places: HashMap::default(),
             changed: BTreeSet::new(),
-            removed: Vec::new(),
+            hidden: Vec::new(),
             shown: 0,
             moved_from: None,
             left_out: 0,
@@ -174,10 +174,11 @@ impl<R: Row> Rows<R> {
         self.rows.get_mut(place)
     }
 
-    /// Removes a row. Those below it move up.
-    pub fn remove(&mut self, key: &R::Key) {
-        let Some(place) = self.places.remove(key) else { return };
-        self.removed.insert(self.removed.partition_point(|other| *other < place), place);
+    /// Hides a row for good. Those below it move up.
+    pub fn hide(&mut self, key: &R::Key) {
+        let Some(&place) = self.places.get(key) else { return };
+        let Err(above) = self.hidden.binary_search(&place) else { return };
+        self.hidden.insert(above, place);
         self.moved_from = Some(self.moved_from.map_or(place, |first| first.min(place)));
     }
 }
@@ -227,12 +228,12 @@ impl<R: Row> Section for Rows<R> {
         // The note stands below the last row, so a new row replaces it.
         let is_note_due = missing > 0 && (!self.changed.is_empty() || missing != self.shown_missing);
         while let Some(place) = self.changed.pop_first() {
-            let Err(removed_above) = self.removed.binary_search(&place) else { continue };
+            let Err(hidden_above) = self.hidden.binary_search(&place) else { continue };
             for column in R::COLUMNS {
-                show(place - removed_above, column.name, column.cell(&self.rows[place], memory, text));
+                show(place - hidden_above, column.name, column.cell(&self.rows[place], memory, text));
             }
         }
-        let count = self.rows.len() - self.removed.len();
+        let count = self.rows.len() - self.hidden.len();
         let end = count + usize::from(missing > 0);
         show_blank(end..self.shown, self, show);
         self.shown = end;
@@ -286,13 +287,13 @@ mod tests {
     }
 
     #[test]
-    fn rows_move_up_when_one_is_removed() {
+    fn rows_move_up_when_one_is_hidden() {
         let mut rows = Rows::<Counter>::default();
         (0..3).for_each(|key| _ = rows.of(key, || Counter(key)));
         assert_eq!(shown(&mut rows).len(), 3);
-        rows.remove(&1);
+        rows.hide(&1);
         assert_eq!(shown(&mut rows), [(1, "number 2".to_owned()), (2, String::new())]);
-        rows.of(1, || Counter(9));
+        [1, 9].into_iter().for_each(|key| _ = rows.of(key, || Counter(key)));
         assert_eq!(shown(&mut rows), [(2, "number 9".to_owned())]);
     }
 

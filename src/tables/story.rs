@@ -3,7 +3,6 @@
 
 use std::fmt::Write;
 
-use super::attempts::Attempts;
 use super::brokers::write_process;
 use super::rows::{Column, Row, Rows, Section, count, seconds, text};
 use super::trouble::Troubles;
@@ -106,49 +105,38 @@ impl Row for Sentence {
 pub struct Story {
     troubles: Troubles,
     sentences: Rows<Sentence>,
-    attempts: Attempts,
     /// The number of events that are told each time.
     singles: u32,
 }
 
 impl Story {
-    /// Returns how often the event was told, this time included; 0 if the story is full.
-    fn tell(&mut self, event: StoryEvent, key: Option<Key>, at: At) -> u32 {
+    fn tell(&mut self, event: StoryEvent, key: Option<Key>, at: At) {
         let key = key.unwrap_or_else(|| {
             self.singles += 1;
             Key::Single(self.singles)
         });
         let sentence = self.sentences.of(key, || Sentence { at, times: 0, last_frame: 0, event });
-        let Some(sentence) = sentence else { return 0 };
-        (sentence.times, sentence.last_frame) = (sentence.times + 1, at.frame);
-        sentence.times
-    }
-
-    fn tell_change(&mut self, change: Change, key: Key, at: At, memory: &Memory) {
-        let is_new = self.tell(StoryEvent::Change(change), Some(key), at) == 1;
-        let broker = |process| memory.state.processes.get(process).and_then(|of| Some((of.cluster?, of.broker)));
-        match change {
-            Change::Registers(process) if is_new => {
-                broker(process).into_iter().for_each(|id| self.attempts.restart(id))
-            }
-            Change::Accepted(process) => broker(process).into_iter().for_each(|id| self.attempts.end(id)),
-            _ => {}
+        if let Some(sentence) = sentence {
+            (sentence.times, sentence.last_frame) = (sentence.times + 1, at.frame);
         }
     }
 
-    /// Tells a refusal in place of the findings that have foretold it.
-    fn tell_refusal(&mut self, process: ProcessNumber, error: i64, reason: Finding, key: Key, at: At) {
-        if self.tell(StoryEvent::Refusal(process, error, reason), Some(key), at) > 0 {
-            self.attempts.add_refusal(&reason, error, key).iter().for_each(|forecast| self.sentences.remove(forecast));
-            self.explain_anew(key, reason);
+    /// A refusal, its retries, and the findings about the request that foretell it are one event. `key` is that of its sentence.
+    fn unite(&mut self, key: Key, reason: Finding, seen: &CountedPdu, memory: &Memory) {
+        let Some(Sentence { event: StoryEvent::Refusal(_, error, told), .. }) = self.sentences.get_mut(&key) else {
+            return;
+        };
+        if !memory.is_proven(told) && memory.is_proven(&reason) {
+            *told = reason;
         }
-    }
-
-    /// Later messages may prove what was only likely at the first refusal.
-    fn explain_anew(&mut self, refusal: Key, finding: Finding) {
-        let sentence = self.sentences.get_mut(&refusal).filter(|_| severity(&finding) == Severity::Error);
-        if let Some(Sentence { event: StoryEvent::Refusal(.., reason), .. }) = sentence {
-            *reason = finding;
+        if !told.is_same(&reason) {
+            return;
+        }
+        let of_request = memory.findings_of(seen.asked());
+        // A controller stops at the first fault. Further ones are troubles of their own.
+        let first = of_request.iter().find(|finding| finding.rule.leads_to == Some(*error));
+        for forecast in of_request.iter().filter(|finding| finding.wording == reason.wording).chain(first) {
+            self.sentences.hide(&Key::Finding(forecast.wording, subject(seen, memory)));
         }
     }
 
@@ -163,15 +151,12 @@ impl Story {
             if is_told || !is_event(&finding) {
                 continue;
             }
-            let key = Key::Finding(finding.wording, subject);
-            if is_of_log(&finding) {
-                // Each metadata record is different, so its findings are always told. They are not about the node that reads it.
-                self.tell(StoryEvent::Finding(finding, None), None, seen.at);
-            } else if let Some(refusal) = self.attempts.refusal_of(&finding) {
-                self.explain_anew(refusal, finding);
-            } else if self.tell(StoryEvent::Finding(finding, subject), Some(key), seen.at) == 1 {
-                self.attempts.add_finding(&finding, key);
-            }
+            // Each metadata record is different, so its findings are always told. They are not about the node that reads the record.
+            let (subject, key) = match is_of_log(&finding) {
+                true => (None, None),
+                false => (subject, Some(Key::Finding(finding.wording, subject))),
+            };
+            self.tell(StoryEvent::Finding(finding, subject), key, seen.at);
         }
     }
 }
@@ -212,13 +197,15 @@ impl Table for Story {
         let mut told = None;
         let reason = memory.findings_of(seen.id).iter().copied().find(Finding::is_reason);
         for (number, change) in memory.state.journal.of(seen.id) {
+            let key = Key::Change(number);
             match (change, reason) {
                 (Change::Refused { process, error }, Some(reason)) => {
                     told = Some(reason.wording);
-                    self.tell_refusal(process, error, reason, Key::Change(number), seen.at);
+                    self.tell(StoryEvent::Refusal(process, error, reason), Some(key), seen.at);
+                    self.unite(key, reason, seen, memory);
                 }
                 _ if is_found(&change, seen, memory) => {}
-                _ => self.tell_change(change, Key::Change(number), seen.at, memory),
+                _ => self.tell(StoryEvent::Change(change), Some(key), seen.at),
             }
         }
         self.tell_findings(seen, told, memory);

@@ -12,11 +12,11 @@ use super::why::is_of_log;
 use crate::bytes::rule::{Group, Rule, Severity, Until};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::state::State;
+use crate::diagnosis::state::text::Text;
 use crate::diagnosis::transport::{ConnectionFinding, FailedAttempts};
 use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wording;
 use crate::memory::Memory;
-use crate::schema::messages::BROKER_REGISTRATION_REQUEST;
 
 /// A warning or an error.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +35,7 @@ struct TroubleRow {
 }
 
 /// What distinguishes troubles: the rule, its text, and who has it.
-type TroubleKey = (&'static str, Option<Wording>, Option<Who>);
+type TroubleKey = (&'static str, Wording, Option<Who>);
 
 /// The section *Trouble* of the story.
 #[derive(Debug, Default)]
@@ -57,15 +57,12 @@ impl Troubles {
 
     /// Adds a finding, if it is serious.
     pub fn add_finding(&mut self, finding: Finding, at: At) {
-        // A broker that is refused again and again has one trouble, and its last text knows the most.
-        let is_refusal = finding.api == BROKER_REGISTRATION_REQUEST.key && finding.is_reason();
-        let wording = (!is_refusal).then_some(finding.wording);
-        self.add(AnyFinding::Finding(finding), finding.rule, (finding.rule.name, wording, finding.who), at);
+        self.add(AnyFinding::Finding(finding), finding.rule, (finding.rule.name, finding.wording, finding.who), at);
     }
 
     /// Adds a finding about a connection, if it is serious.
     pub fn add_connection(&mut self, finding: ConnectionFinding, at: At) {
-        self.add(AnyFinding::Connection(finding), finding.rule, (finding.rule.name, Some(finding.wording), None), at);
+        self.add(AnyFinding::Connection(finding), finding.rule, (finding.rule.name, finding.wording, None), at);
     }
 
     fn add(&mut self, cause: AnyFinding, rule: &Rule, key: TroubleKey, at: At) {
@@ -76,8 +73,8 @@ impl Troubles {
         }
         if let Some(known) = self.places.get(&key).and_then(|place| self.all.get_mut(*place)) {
             (known.times, known.last_frame) = (known.times + 1, at.frame);
-            if known.cause.wording() != cause.wording() {
-                known.cause = cause;
+            if let (AnyFinding::Finding(known), AnyFinding::Finding(newest)) = (&mut known.cause, cause) {
+                known.pdu = newest.pdu;
             }
         } else if self.all.len() < MAX_ROWS {
             self.places.insert(key, self.all.len());
@@ -92,9 +89,10 @@ impl Troubles {
         let is_serious = |cause: AnyFinding| cause.rule().is_trouble() || !is_any_served;
         let counts = |trouble: &&TroubleRow| is_serious(trouble.cause) && trouble.cause.lasts(memory);
         let mut lasting: Vec<&TroubleRow> = self.all.iter().filter(counts).collect();
+        prefer_proofs(&mut lasting, memory);
         lasting.sort_by_key(|trouble| std::cmp::Reverse(trouble.cause.rule().severity));
         let mut named = HashSet::default();
-        lasting.retain(|trouble| trouble.cause.who().is_none_or(|who| named.insert(who)));
+        lasting.retain(|trouble| trouble.cause.who(&memory.state).is_none_or(|who| named.insert(who)));
         lasting.retain(|trouble| named.insert(Line::Text(trouble.cause.wording())));
         lasting
     }
@@ -110,8 +108,27 @@ impl Troubles {
         if memory.transport.handshakes.has_unreadable() {
             out.push_str(", but encrypted connections were not read");
         }
+        if let Some(broker) = memory.state.processes.still_registering() {
+            let _ = write!(out, ". But the capture does not show that broker {broker} was accepted");
+        }
         if self.all.iter().any(|trouble| trouble.cause.rule().severity > Severity::Note) {
             out.push_str(". An earlier trouble is over: see below");
+        }
+    }
+}
+
+/// Replaces what was only likely by what the same rule has proven of the same broker.
+fn prefer_proofs(troubles: &mut [&TroubleRow], memory: &Memory) {
+    let key = |trouble: &TroubleRow, is_proven| match trouble.cause {
+        AnyFinding::Finding(finding @ Finding { who: Some(who @ Who::Broker(..)), .. }) => {
+            (memory.is_proven(&finding) == is_proven).then_some((finding.rule.name, who))
+        }
+        _ => None,
+    };
+    let proofs: HashMap<_, _> = troubles.iter().filter_map(|trouble| Some((key(trouble, true)?, *trouble))).collect();
+    for trouble in troubles {
+        if let Some(proof) = key(trouble, false).and_then(|key| proofs.get(&key)) {
+            *trouble = proof;
         }
     }
 }
@@ -119,7 +136,8 @@ impl Troubles {
 /// What distinguishes the lines of the section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Line {
-    Id(i32),
+    /// A node, with its cluster if there are several.
+    Id(Option<Text>, i32),
     Attempts(FailedAttempts),
     Text(Wording),
 }
@@ -141,13 +159,14 @@ impl AnyFinding {
 
     /// The node or the connections with the trouble. A broker and a node with the same id are the same process. The troubles of a
     /// client do not follow from each other, and many programs share a client id.
-    fn who(&self) -> Option<Line> {
+    fn who(&self, state: &State) -> Option<Line> {
         let finding = match self {
             AnyFinding::Finding(finding) => finding,
             AnyFinding::Connection(finding) => return Some(Line::Attempts(finding.about)),
         };
         let who = finding.who.filter(|_| !is_of_log(finding) && finding.rule.until != Until::Led)?;
-        who.id().map(Line::Id)
+        let (Who::Broker(cluster, id) | Who::Node(cluster, id)) = who else { return None };
+        Some(Line::Id(state.named(cluster).filter(|_| state.has_several_clusters()), id))
     }
 
     fn lasts(&self, memory: &Memory) -> bool {

@@ -103,6 +103,39 @@ fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
 }
 
 #[test]
+fn a_refusal_does_not_hide_a_second_fault() {
+    let mut talk = Talk::new();
+    let line = talk.connect(HOST_1);
+    talk.ask(line, 4, &registration(1).with_log_dirs([0, 1].map(uuid::Uuid::from_u128).into()));
+    talk.answer(line, &refused(119));
+    let told = story(&talk).concat();
+    assert_eq!(["AAA is reserved", "AAQ is reserved"].map(|fault| told.matches(fault).count()), [1, 1], "{told}");
+}
+
+#[test]
+fn a_new_refusal_does_not_bring_back_an_old_trouble() {
+    let mut talk = Talk::new();
+    let line = talk.connect(HOST_1);
+    for answer in [refused(31), accepted(7), refused(119)] {
+        talk.pause(1000);
+        talk.ask(line, 4, &registration(1));
+        talk.answer(line, &answer);
+    }
+    assert_eq!(troubles(&talk), ["invalid_registration"]);
+}
+
+#[test]
+fn brokers_of_two_clusters_have_a_trouble_each() {
+    let mut talk = Talk::new();
+    for (cluster, error) in [("blue", 31), ("green", 119)] {
+        let line = talk.connect(HOST_1);
+        talk.ask(line, 4, &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)));
+        talk.answer(line, &refused(error));
+    }
+    assert_eq!(troubles(&talk), ["not_authorized", "invalid_registration"]);
+}
+
+#[test]
 fn the_cluster_is_only_named_if_there_are_several() {
     let mut talk = Talk::new();
     for (cluster, expected) in [("blue", &[""][..]), ("green", &["blue", "green"])] {

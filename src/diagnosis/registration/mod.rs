@@ -3,6 +3,7 @@
 mod duplicates;
 mod features;
 mod listeners;
+mod processes;
 mod request;
 mod response;
 
@@ -18,6 +19,12 @@ pub static LISTENERS: Rules =
 /// Rules for the features in the request.
 pub static FEATURES: Rules =
     Rules::of(&BROKER_REGISTRATION_REQUEST).only_if(features::may_be_wrong).checks(features::CHECKS);
+
+/// Rules for a broker id that another process has had.
+pub static PROCESSES: Rules = Rules::of(&BROKER_REGISTRATION_REQUEST)
+    .subject(request::subject)
+    .only_if(processes::are_several)
+    .checks(processes::CHECKS);
 
 /// The other rules for the request.
 pub static ASKED: Rules =

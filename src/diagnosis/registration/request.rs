@@ -7,37 +7,33 @@ use super::duplicates::{COMPARED, for_duplicates};
 use super::features::{features, narrow, unsupported_level};
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::{Request, Sequence};
-use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
+use crate::bytes::rule::Severity::{Chat, Note, Warn};
 use crate::bytes::rule::{Evidence, Rule, Until};
 use crate::bytes::tape::{Found, Place};
 use crate::diagnosis::case::{Case, Check, Facts, Report};
 use crate::diagnosis::state::State;
 use crate::diagnosis::state::broker::{
-    Accepted, Attempt, Broker, MAX_DIRECTORIES, Origin, PendingRegistration, Suspicion, Suspicions, Unsupported,
+    Attempt, MAX_DIRECTORIES, Origin, PendingRegistration, Suspicion, Suspicions, Unsupported,
 };
 use crate::diagnosis::state::machine::Machine;
 use crate::diagnosis::state::session::Session;
 use crate::diagnosis::state::text::Text;
-use crate::diagnosis::twins::{self, SameId};
 use crate::diagnosis::wording::{KafkaError, KafkaUuid, Level, Words, words};
 use crate::schema::Direction;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use crate::schema::values::code;
 
-const BROKER_ID: u16 = REQUEST.ord("BrokerId");
+pub(super) const BROKER_ID: u16 = REQUEST.ord("BrokerId");
 const CLUSTER_ID: u16 = REQUEST.ord("ClusterId");
-const INCARNATION_ID: u16 = REQUEST.ord("IncarnationId");
+pub(super) const INCARNATION_ID: u16 = REQUEST.ord("IncarnationId");
 const FEATURES: u16 = REQUEST.ord("Features");
 const RACK: u16 = REQUEST.ord("Rack");
 const IS_MIGRATING: u16 = REQUEST.ord("IsMigratingZkBroker");
 const LOG_DIRS: u16 = REQUEST.ord("LogDirs");
-const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
 
 /// The first version with log directories.
 const WITH_LOG_DIRS: i16 = 2;
-/// The first version with the previous broker epoch.
-const WITH_PREVIOUS_EPOCH: i16 = 3;
 /// The first metadata.version with which the controller checks log directories (3.7-IV2, KIP-858).
 const DIRECTORY_ASSIGNMENT: i64 = 17;
 
@@ -83,36 +79,9 @@ pub const CHECKS: &[Check] = &[
     Check::new(Rule::new("rack_missing", Note, Request, "Broker has no rack, but others do"), rack_missing),
     Check::new(Rule::new("retry", Note, Sequence, "Repeated attempt to register").evidence(Evidence::RetryOf), retry),
     Check::new(
-        Rule::new("restart", Note, Sequence, "Broker has restarted").evidence(Evidence::PreviousRegistration),
-        restart,
-    ),
-    Check::new(
-        Rule::new("another_process", Note, Sequence, "Broker id is registered by another process")
-            .leads_to(code("DUPLICATE_BROKER_REGISTRATION"))
-            .evidence(Evidence::PreviousRegistration),
-        another_process,
-    ),
-    Check::new(
-        Rule::new("second_process", Warn, Sequence, "Broker id is in use by another running process")
-            .leads_to(code("DUPLICATE_BROKER_REGISTRATION"))
-            .evidence(Evidence::PreviousRegistration),
-        second_process,
-    ),
-    Check::new(
         Rule::new("amended", Chat, Sequence, "Registration updates an earlier one of the same process")
             .evidence(Evidence::PreviousRegistration),
         amended,
-    ),
-    Check::new(Rule::new("unclean_shutdown", Note, Sequence, "Broker was not shut down cleanly"), unclean_shutdown),
-    Check::new(
-        Rule::new("two_processes", Error, Sequence, "Broker id is used by two processes")
-            .leads_to(code("DUPLICATE_BROKER_REGISTRATION")),
-        two_processes,
-    ),
-    Check::new(
-        Rule::new("two_addresses", Warn, Sequence, "Broker id is used from two addresses")
-            .leads_to(code("DUPLICATE_BROKER_REGISTRATION")),
-        two_addresses,
     ),
 ];
 
@@ -121,19 +90,19 @@ pub fn subject(facts: &Facts, state: &State) -> Option<(Text, i32)> {
     Some((state.text(facts.message.text(CLUSTER_ID)?), id(facts)?))
 }
 
-fn id(facts: &Facts) -> Option<i32> {
+pub(super) fn id(facts: &Facts) -> Option<i32> {
     facts.message.int(BROKER_ID)?.try_into().ok()
 }
 
 /// Where a registration comes from.
-fn origin(facts: &Facts, state: &State) -> Origin {
+pub(super) fn origin(facts: &Facts, state: &State) -> Origin {
     const LISTENER: [u16; 3] =
         [REQUEST.ord("Listeners"), REQUEST.ord("Listeners.Listener.Host"), REQUEST.ord("Listeners.Listener.Port")];
     let listener = Machine::of_broker(&facts.message, LISTENER, state);
     Origin { listener, client: Some((facts.connection, facts.client_side)) }
 }
 
-fn place(case: &Case, ord: u16) -> Place {
+pub(super) fn place(case: &Case, ord: u16) -> Place {
     case.message.find(ord).map_or(Place::WHOLE, |found| found.place())
 }
 
@@ -398,63 +367,6 @@ fn retry(case: &Case, report: &mut Report) {
     }
 }
 
-/// The state of the process that is registered with the broker id.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum RegisteredProcess {
-    Gone,
-    /// Its session has not timed out, but it may have crashed.
-    Unknown,
-    Alive,
-}
-
-impl RegisteredProcess {
-    fn of(case: &Case, broker: &Broker) -> RegisteredProcess {
-        match broker.rival_heartbeat() {
-            Some(_) => RegisteredProcess::Alive,
-            None if broker.may_live(case.sighting.time_ns, case.state.session_timeout_ns) => RegisteredProcess::Unknown,
-            None => RegisteredProcess::Gone,
-        }
-    }
-}
-
-/// The registered process, if it is another one than that of this request and in this state: its registration, the place of the
-/// incarnation id, and the broker id.
-fn registered_process(case: &Case, wanted: RegisteredProcess) -> Option<(Accepted, Place, i32)> {
-    let (broker, (_, id)) = case.broker.zip(case.subject)?;
-    let (before, now) = (broker.accepted.as_ref()?, case.message.find(INCARNATION_ID)?);
-    let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(case, broker) == wanted;
-    is_it.then(|| (*before, now.place(), id))
-}
-
-fn restart(case: &Case, report: &mut Report) {
-    if let Some((before, place, id)) = registered_process(case, RegisteredProcess::Gone) {
-        report.find(place, Some(before.request), words!("Broker {id} has restarted", id), "");
-    }
-}
-
-fn another_process(case: &Case, report: &mut Report) {
-    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else { return };
-    let (there, here) = (before.origin.listener, origin(case, case.state).listener);
-    if there.is_known() && there != here {
-        let there = case.locate(there);
-        let cause =
-            format!("Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?");
-        return report.find(place, Some(before.request), cause, "");
-    }
-    report.find(
-        place,
-        Some(before.request),
-        words!("Broker {id} is still registered: is this a restart after a crash, or a second broker?", id),
-        "",
-    );
-}
-
-fn second_process(case: &Case, report: &mut Report) {
-    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Alive) else { return };
-    let twins = SameId::of(case, id, before.origin, origin(case, case.state));
-    report.find(place, Some(before.request), twins, "");
-}
-
 fn amended(case: &Case, report: &mut Report) {
     let Some(before) = case.broker.and_then(|broker| broker.accepted) else { return };
     if let (Some(id), true) = (id(case), Some(before.incarnation) == case.message.uuid(INCARNATION_ID)) {
@@ -462,58 +374,6 @@ fn amended(case: &Case, report: &mut Report) {
             place(case, INCARNATION_ID),
             Some(before.request),
             words!("Broker {id} updates its registration, without a restart", id),
-            "",
-        );
-    }
-}
-
-fn unclean_shutdown(case: &Case, report: &mut Report) {
-    let (Some(broker), Some(id), Some(epoch)) = (case.broker, id(case), case.message.int(PREVIOUS_EPOCH)) else {
-        return;
-    };
-    let Some(before) = broker.accepted else { return };
-    let is_new = Some(before.incarnation) != case.message.uuid(INCARNATION_ID);
-    // If the other process may still be alive, this may be a second broker.
-    let is_restart = RegisteredProcess::of(case, broker) == RegisteredProcess::Gone;
-    if case.version >= WITH_PREVIOUS_EPOCH && is_new && is_restart && epoch != before.epoch {
-        report.find(
-            place(case, PREVIOUS_EPOCH),
-            Some(before.request),
-            words!("Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch", id),
-            "",
-        );
-    }
-}
-
-fn two_processes(case: &Case, report: &mut Report) {
-    let (Some(broker), Some(id), Some(now)) = (case.broker, id(case), case.message.uuid(INCARNATION_ID)) else {
-        return;
-    };
-    let (Some(last), Some(earlier)) = (broker.last, broker.earlier) else { return };
-    if earlier.incarnation == now && last.incarnation != now {
-        let twins = SameId::of(case, id, last.origin, origin(case, case.state));
-        report.find(place(case, INCARNATION_ID), Some(last.request), twins, "");
-    }
-}
-
-fn two_addresses(case: &Case, report: &mut Report) {
-    let (Some(broker), Some(id)) = (case.broker, id(case)) else { return };
-    let Some(before) = broker.accepted else { return };
-    let timeout_ns = case.subject.map_or(0, |(cluster, _)| case.state.timeout_ns(cluster));
-    let is_alive =
-        broker.heartbeat.is_some_and(|heartbeat| case.sighting.time_ns - heartbeat.pulse.last.time_ns < timeout_ns);
-    if before.address != case.client && is_alive && Some(before.incarnation) != case.message.uuid(INCARNATION_ID) {
-        let addresses = [before.origin, origin(case, case.state)].map(|origin| case.address(origin));
-        let Some([one, other]) = twins::pair(case, addresses) else { return };
-        report.find(
-            place(case, BROKER_ID),
-            Some(before.request),
-            words!(
-                "Broker {id} registered from {one} and {other}: do two brokers have this node.id, or has it moved?",
-                id,
-                one,
-                other
-            ),
             "",
         );
     }

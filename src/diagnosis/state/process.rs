@@ -80,6 +80,12 @@ impl Processes {
         self.all.iter().map(|process| process.broker).collect::<HashSet<i32>>().len()
     }
 
+    /// The lowest id of the brokers whose newest process has asked to register, and was neither accepted nor refused.
+    pub fn still_registering(&self) -> Option<i32> {
+        let newest = self.by_broker.values().filter_map(|numbers| self.get(*numbers.last()?));
+        newest.filter(|process| process.registration == Registration::Requested).map(|process| process.broker).min()
+    }
+
     /// The process with this number.
     pub fn get(&self, number: ProcessNumber) -> Option<&Process> {
         self.all.get(number.0 as usize)

@@ -623,3 +623,10 @@ fn moves(talk: &mut Talk, client: u64, silence_ms: i64) {
     let line = talk.connect(client);
     talk.ask(line, NEWEST, &registration(1).with_incarnation_id(incarnation(2)).with_previous_broker_epoch(7));
 }
+
+#[test]
+fn a_message_has_at_most_a_hundred_findings() {
+    let mut talk = Talk::new();
+    asks(&mut talk, &registration(1).with_log_dirs(vec![Uuid::nil(); 200]));
+    assert_eq!(talk.told(talk.last()).len(), 100);
+}
