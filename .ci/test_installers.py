@@ -128,7 +128,7 @@ class Windows(Installer, unittest.TestCase):
         self.assertIn("Installed for Wireshark 4.4", self.install(WIRESHARK_APPDATA=str(self.data)))
         command = [self.program, "-q", "-r", self.home / "wireshark-kraft/example.pcap", "-z", "kraft,story"]
         story = subprocess.run(command, env={**os.environ, "WIRESHARK_APPDATA": str(self.data)}, capture_output=True, text=True).stdout
-        self.assertIn("Two brokers likely have node.id 1", story)
+        self.assertIn("Two brokers have node.id 1", story)
 
 
 class MacOS(Installer, unittest.TestCase):
