@@ -56,7 +56,7 @@ impl Whole {
         let pdml = pdml_of(&file);
         let payload = |frame| {
             let payload = number(frame, "tcp.len").filter(|payload| *payload > 0)?;
-            Some((number(frame, "num")?, (number(frame, "len")? - payload, payload)))
+            Some((number(frame, "num")?, (number(frame, "frame.len")? - payload, payload)))
         };
         Whole { shown: pdml::pdus(&pdml), payloads: pdml.split("<packet>").filter_map(payload).collect(), file }
     }
@@ -141,18 +141,7 @@ fn is_inside(item: &Item, whole: &[&Item], cut: &[&Item]) -> bool {
 
 /// All that tshark shows; bodies without schema stay with this dissector.
 fn pdml_of(file: &str) -> String {
-    tshark().run(&[
-        "-n",
-        "-2",
-        "-o",
-        "kraft.tcp.port:9093-9095,19092-19093",
-        "-T",
-        "pdml",
-        "-J",
-        "tcp kraft",
-        "-r",
-        file,
-    ])
+    tshark().run(&["-n", "-2", "-o", "kraft.tcp.port:9093-9095,19092-19093", "-T", "pdml", "-r", file])
 }
 
 /// The frames that say that they were cut. None says that it is malformed.

@@ -566,7 +566,7 @@ fn shown(file: &str, capture: &[u8], options: &[&str]) -> Shown {
 
 fn pdml_of(file: &str, capture: &[u8], options: &[&str]) -> String {
     let file = tshark().write(file, capture);
-    tshark().run(&[&["-2", "-r", &file, "-T", "pdml", "-J", "frame kraft"], options].concat())
+    tshark().run(&[&["-2", "-r", &file, "-T", "pdml"], options].concat())
 }
 
 impl Shown {
