@@ -195,10 +195,10 @@ impl Table for Story {
     fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
         self.troubles.see(seen.at);
         let mut told = None;
-        let reason = memory.findings_of(seen.id).iter().copied().find(Finding::is_reason);
+        let reason = || memory.findings_of(seen.id).iter().copied().find(Finding::is_reason);
         for (number, change) in memory.state.journal.of(seen.id) {
             let key = Key::Change(number);
-            match (change, reason) {
+            match (change, reason()) {
                 (Change::Refused { process, error }, Some(reason)) => {
                     told = Some(reason.wording);
                     self.tell(StoryEvent::Refusal(process, error, reason), Some(key), seen.at);

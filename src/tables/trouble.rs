@@ -74,6 +74,7 @@ impl Troubles {
         if let Some(known) = self.places.get(&key).and_then(|place| self.all.get_mut(*place)) {
             (known.times, known.last_frame) = (known.times + 1, at.frame);
             if let (AnyFinding::Finding(known), AnyFinding::Finding(newest)) = (&mut known.cause, cause) {
+                // Whether it lasts depends on when it was last found.
                 known.pdu = newest.pdu;
             }
         } else if self.all.len() < MAX_ROWS {
