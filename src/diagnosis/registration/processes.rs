@@ -14,8 +14,6 @@ use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use crate::schema::values::code;
 
 const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
-/// The first version with the previous broker epoch.
-const WITH_PREVIOUS_EPOCH: i16 = 3;
 
 /// The rules.
 pub const CHECKS: &[Check] = &[
@@ -111,7 +109,7 @@ fn unclean_shutdown(case: &Case, report: &mut Report) {
     let is_new = Some(before.incarnation) != case.message.uuid(INCARNATION_ID);
     // If the other process may still be alive, this may be a second broker.
     let is_restart = RegisteredProcess::of(case, broker) == RegisteredProcess::Gone;
-    if case.version >= WITH_PREVIOUS_EPOCH && is_new && is_restart && epoch != before.epoch {
+    if is_new && is_restart && epoch != before.epoch {
         report.find(
             place(case, PREVIOUS_EPOCH),
             Some(before.request),
