@@ -126,14 +126,16 @@ pub struct Tally {
 /// The maximum number of different errors per response that are counted. Real responses have two or three.
 const MAX_ERRORS: usize = 8;
 
-/// The different error codes in a response, in order. Those that belong to the normal course do not count.
-fn distinct_errors(message: &'static Message, view: &View) -> [i16; MAX_ERRORS] {
+/// The different error codes in a response and in the response inside it, in order. Those that belong to the normal course do not count.
+fn distinct_errors<'a>(responses: impl Iterator<Item = (&'static Message, View<'a>)>) -> [i16; MAX_ERRORS] {
     let mut errors = [0; MAX_ERRORS];
-    let codes = error_codes(message, view).filter_map(|error| i16::try_from(error.code).ok());
-    for code in codes.filter(|code| *code != 0 && !values::is_ordinary(message.key, (*code).into())) {
-        let place = errors.iter().position(|known| [0, code].contains(known));
-        if let Some(place) = place {
-            errors[place] = code;
+    for (message, view) in responses {
+        let codes = error_codes(message, &view).filter_map(|error| i16::try_from(error.code).ok());
+        for code in codes.filter(|code| *code != 0 && !values::is_ordinary(message.key, (*code).into())) {
+            let place = errors.iter().position(|known| [0, code].contains(known));
+            if let Some(place) = place {
+                errors[place] = code;
+            }
         }
     }
     errors
@@ -169,6 +171,8 @@ impl Tally {
         let view = |message: &Message| View::new(tape.body(), captured, message.id);
         let error = response.and_then(|message| view(message).int(schema::error_code(message)?)?.try_into().ok());
         let is_fenced = response.and_then(|message| view(message).boolean(message.top_level("IsFenced")?));
+        let inner = response.and(summary.inner).map(|inner| inner.message);
+        let inner = inner.and_then(|message| Some((message, View::inside(tape.events(), captured, message.id)?)));
         Tally {
             id,
             connection,
@@ -181,7 +185,7 @@ impl Tally {
             wait_ns: api.map_or(0, |(key, _)| memory.offsets.wait_ns(connection, key)),
             is_one_way: summary.body.is_some_and(|message| is_one_way(message, || view(message))),
             error,
-            errors: response.map_or([0; MAX_ERRORS], |message| distinct_errors(message, &view(message))),
+            errors: distinct_errors(response.map(|message| (message, view(message))).into_iter().chain(inner)),
             is_fenced: is_fenced.unwrap_or(false),
             faults: faults(tape),
         }
