@@ -54,6 +54,8 @@ pub enum Until {
     Reads,
     /// The node that reads the metadata log tries to register.
     Registers,
+    /// The registration of the broker is accepted, or refused for good. A single attempt that fails is no trouble.
+    Decided,
     /// The topic exists and has leaders, whoever learns it.
     Usable,
     /// The consumer is in its group for good.
@@ -102,7 +104,7 @@ impl Rule {
 
     /// Whether it is a trouble if it is not over at the end of the capture. Some notes are normal, but only for a while.
     pub fn is_trouble(&self) -> bool {
-        self.severity > Severity::Note || matches!(self.until, Until::Registers | Until::CatchesUp)
+        self.severity > Severity::Note || matches!(self.until, Until::Registers | Until::Decided | Until::CatchesUp)
     }
 
     /// Sets when it is over.

@@ -70,7 +70,7 @@ impl Display for WhoText<'_> {
 
 /// Whether the trouble in a finding lasts until the end of the capture. It was last found at `found_ns`. See [`Until`].
 pub fn lasts(finding: &Finding, found_ns: i64, state: &State, refused: &Refused) -> bool {
-    let Some(who) = finding.who else { return true };
+    let Some(who) = finding.who else { return finding.rule.until != Until::Decided };
     let node = || match who {
         Who::Node(cluster, id) => state.quorums.node(cluster, id),
         _ => None,
@@ -98,6 +98,10 @@ pub fn lasts(finding: &Finding, found_ns: i64, state: &State, refused: &Refused)
             let reader = who.id().and_then(|node| state.reader(node));
             reader.is_some_and(|reader| state.now_ns - reader.since_ns >= PATIENCE_NS)
         }
+        (Until::Decided, Who::Broker(cluster, id)) => {
+            state.retrying_since(cluster, id).is_some_and(|since_ns| since_ns <= found_ns)
+        }
+        (Until::Decided, _) => false,
         (Until::CatchesUp, Who::Client(name)) => {
             let reading = finding.target.and_then(|target| state.groups.reading(name, target));
             reading.is_some_and(|reading| reading.is_behind(reading.last))

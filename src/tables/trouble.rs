@@ -1,6 +1,7 @@
 //! What is wrong at the end of the capture: a line for each cause, the most serious one first. A trouble that is over is only in the
 //! story below.
 
+use std::cmp::Reverse;
 use std::fmt::Write;
 
 use foldhash::{HashMap, HashSet};
@@ -91,7 +92,11 @@ impl Troubles {
         let counts = |trouble: &&TroubleRow| is_serious(trouble.cause) && trouble.cause.lasts(memory);
         let mut lasting: Vec<&TroubleRow> = self.all.iter().filter(counts).collect();
         prefer_proofs(&mut lasting, memory);
-        lasting.sort_by_key(|trouble| std::cmp::Reverse(trouble.cause.rule().severity));
+        lasting.sort_by_key(|trouble| {
+            let Rule { severity, until, .. } = *trouble.cause.rule();
+            // Of a broker's attempts, the last one says most.
+            (Reverse(severity), (until == Until::Decided).then_some(Reverse(trouble.last_frame)))
+        });
         let mut named = HashSet::default();
         lasting.retain(|trouble| trouble.cause.who(&memory.state).is_none_or(|who| named.insert(who)));
         lasting.retain(|trouble| named.insert(Line::Text(trouble.cause.wording())));

@@ -124,6 +124,48 @@ fn a_new_refusal_does_not_bring_back_an_old_trouble() {
     assert_eq!(troubles(&talk), ["invalid_registration"]);
 }
 
+/// A broker tries to register once a second, and gets these error codes, or no answer.
+fn attempts(answers: &[Option<i16>]) -> Talk {
+    let mut talk = Talk::new();
+    for answer in answers {
+        talk.pause(1000);
+        let line = talk.connect(HOST_1);
+        talk.ask(line, 4, &registration(1));
+        answer.iter().for_each(|code| talk.answer(line, &accepted(7).with_error_code(*code)));
+    }
+    talk
+}
+
+#[test]
+fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
+    const NOT_CONTROLLER: Option<i16> = Some(41);
+    let cases: [(&[Option<i16>], &[&str]); 8] = [
+        (&[None, None, None], &["retry"]),
+        (&[NOT_CONTROLLER, NOT_CONTROLLER], &["not_controller"]),
+        (&[NOT_CONTROLLER, Some(31)], &["not_authorized"]),
+        (&[Some(31), NOT_CONTROLLER], &["not_authorized"]),
+        (&[None], &[]),
+        (&[NOT_CONTROLLER], &[]),
+        (&[None, NOT_CONTROLLER, Some(0)], &[]),
+        (&[Some(0), NOT_CONTROLLER, NOT_CONTROLLER], &[]),
+    ];
+    for (answers, expected) in cases {
+        assert_eq!(troubles(&attempts(answers)), expected, "{answers:?}");
+    }
+}
+
+#[test]
+fn a_broker_that_stops_trying_may_have_been_accepted_elsewhere() {
+    // Its own heartbeat proves it. That of another broker only shows that time has passed.
+    for (broker, pause, is_trouble) in [(1, 100, false), (2, 100, true), (2, 10_000, false)] {
+        let mut talk = attempts(&[Some(41), Some(41)]);
+        talk.pause(pause);
+        let line = talk.connect(HOST_1);
+        talk.ask(line, 1, &heartbeat(broker, 7));
+        assert_eq!(!troubles(&talk).is_empty(), is_trouble, "broker {broker} after {pause} ms");
+    }
+}
+
 #[test]
 fn brokers_of_two_clusters_have_a_trouble_each() {
     let mut talk = Talk::new();

@@ -77,7 +77,12 @@ pub const CHECKS: &[Check] = &[
     ),
     Check::new(Rule::new("zk_migration", Note, Request, "Broker is migrating from ZooKeeper"), zk_migration),
     Check::new(Rule::new("rack_missing", Note, Request, "Broker has no rack, but others do"), rack_missing),
-    Check::new(Rule::new("retry", Note, Sequence, "Repeated attempt to register").evidence(Evidence::RetryOf), retry),
+    Check::new(
+        Rule::new("retry", Note, Sequence, "Repeated attempt to register")
+            .evidence(Evidence::RetryOf)
+            .until(Until::Decided),
+        retry,
+    ),
     Check::new(
         Rule::new("amended", Chat, Sequence, "Registration updates an earlier one of the same process")
             .evidence(Evidence::PreviousRegistration),

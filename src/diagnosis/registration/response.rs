@@ -9,8 +9,8 @@ use std::fmt;
 use super::features::unsupported_level;
 use crate::bytes::pdu::PduId;
 use crate::bytes::rule::Group::{Response, Sequence};
-use crate::bytes::rule::Rule;
 use crate::bytes::rule::Severity::{Error, Note, Warn};
+use crate::bytes::rule::{Rule, Until};
 use crate::diagnosis::case::{Case, Check, Facts, Report};
 use crate::diagnosis::state::State;
 use crate::diagnosis::state::broker::{Broker, Origin, PendingRegistration, Suspicion, Suspicions};
@@ -50,7 +50,8 @@ pub const REFUSALS: &[Check] = &[
     )
     .of_error(UNSUPPORTED_VERSION),
     Check::new(
-        Rule::new("not_controller", Note, Response, "Registration with a node that is not the active controller"),
+        Rule::new("not_controller", Note, Response, "Registration with a node that is not the active controller")
+            .until(Until::Decided),
         not_controller,
     )
     .of_error(NOT_CONTROLLER),

@@ -86,6 +86,13 @@ impl Processes {
         newest.filter(|process| process.registration == Registration::Requested).map(|process| process.broker).min()
     }
 
+    /// Whether the newest process of a broker has asked to register, and was neither accepted nor refused.
+    pub fn is_registering(&self, cluster: Text, broker: i32) -> bool {
+        self.search(Some(cluster), broker)
+            .next()
+            .is_some_and(|(_, newest)| newest.registration == Registration::Requested)
+    }
+
     /// The process with this number.
     pub fn get(&self, number: ProcessNumber) -> Option<&Process> {
         self.all.get(number.0 as usize)
@@ -169,11 +176,6 @@ impl Processes {
             Ok(_) => Some(Change::Accepted(number)),
             Err(error) => is_final(error).then_some(Change::Refused { process: number, error }),
         }
-    }
-
-    /// The number of brokers. Several processes with one id count as one.
-    pub fn count(&self) -> usize {
-        self.all.iter().map(|process| process.broker).collect::<HashSet<_>>().len()
     }
 
     /// A process sends a heartbeat with its epoch.

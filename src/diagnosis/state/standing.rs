@@ -95,6 +95,15 @@ impl State {
         }
     }
 
+    /// The time of the first attempt, if a broker has tried to register several times without a decision, and still does.
+    pub fn retrying_since(&self, cluster: Text, id: i32) -> Option<i64> {
+        let last = self.broker(cluster, id)?.last?;
+        let tried_ns = last.time_ns.saturating_sub(last.since_ns);
+        // Its pauses at most double (`BrokerLifecycleManager`). After a longer one, a controller that was not captured may have taken it.
+        let goes_on = tried_ns > 0 && self.now_ns.saturating_sub(last.time_ns) / 2 <= tried_ns;
+        (goes_on && self.processes.is_registering(cluster, id)).then_some(last.since_ns)
+    }
+
     /// The state of a broker on its last connection, if its heartbeats do not reveal its cluster.
     pub fn nameless_state(&self, id: i32, epoch: i64) -> Option<Standing> {
         let broker = self.broker(self.nameless.get(&id)?.newest, id)?;
