@@ -6,6 +6,7 @@
 mod work;
 
 use std::hint::black_box;
+use std::ops::Range;
 use std::{env, fs};
 
 use kraft::bytes::tape::Tape;
@@ -34,28 +35,40 @@ fn main() {
     }
 }
 
+/// Does the work twice as often as asked: the first half fills buffers and caches, the second one is counted.
+fn repeat(times: i32, mut work: impl FnMut(i32)) {
+    (0..times).for_each(&mut work);
+    counted(times..2 * times, &mut work);
+}
+
+/// Valgrind knows this function by its name.
+#[inline(never)]
+fn counted(numbers: Range<i32>, work: &mut dyn FnMut(i32)) {
+    numbers.for_each(work);
+}
+
 fn decode(direction: Direction, bytes: &[u8], times: i32) {
     let mut tape = Tape::new();
-    for _ in 0..times {
+    repeat(times, |_| {
         to_tape(direction, black_box(bytes), &mut tape);
         black_box(&tape);
-    }
+    });
 }
 
 fn decode_fetched(bytes: &[u8], times: i32) {
     let mut tape = Tape::new();
-    for _ in 0..times {
+    repeat(times, |_| {
         fetched_to_tape(black_box(bytes), || Wanted::Metadata, &mut tape);
         black_box(&tape);
-    }
+    });
 }
 
 fn converse(request: &[u8], response: &[u8], times: i32, refused_of_ten: i32) {
     let mut exchange = Exchange::new(CONNECTIONS, request, response);
     exchange.refused_of_ten = refused_of_ten;
-    for number in 0..times {
+    repeat(times, |number| {
         exchange.ask(number);
         exchange.answer(number);
         black_box(&exchange.tape);
-    }
+    });
 }

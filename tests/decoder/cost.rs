@@ -75,10 +75,8 @@ fn the_decoder_needs_no_more_instructions() {
         path.to_string_lossy().into_owned()
     });
     let count = |(work, times): (&'static str, u64)| {
-        // What a program does before and after its work is in both runs.
-        let [once, twice] = [times, 2 * times]
-            .map(|times| valgrind.total(Command::new(&program).args([work, &times.to_string()]).args(&files)));
-        (work, (twice - once) / times)
+        let mut command = Command::new(&program);
+        (work, valgrind.within("kraft_work::counted*", command.args([work, &times.to_string()]).args(&files)) / times)
     };
     let [(_, healthy), (_, trouble)] = [("healthy", 1000), ("trouble", 1000)].map(count);
     assert!(trouble <= 2 * healthy, "a refused registration takes {trouble} instructions, an accepted one {healthy}");

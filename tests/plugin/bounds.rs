@@ -7,13 +7,14 @@
 
 use std::time::Duration;
 
-use crate::support::tshark::{Cost, Tshark, release, statistics};
+use crate::support::started::Cost;
+use crate::support::tshark::{Tshark, release, statistics};
 use crate::support::worst::{ALL, SIZE, TREES, Talk, Worst};
 
 /// What the plugin may take for a capture of [`SIZE`], in addition to what tshark takes without it.
 const TIME: Duration = Duration::from_secs(2);
-/// The same for memory, in KiB.
-const MEMORY: u64 = 64 << 10;
+/// The same for memory, in KiB. A copy of a started tshark does not count the 3 MB of the plugin's code.
+const MEMORY: u64 = (64 - 3) << 10;
 
 #[test]
 fn no_capture_costs_more_than_its_size_allows() {
@@ -30,9 +31,9 @@ fn a_printed_tree_costs_no_more_than_its_lines() {
     let tshark = release();
     for Worst { what, make } in TREES {
         let file = tshark.write("tree.pcap", &Talk::capture(*make));
-        let least = tshark.cost(&["-n", "-r", &file, "-c", "1"]);
-        let arguments = ["-n", "-V", "-r", &file];
-        let (lines, Cost { time, memory }) = (tshark.run(&arguments).lines().count() as u32, tshark.cost(&arguments));
+        let (_, least) = tshark.cost(&["-n", "-r", &file, "-c", "1"]);
+        let (tree, Cost { time, memory }) = tshark.cost(&["-n", "-V", "-r", &file]);
+        let lines = tree.lines().count() as u32;
         println!("{what}: {lines} lines take {time:?} and {} MB", memory >> 10);
         assert!(time < TIME + LINE * lines, "{what}: {lines} lines take {time:?}");
         assert!(
@@ -50,12 +51,12 @@ fn measured(worst: &Worst, bare: &Tshark, tshark: &Tshark) -> Vec<String> {
     assert!(capture.len() <= SIZE, "{}: {} bytes", worst.what, capture.len());
     let name = "worst.pcap";
     // Without any statistics, tshark would not dissect at all.
-    let least = bare.cost(&["-n", "-q", "-z", "io,stat,0", "-r", &bare.write(name, &capture)]);
+    let (_, least) = bare.cost(&["-n", "-q", "-z", "io,stat,0", "-r", &bare.write(name, &capture)]);
     let file = tshark.write(name, &capture);
     let tables = statistics();
     let tables = || tables.iter().map(String::as_str);
     let passes = [vec!["-n", "-q", "-r", &file], vec!["-n", "-q", "-2", "-r", &file]];
-    let costs = passes.map(|arguments| tshark.cost(&arguments.into_iter().chain(tables()).collect::<Vec<_>>()));
+    let costs = passes.map(|arguments| tshark.cost(&arguments.into_iter().chain(tables()).collect::<Vec<_>>()).1);
     let of = |cost: &Cost| (cost.time.saturating_sub(least.time), cost.memory.saturating_sub(least.memory));
     let says = |(time, memory): (Duration, u64)| format!("{:.2} s, {} MB; ", time.as_secs_f64(), memory >> 10);
     let all: String = costs.iter().map(|cost| says(of(cost))).collect();

@@ -1,11 +1,9 @@
 //! Tests the number of instructions that a release build of the plugin needs in a real tshark.
 
-use std::thread;
-
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::instructions::{Valgrind, compare};
 use crate::support::load;
-use crate::support::tshark::{minor_version, release};
+use crate::support::tshark::{minor_version, release, texts};
 
 /// What is counted: a name, the functions whose instructions count, with everything that epan does for them, and how many times
 /// they do their work.
@@ -32,24 +30,17 @@ const PDUS: u64 = 2 * PAIRS;
 fn the_plugin_needs_no_more_instructions() {
     let Some(valgrind) = Valgrind::find() else { return };
     let capture = release().write("cost.pcap", &capture());
-    // Most of the time tshark starts, on one core each.
-    let counts = thread::scope(|scope| {
-        let running = RUNS.map(|run| {
-            let (valgrind, capture) = (&valgrind, &capture);
-            scope.spawn(move || count(valgrind, capture, run))
-        });
-        running.map(|thread| thread.join().expect("it has printed why")).concat()
-    });
-    compare(&format!("wireshark-{}", minor_version(&release().run(&["--version"]))), &counts);
-}
-
-fn count(valgrind: &Valgrind, capture: &str, (arguments, works): (&[&str], &[Work])) -> Vec<(&'static str, u64)> {
     let toggles = ENTRIES.map(|function| format!("--toggle-collect={function}"));
-    let counts = valgrind.functions(&toggles, |words| {
-        release().output_under(words, &[&["-n", "-r", capture], arguments].concat());
-    });
-    let of = |functions: &[&str]| functions.iter().map(|function| counts(function)).sum::<u64>();
-    works.iter().map(|(name, functions, times)| (*name, of(functions) / times)).collect()
+    let words = [&valgrind.callgrind()[..], &toggles].concat();
+    let mut tshark = release().start(&words.iter().map(String::as_str).collect::<Vec<_>>(), &[]);
+    let mut counts = Vec::new();
+    for (arguments, works) in RUNS {
+        texts(tshark.output(&[&["-n", "-r", &capture], arguments].concat()), arguments);
+        let of_function = valgrind.functions();
+        let of = |functions: &[&str]| functions.iter().map(|function| of_function(function)).sum::<u64>();
+        counts.extend(works.iter().map(|(name, functions, times)| (*name, of(functions) / times)));
+    }
+    compare(&format!("wireshark-{}", minor_version(&release().run(&["--version"]))), &counts);
 }
 
 /// Registrations over one connection, each answered before the next.

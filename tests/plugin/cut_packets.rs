@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::corpus::{captures, in_parallel, name, some_of};
-use crate::support::pdml::{self, Item};
+use crate::support::pdml::{self, Item, Pdus, Trees};
+use crate::support::printed::printed;
 use crate::support::tshark::tshark;
 
 /// A capture that is cut in all ways, each of the others is in one.
@@ -45,7 +46,7 @@ fn is_ok(capture: &Path) -> bool {
 /// What is shown of a capture of which nothing is cut.
 struct Whole {
     file: String,
-    shown: BTreeMap<u32, Vec<Vec<Item>>>,
+    shown: &'static Pdus,
     /// Of each frame that has bytes of TCP, where they begin, and how many there are.
     payloads: BTreeMap<u32, (u32, u32)>,
 }
@@ -53,12 +54,14 @@ struct Whole {
 impl Whole {
     fn of(capture: &Path) -> Whole {
         let file = tshark().readable(capture);
-        let pdml = pdml_of(&file);
-        let payload = |frame| {
-            let payload = number(frame, "tcp.len").filter(|payload| *payload > 0)?;
-            Some((number(frame, "num")?, (number(frame, "frame.len")? - payload, payload)))
+        let lengths = tshark().run(&["-r", &file, "-T", "fields", "-e", "frame.len", "-e", "tcp.len"]);
+        let payload = |(frame, line): (u32, &str)| {
+            let (all, payload) = line.split_once('\t')?;
+            let payload = payload.parse().ok().filter(|payload| *payload > 0)?;
+            Some((frame, (all.parse::<u32>().ok()? - payload, payload)))
         };
-        Whole { shown: pdml::pdus(&pdml), payloads: pdml.split("<packet>").filter_map(payload).collect(), file }
+        let payloads = (1..).zip(lengths.lines()).filter_map(payload).collect();
+        Whole { shown: &printed(capture).trees.pdus, payloads, file }
     }
 
     /// Holds what is shown of it when its packets are cut to `length` bytes against what is shown else; gives the number of
@@ -66,9 +69,9 @@ impl Whole {
     fn against(&self, capture: &Path, length: u32) -> usize {
         let what = format!("{} cut to {length} bytes", name(capture));
         let pdml = pdml_of(&cut(&self.file, length));
-        let (shown, short) = (pdml::pdus(&pdml), short(&pdml, &what));
+        let (shown, short) = shown_and_short(&pdml, &what);
         let mut same = 0;
-        for (frame, whole) in &self.shown {
+        for (frame, whole) in self.shown {
             let Some((begins, pdus)) = self.alone(*frame, whole) else { continue };
             let cut = shown.get(frame).map_or(&[][..], Vec::as_slice);
             let captured = length.saturating_sub(begins);
@@ -105,7 +108,8 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
     let is_known = |items: &[Item]| items.iter().any(|item| item.filter == "kraft.api_key");
     let raw: Vec<_> = cut.iter().filter(is_raw).collect();
     let whole_raw: Vec<_> = whole.iter().filter(is_raw).collect();
-    let is_read = |item: &&Item| !is_inside(item, &whole_raw, &raw);
+    let messages: Vec<_> = whole_raw.iter().copied().filter(|item| HOLD_MESSAGES.contains(&&*item.filter)).collect();
+    let is_read = |item: &&Item| !is_inside(item, &messages, &raw);
     let whole_raw: Vec<_> = whole_raw.iter().copied().filter(is_read).collect();
     for (i, item) in raw.iter().enumerate() {
         let as_whole = whole_raw.get(i).is_some_and(|whole| {
@@ -127,16 +131,16 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
     }
 }
 
+/// Fields whose bytes are another message.
+const HOLD_MESSAGES: [&str; 3] = ["kraft.request_data", "kraft.response_data", "kraft.request_principal"];
+
 /// Whether an item stands in a message inside another one of which `cut` shows the bytes alone: not all of them were captured,
 /// or not the request that tells what they are.
-fn is_inside(item: &Item, whole: &[&Item], cut: &[&Item]) -> bool {
-    const HOLD_MESSAGES: [&str; 3] = ["kraft.request_data", "kraft.response_data", "kraft.request_principal"];
+fn is_inside(item: &Item, messages: &[&Item], cut: &[&Item]) -> bool {
     let holds = |outer: &Item, inner: &Item| {
         outer.at < inner.at && inner.at + inner.len <= outer.at + outer.len && inner.filter != outer.filter
     };
-    whole.iter().any(|outer| {
-        HOLD_MESSAGES.contains(&&*outer.filter) && holds(outer, item) && !cut.iter().any(|inner| holds(outer, inner))
-    })
+    messages.iter().any(|outer| holds(outer, item) && !cut.iter().any(|inner| holds(outer, inner)))
 }
 
 /// All that tshark shows; bodies without schema stay with this dissector.
@@ -144,21 +148,23 @@ fn pdml_of(file: &str) -> String {
     tshark().run(&["-n", "-2", "-o", "kraft.tcp.port:9093-9095,19092-19093", "-T", "pdml", "-r", file])
 }
 
-/// The frames that say that they were cut. None says that it is malformed.
-fn short(pdml: &str, what: &str) -> BTreeSet<u32> {
-    let frames = pdml.split("<packet>").skip(1).filter(|frame| {
-        for wrong in ["_ws.malformed", "kraft.expert.truncated", "kraft.expert.frame_length"] {
-            assert!(!frame.contains(&format!("name=\"{wrong}\"")), "{what}: {wrong}:\n{frame}");
+/// The PDUs, and the frames that say that they were cut. None says that it is malformed.
+fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
+    let (mut trees, mut short) = (Trees::default(), BTreeSet::new());
+    pdml::for_each_packet(pdml, |packet| {
+        trees.add(packet);
+        let frame = pdml::frame_number(packet);
+        for name in packet.descendants().filter_map(|node| node.attribute("name")) {
+            match name {
+                "_ws.malformed" | "kraft.expert.truncated" | "kraft.expert.frame_length" => {
+                    panic!("{what}: frame {frame} has {name}")
+                }
+                "_ws.short" => _ = short.insert(frame),
+                _ => {}
+            }
         }
-        frame.contains("name=\"_ws.short\"")
     });
-    frames.filter_map(|frame| number(frame, "num")).collect()
-}
-
-/// The value of the first field of this name in a part of a PDML.
-fn number(frame: &str, field: &str) -> Option<u32> {
-    let (_, rest) = frame.split_once(&format!("name=\"{field}\""))?;
-    rest.split_once("show=\"")?.1.split('"').next()?.parse().ok()
+    (trees.pdus, short)
 }
 
 /// A copy of a capture whose packets are cut.

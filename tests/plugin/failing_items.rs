@@ -53,17 +53,15 @@ fn every_item_of_a_pdu_fails_once() {
 /// it: since 4.6 epan adds some of a frame's own where it catches nothing.
 fn shown(file: &str, limit: usize) -> Option<Vec<String>> {
     let limit = format!("gui.max_tree_items:{limit}");
-    let (text, said) = tshark().output_under(&IN_ANY_CASE, &["-o", &limit, "-n", "-2", "-V", "-r", file]);
-    if said.contains("tshark ended with 0") {
+    let output = tshark().attempt(&["-o", &limit, "-n", "-2", "-V", "-r", file]);
+    let [text, said] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    if output.status.success() {
         return Some(frames(&text));
     }
     let item = said.split_once("Unhandled exception (\"Adding ").map(|(_, item)| item);
     assert!(item.is_some_and(|item| !item.starts_with("kraft")), "{limit}: {said}");
     None
 }
-
-/// Runs what follows and says how it ended, be it well or not.
-const IN_ANY_CASE: [&str; 4] = ["sh", "-c", "\"$@\"; echo tshark ended with $? >&2", "sh"];
 
 /// The item of this dissector that has failed in a frame.
 fn failed(frame: &str) -> Option<&str> {

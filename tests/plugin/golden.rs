@@ -11,8 +11,9 @@ use std::path::{Path, PathBuf};
 
 use kraft::tables::ALL;
 
-use crate::support::corpus::{files, in_parallel, is_capture, name};
+use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::golden::difference;
+use crate::support::printed::{table, totals};
 use crate::support::tshark::tshark;
 
 /// Captures whose packet list is golden, too: healthy brokers and controllers, clients, and problems of each kind.
@@ -34,34 +35,35 @@ const OVERLAPPING: &str = "tcp-overlap.pcap";
 
 #[test]
 fn captures_have_their_golden_findings_and_tables() {
-    let is_golden = |file: &PathBuf| is_capture(file) && name(file) != OVERLAPPING;
-    let captures: Vec<PathBuf> = files().into_iter().filter(is_golden).collect();
+    let captures: Vec<PathBuf> = all_captures().into_iter().filter(|capture| name(capture) != OVERLAPPING).collect();
     let wrong = in_parallel(&captures, |capture| {
-        difference(&capture.with_extension("txt"), &[tables(capture), packet_list(capture)].concat())
+        difference(&capture.with_extension("txt"), &[findings(capture), tables(capture), packet_list(capture)].concat())
     });
     assert!(wrong.concat().is_empty(), "\n{}", wrong.concat());
 }
 
-/// What `-z expert` and the tables of the plugin print, without the spaces that align it: a longer cell changes only its line.
-fn tables(capture: &Path) -> String {
-    let asked: Vec<String> = ALL.iter().map(|new| format!("kraft,{}", new().name())).collect();
-    let asked = asked.iter().map(String::as_str).chain(["expert,chat,kraft"]).flat_map(|table| ["-z", table]);
-    let (file, asked) = (tshark().readable(capture), asked.collect::<Vec<_>>());
-    let printed = tshark().run(&[&["-2", "-q", "-r", &file], &asked[..]].concat());
-    let (mut text, mut severity, mut is_table) = ("Findings:\n".to_owned(), "", false);
-    for line in printed.lines().filter(|line| !line.starts_with("====") && !line.starts_with("Filter for statistics")) {
-        let words = || line.split_whitespace().collect::<Vec<_>>().join(" ");
-        if line.starts_with("Kafka KRaft ") {
-            is_table = true;
-            text += &format!("\n{line}\n");
-        } else if is_table && !line.is_empty() {
-            text += &format!("{}\n", words());
-        } else if let Some((frequency, finding)) = line.split_once(" KRaft  ") {
+/// What `-z expert` prints, with a line for each finding.
+fn findings(capture: &Path) -> String {
+    let (mut text, mut severity) = ("Findings:\n".to_owned(), "");
+    for line in totals(capture).findings.lines() {
+        if let Some((frequency, finding)) = line.split_once(" KRaft  ") {
             let times = frequency.split_whitespace().next().unwrap_or_default();
             let times = if times == "1" { String::new() } else { format!(" ({times} times)") };
             text += &format!("{severity}{times}: {finding}\n");
         } else {
             severity = SEVERITIES.iter().find(|name| line.starts_with(**name)).unwrap_or(&severity);
+        }
+    }
+    text
+}
+
+/// The tables of the plugin, without the spaces that align them: a longer cell changes only its line.
+fn tables(capture: &Path) -> String {
+    let mut text = String::new();
+    for title in ALL.iter().rev().map(|new| new().title()) {
+        text += &format!("\n{title}:\n");
+        for line in table(&totals(capture).statistics, title) {
+            text += &format!("{}\n", line.split_whitespace().collect::<Vec<_>>().join(" "));
         }
     }
     text

@@ -7,7 +7,7 @@ use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::instructions::has_valgrind;
-use crate::support::tshark::{statistics, tshark};
+use crate::support::tshark::{statistics, texts, tshark};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
@@ -21,6 +21,7 @@ const VALGRIND: &[&str] = &[
     "--leak-check=full",
     "--undef-value-errors=no",
     "--keep-debuginfo=yes",
+    "--read-inline-info=no",
     "--keep-stacktraces=alloc",
     "--num-callers=50",
 ];
@@ -67,7 +68,8 @@ fn item(text: &str) -> Option<&str> {
 /// a message is first decoded, is never freed. The next record begins behind an empty line.
 fn is_ours(record: &str) -> bool {
     let has = |name| record.lines().take_while(|line| !line.ends_with("== ")).any(|line| line.contains(name));
-    has("alloc::") && has("kraft") && !has("kraft_register") && !has("OnceLock")
+    let caller_of_malloc = record.lines().nth(2).unwrap_or_default();
+    (is_in_plugin(caller_of_malloc) || has("alloc::")) && has("kraft") && !has("kraft_register") && !has("OnceLock")
 }
 
 /// A request and its response, as they were sent.
@@ -183,18 +185,25 @@ fn a_closed_capture_leaves_nothing_behind() {
     }
     let capture = captures().into_iter().find(|path| name(path) == "v4-kafka-3.9.pcap").expect("a capture");
     let file = tshark().readable(&capture);
-    let once = left_behind(&["-n", "-M", "100000", "-V", "-r", &file]);
+    let mut tshark = tshark().start(&[VALGRIND, &["--show-leak-kinds=all"]].concat(), &["-V"]);
+    let [once, often] = ["100000", "100"].map(|packets| {
+        let arguments = ["-n", "-M", packets, "-V", "-r", &file];
+        left_behind(&texts(tshark.output(&arguments), &arguments).1)
+    });
     assert!(once > 10_000, "valgrind has not noticed what is registered, only {once} bytes");
-    assert_eq!(left_behind(&["-n", "-M", "100", "-V", "-r", &file]), once);
+    assert_eq!(often, once);
 }
 
-/// The bytes that this dissector has allocated and tshark's end has not freed, as valgrind counts them.
-fn left_behind(arguments: &[&str]) -> u64 {
-    let valgrind = [VALGRIND, &["--show-leak-kinds=all"]].concat();
-    let (_, said) = tshark().output_under(&valgrind, arguments);
+/// Whether a line of a stack is in the plugin. Other files have its name in their path.
+fn is_in_plugin(line: &str) -> bool {
+    ["/kraft.so", "kraft::", "kraft_"].iter().any(|name| line.contains(name))
+}
+
+/// The bytes that this dissector has allocated and tshark's end has not freed, by what valgrind has said.
+fn left_behind(said: &str) -> u64 {
     let lines: Vec<&str> = said.lines().map(|line| line.rsplit("== ").next().unwrap_or_default()).collect();
     let records = lines.split(|line| line.trim().is_empty() || line.starts_with("=="));
-    let ours = records.filter(|record| record.iter().any(|line| line.contains("kraft")));
+    let ours = records.filter(|record| record.iter().any(|line| is_in_plugin(line)));
     ours.filter_map(|record| {
         let head = record.iter().find(|line| line.contains(" bytes in ") && line.contains(" blocks are "))?;
         head.split_whitespace().next()?.replace(',', "").parse::<u64>().ok()

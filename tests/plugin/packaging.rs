@@ -35,8 +35,9 @@ fn the_package_names_the_authors_of_all_libraries() {
     let copyright = read("docs/debian/copyright");
     let (_, rest) = manifest.split_once("\n[dependencies]\n").expect("a manifest has dependencies");
     let names = rest.lines().take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once(" = "));
-    // The library of the benchmarks is not in the plugin.
-    for (name, _) in names.filter(|(name, _)| *name != "criterion") {
+    // The libraries of the benchmarks are not in the plugin.
+    let of_benchmarks = manifest.lines().find(|line| line.starts_with("bench = ")).expect("they are a feature");
+    for (name, _) in names.filter(|(name, _)| !of_benchmarks.contains(&format!("\"dep:{name}\""))) {
         assert!(copyright.lines().any(|line| line == format!("Files: {name}")), "docs/debian/copyright lacks {name}");
     }
 }

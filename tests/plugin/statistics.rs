@@ -6,15 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use kraft::bytes::fault;
 use kraft::diagnosis::transport;
 use kraft::schema;
 use kraft::schema::values::{Names, is_ordinary};
 
-use crate::support::corpus::{captures, files, in_parallel, is_capture, name, some_of};
+use crate::support::corpus::{all_captures, captures, in_parallel, name};
 use crate::support::golden::difference;
-use crate::support::pdml::{self, Item};
+use crate::support::pdml::Item;
+use crate::support::printed::{printed, totals};
 use crate::support::tshark::tshark;
 
 /// Rules about what stands in records, which are read only where somebody looks: they are not counted.
@@ -37,7 +39,7 @@ const GOLDEN: [&str; 4] =
 fn recordings_give_their_golden_tables() {
     for recording in GOLDEN {
         let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plugin/statistics").join(recording);
-        let text = indented(&tree(&statistics(&capture(recording), &[], "")));
+        let text = indented(&tree(&totals(&capture(recording)).statistics));
         let difference = difference(&golden.with_extension("txt"), &text);
         assert!(difference.is_empty(), "\n{difference}");
     }
@@ -45,13 +47,10 @@ fn recordings_give_their_golden_tables() {
 
 #[test]
 fn statistics_agree_with_the_protocol_tree() {
-    // Encrypted ones, too: unlike the offline reader, tshark decrypts them.
-    let captures = some_of(files().into_iter().filter(|file| is_capture(file)).collect(), 1);
-    in_parallel(&captures, |capture| {
-        let (shown, printed) = (shown(capture), statistics(capture, &[], ""));
-        assert_eq!(printed, statistics(capture, &["-2"], ""), "{}", name(capture));
+    in_parallel(&all_captures(), |capture| {
+        let (shown, printed) = (shown(capture), &totals(capture).statistics);
         let (mut expected, without_api) = expected(&shown);
-        let mut counted: BTreeMap<String, u32> = tree(&printed).into_iter().collect();
+        let mut counted: BTreeMap<String, u32> = tree(printed).into_iter().collect();
         // The protocol tree does not tell which way a PDU without API goes.
         let kinds = ["Messages/Requests with an unreadable header", "Messages/Responses without request", "Other data"];
         let kinds_counted = kinds.map(|kind| counted.remove(kind).unwrap_or(0));
@@ -59,8 +58,8 @@ fn statistics_agree_with_the_protocol_tree() {
         *expected.entry("Messages".to_owned()).or_default() += kinds_counted[0] + kinds_counted[1];
         counted.retain(|path, _| !path.starts_with("Other data/"));
         let differ = differing(&counted, &expected);
-        assert!(differ.is_empty(), "{}: {differ:#?}", name(capture));
-        hold_against(&response_times(&printed), &shown, name(capture));
+        assert!(differ.is_empty(), "{}: {differ:?}", name(capture));
+        hold_against(&response_times(printed), &shown, name(capture));
     });
 }
 
@@ -221,7 +220,7 @@ fn hold_against(times: &BTreeMap<i16, Times>, shown: &[Pdu], capture: &str) {
     for (key, all) in expected {
         let Times { calls, least, most, average } = times[&key];
         assert_eq!(calls as usize, all.len(), "{capture}: API key {key}");
-        if let Some(waits) = times.get(&WAITS).filter(|_| api(key) == "Fetch") {
+        if let Some(waits) = times.get(&WAITS).filter(|_| matches!(api(key), "Fetch" | "ShareFetch")) {
             let sum = average * f64::from(calls) + waits.average * f64::from(waits.calls);
             let error = (sum - all.iter().sum::<f64>()).abs();
             assert!(error < 1.5e-6 * f64::from(calls + waits.calls), "{capture}: {error}");
@@ -238,7 +237,7 @@ fn hold_against(times: &BTreeMap<i16, Times>, shown: &[Pdu], capture: &str) {
 /// What the protocol tree shows of one PDU.
 struct Pdu {
     frame: u32,
-    items: Vec<Item>,
+    items: &'static [Item],
 }
 
 impl Pdu {
@@ -252,7 +251,7 @@ impl Pdu {
 
     /// The errors in a response at whatever depth, except those in the normal course of a healthy client.
     fn errors(&self) -> BTreeSet<i64> {
-        let codes = self.items.iter().filter(|item| error_filters().contains(&*item.filter));
+        let codes = self.items.iter().filter(|item| ERROR_FILTERS.contains(&*item.filter));
         let codes = codes.filter_map(|item| item.show.parse().ok()).filter(|code| *code != 0);
         codes.filter(|code| !is_ordinary(self.number("kraft.api_key").unwrap_or(-1), *code)).collect()
     }
@@ -269,16 +268,15 @@ impl Pdu {
 }
 
 /// The filters of error codes.
-fn error_filters() -> HashSet<&'static str> {
+static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
     let filters = schema::FILTERS.iter().filter(|filter| filter.names == Names::ErrorCodes);
     filters.filter_map(|filter| filter.name.to_str().ok()).collect()
-}
+});
 
 /// All PDUs of a capture; requests know their answers.
 fn shown(capture: &Path) -> Vec<Pdu> {
-    let pdml = tshark().run(&[&["-2", "-r", &tshark().readable(capture)], &pdml::OURS[..]].concat());
-    let frames = pdml::pdus(&pdml).into_iter();
-    let pdus = frames.flat_map(|(frame, pdus)| pdus.into_iter().map(move |items| Pdu { frame, items }));
+    let frames = printed(capture).trees.pdus.iter();
+    let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
     // What is said of connections stands in frames without messages.
     let of_connections: Vec<&str> = transport::RULES.iter().map(|rule| rule.name).collect();
     pdus.filter(|pdu| !pdu.rules().any(|rule| of_connections.contains(&rule))).collect()

@@ -1,25 +1,27 @@
 //! Tests the tables of a real tshark (`-z kraft,brokers`, `-z kraft,quorum`, `-z kraft,story`) with every capture. What they say
 //! of each is in its golden text.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::support::corpus::{captures, files, in_parallel, is_capture, name, some_of};
-use crate::support::pdml;
-use crate::support::tshark::{statistics, tshark};
+use crate::support::corpus::{all_captures, captures, in_parallel, name};
+use crate::support::printed::{printed, table, totals};
+use crate::support::tshark::tshark;
 
 /// Recordings that are tested with filters.
 const FILTERED: [&str; 2] = ["trouble-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
 
 const TABLES: [&str; 3] = ["brokers", "quorum", "story"];
 
+/// Also the tree of counters, the response times and the findings. Only the two passes print protocol trees.
 #[test]
 fn tables_are_the_same_in_one_pass_and_two() {
-    in_parallel(&some_of(files().into_iter().filter(|file| is_capture(file)).collect(), 0), |capture| {
-        let (file, statistics) = (tshark().readable(capture), statistics());
-        let all: Vec<&str> = statistics.iter().map(String::as_str).collect();
-        let passes = [&[][..], &["-2"]].map(|passes| tshark().run(&[passes, &["-q", "-r", &file], &all].concat()));
-        assert_eq!(passes[0], passes[1], "{}", name(capture));
+    in_parallel(&all_captures(), |capture| {
+        let [one, two] = [totals(capture), &printed(capture).totals];
+        assert_eq!(one.statistics, two.statistics, "{}", name(capture));
+        // In a tree, findings are in the order of their bytes.
+        let [one, two] = [one, two].map(|totals| totals.findings.lines().collect::<BTreeSet<_>>());
+        assert_eq!(one, two, "{}", name(capture));
     });
 }
 
@@ -56,12 +58,9 @@ fn a_filter_chooses_which_repetitions_are_counted() {
 
 #[test]
 fn the_brokers_table_agrees_with_the_protocol_tree() {
-    // Some of each kind; a protocol tree of every packet takes its time.
-    let captures = some_of(captures(), 1);
-    let told = in_parallel(&captures, |capture| {
-        let pdml = tshark().run(&[&["-r", &tshark().readable(capture), "-Y", "kraft"], &pdml::OURS[..]].concat());
+    let told = in_parallel(&all_captures(), |capture| {
         let mut shown: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
-        for (_, pdus) in pdml::pdus(&pdml) {
+        for pdus in printed(capture).trees.pdus.values() {
             for items in pdus {
                 let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
                 let asks = value("kraft.response_to").is_none();
@@ -73,7 +72,7 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
                 }
             }
         }
-        let [brokers, ..] = tables(capture, &[], "");
+        let [brokers, ..] = tables_in(&totals(capture).statistics);
         let mut told: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
         for row in rows(&brokers) {
             let count = |column: &str| row[column].parse::<u32>().expect("a count is a number");
@@ -103,7 +102,7 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
         let [all, filtered] = [of("", id), of(&format!("kraft.broker_id == {id} and kraft.client_id"), id)];
         assert_eq!(all, filtered);
         // The filter that the row names does the same.
-        let [brokers, ..] = tables(&recording, &[], "");
+        let [brokers, ..] = tables_in(&totals(&recording).statistics);
         let named = rows(&brokers).into_iter().find(|row| row["Broker"] == id).expect("it has a row")["Filter"].clone();
         assert_eq!(of(&named, id), all);
     }
@@ -123,8 +122,8 @@ fn two_brokers_with_one_id_have_a_row_each() {
 #[test]
 fn every_filter_of_a_row_finds_something() {
     for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(capture) {
-        let [brokers, quorum, _] = tables(&recording, &[], "");
-        let filters: Vec<String> =
+        let [brokers, quorum, _] = tables_in(&totals(&recording).statistics);
+        let filters: BTreeSet<String> =
             [&brokers, &quorum].into_iter().flat_map(|table| rows(table)).map(|row| row["Filter"].clone()).collect();
         assert!(filters.len() > 4, "{filters:?}");
         for filter in filters {
@@ -168,12 +167,11 @@ fn tables(capture: &Path, options: &[&str], filter: &str) -> [Vec<String>; 3] {
     let asked = TABLES.map(|table| format!("kraft,{table}{}{filter}", if filter.is_empty() { "" } else { "," }));
     let [brokers, quorum, story] = asked.each_ref().map(|asked| ["-z", asked]);
     let arguments = [options, &["-q", "-r", &file], &brokers, &quorum, &story].concat();
-    let printed = tshark().run(&arguments);
-    ["Brokers", "Quorum", "Story"].map(|title| {
-        let lines = printed.lines().skip_while(|line| *line != format!("Kafka KRaft {title}:"));
-        let lines = lines.skip(2).take_while(|line| !line.starts_with("====="));
-        lines.map(|line| line.trim_end().to_owned()).collect()
-    })
+    tables_in(&tshark().run(&arguments))
+}
+
+fn tables_in(statistics: &str) -> [Vec<String>; 3] {
+    ["Brokers", "Quorum", "Story"].map(|title| table(statistics, &format!("Kafka KRaft {title}")))
 }
 
 /// The rows of a table, by column.

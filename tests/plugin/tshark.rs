@@ -1,6 +1,7 @@
 //! End-to-end test: a real tshark loads the plugin and shows the same items as the decoder alone.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use kraft::bytes::rule::Evidence;
@@ -15,8 +16,9 @@ use kraft::schema::values::Names;
 use kraft::schema::{self, Class, Direction, Field, Kind, Style};
 
 use crate::support::conversation::{Conversation, Dissected, conversation};
-use crate::support::corpus::{captures, in_parallel, most_of, name, some_of};
-use crate::support::pdml::{self, Item};
+use crate::support::corpus::{captures, in_parallel, name, some_of};
+use crate::support::pdml::{self, Item, Pdus};
+use crate::support::printed::printed;
 use crate::support::tshark::tshark;
 
 /// Segments that arrive out of order are put in order by the offline reader, and by tshark only when it is told to; with
@@ -26,22 +28,29 @@ const IN_ORDER: [&str; 2] = ["-o", "tcp.reassemble_out_of_order:TRUE"];
 const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 /// Parts of the names of captures in which much depends on what came before.
 const WITH_STATE: [&str; 6] = ["kafka", "trouble", "correlation", "seg-", "tcp-", "duplicate"];
-/// What the offline reader reads, too.
-const PORTS: [&str; 2] = ["-o", "kraft.tcp.port:9093-9095,19092-19093"];
 /// A connection that begins with an impossible size is only decoded if the user asks for it.
 const DECODE_AS: [&str; 2] = ["-d", "tcp.port==9093,kraft"];
 /// The capture with such connections.
 const BEGINS_WRONG: &str = "malformed-size-prefix.pcap";
 
-fn shown(capture: &Path, passes: &[&str]) -> BTreeMap<u32, Vec<Vec<Item>>> {
-    let order = if OUT_OF_ORDER.contains(&name(capture)) { &IN_ORDER[..] } else { &[] };
-    let ports = if name(capture) == BEGINS_WRONG { &DECODE_AS } else { &PORTS };
-    let file = tshark().readable(capture);
-    let mut shown = pdml::pdus(&tshark().run(&[passes, order, ports, &["-r", &file], &pdml::OURS].concat()));
-    // What is shown raw between PDUs is none, and the offline reader has nothing of it.
-    shown.values_mut().for_each(|pdus| pdus.retain(|items| items.iter().all(|item| item.filter != UNFRAMED)));
-    shown.retain(|_, pdus| !pdus.is_empty());
-    shown
+/// The options with which tshark finds the same PDUs as the offline reader.
+fn options(capture: &Path) -> &'static [&'static str] {
+    match name(capture) {
+        BEGINS_WRONG => &DECODE_AS,
+        name if OUT_OF_ORDER.contains(&name) => &IN_ORDER,
+        _ => &[],
+    }
+}
+
+fn shown(capture: &Path, options: &[&str]) -> Pdus {
+    pdml::pdus(&tshark().run(&[options, &["-r", &tshark().readable(capture)], &pdml::OURS].concat()))
+}
+
+fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
+    match options(capture) {
+        [] => Cow::Borrowed(&printed(capture).trees.pdus),
+        options => Cow::Owned(shown(capture, &[&["-2"], options].concat())),
+    }
 }
 
 /// Said of bytes after framing was lost.
@@ -50,17 +59,17 @@ const UNFRAMED: &str = "kraft.expert.unframed";
 #[test]
 fn the_protocol_tree_agrees_with_the_tape() {
     // On the ports of clients, Wireshark's own dissectors have a part of the messages.
-    let captures = captures().into_iter().filter(|path| !name(path).starts_with("client")).collect();
-    let wrong = in_parallel(&most_of(captures), |capture| {
-        let tree = shown(capture, &["-2"]);
-        let mut expected: BTreeMap<u32, Vec<Vec<Item>>> = BTreeMap::new();
+    let captures: Vec<_> = captures().into_iter().filter(|path| !name(path).starts_with("client")).collect();
+    let wrong = in_parallel(&captures, |capture| {
+        let tree = in_two_passes(capture);
+        let mut expected = Pdus::new();
         let Conversation { talk, memory } = conversation(capture);
         for said in &talk {
             expected.entry(said.read.frame).or_default().push(Drawing::items(said, &memory));
         }
         let frames = expected.keys().chain(tree.keys()).collect::<std::collections::BTreeSet<_>>();
         let differences = frames.into_iter().filter_map(|frame| {
-            let (want, got) = (expected.get(frame), tree.get(frame));
+            let [want, got] = [&expected, &tree].map(|pdus| pdus.get(frame).map_or(&[][..], Vec::as_slice));
             difference(want, got).map(|what| format!("{} frame {frame}: {what}", name(capture)))
         });
         differences.collect::<Vec<_>>()
@@ -74,8 +83,8 @@ fn one_pass_shows_the_same_trees_as_two() {
     let has_state = |path: &PathBuf| WITH_STATE.iter().any(|part| name(path).contains(part));
     let captures = some_of(captures().into_iter().filter(has_state).collect(), 2);
     in_parallel(&captures, |capture| {
-        let mut two = shown(capture, &["-2"]);
-        let mut one = shown(capture, &[]);
+        let mut two = in_two_passes(capture).into_owned();
+        let mut one = shown(capture, options(capture));
         // Answers, names of topics with the frames that tell them, and repetitions are known when they were seen.
         const LATE: [&str; 5] =
             ["kraft.response_in", "kraft.topic.name", "kraft.evidence", "kraft.occurrences", "kraft.last_occurrence"];
@@ -84,6 +93,30 @@ fn one_pass_shows_the_same_trees_as_two() {
         }
         assert!(one == two, "{}", name(capture));
     });
+}
+
+/// Each of these options changes the output. If a new tshark read one before it waits, it would be lost.
+#[test]
+fn a_tshark_that_has_waited_prints_the_same_as_a_new_one() {
+    let [first, second] = ["errors-v4", "trouble-duplicate-id"]
+        .map(|name| tshark().readable(Path::new(&format!("captures/ok/{name}.pcap"))));
+    for arguments in [
+        &["-r", &first, "-2", "-Y", "kraft", "-T", "fields", "-e", "kraft.response_in"][..],
+        &["-r", &first, "-o", "kraft.tcp.port:", "--disable-heuristic", "kraft_tcp"],
+        &["-r", &second, "--disable-protocol", "kraft", "-d", "tcp.port==9093,echo"],
+        &["-r", &second, "-q", "-z", "kraft,story"],
+        &["-r", &first, "-O", "kraft", "-x"],
+        &["-r", &first, "-V", "-M", "10"],
+        &["-r", &first],
+    ] {
+        assert_eq!(tshark().run(arguments), tshark().output(arguments).0, "{arguments:?}");
+    }
+}
+
+#[test]
+#[should_panic(expected = "kraft.no_such_field")]
+fn a_tshark_that_fails_is_noticed() {
+    tshark().run(&["-r", &tshark().readable(Path::new("captures/ok/errors-v4.pcap")), "-Y", "kraft.no_such_field"]);
 }
 
 #[test]
@@ -335,14 +368,16 @@ fn text(bytes: &[u8]) -> String {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":")
+    let mut text = String::new();
+    bytes.iter().for_each(|byte| _ = write!(text, "{byte:02x}:"));
+    text.pop();
+    text
 }
 
 /// The first difference between what should be shown of a frame and what is.
-fn difference(want: Option<&Vec<Vec<Item>>>, got: Option<&Vec<Vec<Item>>>) -> Option<String> {
-    let (Some(want), Some(got)) = (want, got) else {
-        return Some(format!("should be shown: {}, is shown: {}", want.is_some(), got.is_some()));
-    };
+fn difference(want: &[Vec<Item>], got: &[Vec<Item>]) -> Option<String> {
+    // What is shown raw between PDUs is none, and the offline reader has nothing of it.
+    let got: Vec<_> = got.iter().filter(|items| items.iter().all(|item| item.filter != UNFRAMED)).collect();
     if want.len() != got.len() {
         return Some(format!("{} PDUs, not {}", got.len(), want.len()));
     }
@@ -365,7 +400,7 @@ fn agree(want: &Item, got: &Item) -> bool {
     let show = if want.show == ESCAPED { &got.show } else { &want.show };
     // Wireshark counts offsets in other bytes in its own way.
     let at = if want.unpacked { got.at } else { want.at };
-    Item { show: show.clone(), at, unpacked: got.unpacked, ..want.clone() } == *got
+    (&want.filter, at, want.len, show) == (&got.filter, got.at, got.len, &got.show)
 }
 
 #[test]

@@ -1,11 +1,9 @@
 //! Dissects a whole capture with [`kraft::dissect`] like Wireshark: first every PDU in order, then all of them again.
 
-use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
-use std::sync::{Mutex, OnceLock};
+use std::path::Path;
 
 use kraft::bytes::tape::Tape;
 use kraft::conversation::pairing::{ConnectionId, Sighting};
@@ -14,6 +12,7 @@ use kraft::conversation::transport::TcpFrame;
 use kraft::dissect::{Pass, Pdu, Summary, dissect};
 use kraft::memory::Memory;
 
+use super::corpus::PerCapture;
 use super::reader;
 
 /// The ports of the controllers and of the brokers in all captures; the first is the one that is known without being told.
@@ -39,10 +38,8 @@ pub struct Dissected {
 
 /// The PDUs of a capture file. It is dissected once, and all tests share the result.
 pub fn pdus_of(path: &Path) -> &'static [Dissected] {
-    static KNOWN: Mutex<BTreeMap<PathBuf, &OnceLock<Vec<Dissected>>>> = Mutex::new(BTreeMap::new());
-    let known = || KNOWN.lock().expect("nothing panics while it is locked");
-    let pdus = *known().entry(path.to_owned()).or_insert_with(|| Box::leak(Box::default()));
-    pdus.get_or_init(|| conversation(path).talk)
+    static PDUS: PerCapture<Vec<Dissected>> = PerCapture::new();
+    PDUS.of(path, || conversation(path).talk).as_slice()
 }
 
 /// Dissects a capture file anew, for tests that need the memory, which threads cannot share.

@@ -1,11 +1,14 @@
 //! Lists the captures. `captures/ok/` contains valid messages of healthy and troubled clusters, `captures/bad/` contains
 //! malformed, unusual or incomplete ones.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, OnceLock};
 #[cfg(feature = "plugin")]
 use std::{
     env,
+    panic::{AssertUnwindSafe, catch_unwind},
     sync::atomic::{AtomicUsize, Ordering},
     thread,
 };
@@ -24,6 +27,12 @@ pub fn captures() -> Vec<PathBuf> {
     files().into_iter().filter(|path| is_capture(path) && !is_encrypted(path)).collect()
 }
 
+/// All captures, also encrypted ones.
+#[cfg(feature = "plugin")]
+pub fn all_captures() -> Vec<PathBuf> {
+    files().into_iter().filter(|path| is_capture(path)).collect()
+}
+
 /// Whether a file is a capture, by its extension.
 pub fn is_capture(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "pcap" || extension == "pcapng")
@@ -34,8 +43,24 @@ pub fn name(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).expect("a capture has a plain name")
 }
 
+/// Something that is made once for each capture, by the first test that needs it.
+pub struct PerCapture<T: 'static>(Mutex<BTreeMap<PathBuf, &'static OnceLock<T>>>);
+
+impl<T> PerCapture<T> {
+    pub const fn new() -> PerCapture<T> {
+        PerCapture(Mutex::new(BTreeMap::new()))
+    }
+
+    /// The value of a capture. While it is made, only tests that need the same capture wait.
+    pub fn of(&self, capture: &Path, make: impl FnOnce() -> T) -> &'static T {
+        let all = || self.0.lock().expect("nothing panics while it is locked");
+        let value = *all().entry(capture.to_owned()).or_insert_with(|| Box::leak(Box::default()));
+        value.get_or_init(make)
+    }
+}
+
 /// Some of the captures, for tests that run tshark for a long time: every sixth, starting with number `from`. Tests that start
-/// with different numbers cover more captures together. `KRAFT_CAPTURES=all` tests all of them, which takes a quarter of an hour;
+/// with different numbers cover more captures together. `KRAFT_CAPTURES=all` tests all of them;
 /// `KRAFT_CAPTURES=few` is for the chroots with other versions of Wireshark.
 #[cfg(feature = "plugin")]
 pub fn some_of(captures: Vec<PathBuf>, from: usize) -> Vec<PathBuf> {
@@ -47,29 +72,26 @@ pub fn some_of(captures: Vec<PathBuf>, from: usize) -> Vec<PathBuf> {
     captures.into_iter().skip(from % step).step_by(step).collect()
 }
 
-/// The same, but all captures unless `KRAFT_CAPTURES=few`.
-#[cfg(feature = "plugin")]
-pub fn most_of(captures: Vec<PathBuf>) -> Vec<PathBuf> {
-    if env::var("KRAFT_CAPTURES").as_deref() == Ok("few") { some_of(captures, 0) } else { captures }
-}
-
-/// What becomes of each of them, by all processors at once: what tshark is asked of all captures takes minutes.
+/// What becomes of each of them, by all processors at once: what tshark is asked of all captures takes minutes. If one fails, the
+/// others are still tested.
 #[cfg(feature = "plugin")]
 pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let take = || {
         let mut done = Vec::new();
         while let Some(capture) = captures.get(next.fetch_add(1, Ordering::Relaxed)) {
-            done.push(work(capture));
+            done.push(catch_unwind(AssertUnwindSafe(|| work(capture))).map_err(|_| name(capture)));
         }
         done
     };
-    thread::scope(|scope| {
+    let done: Vec<Result<R, &str>> = thread::scope(|scope| {
         let workers: Vec<_> =
             (0..thread::available_parallelism().map_or(1, Into::into)).map(|_| scope.spawn(take)).collect();
-        // What a worker panics with has been said by then.
-        workers.into_iter().flat_map(|worker| worker.join().expect("no capture is at fault")).collect()
-    })
+        workers.into_iter().flat_map(|worker| worker.join().expect("it catches panics")).collect()
+    });
+    let failed: Vec<_> = done.iter().filter_map(|result| result.as_ref().err()).collect();
+    assert!(failed.is_empty(), "failed, see above: {failed:?}");
+    done.into_iter().flatten().collect()
 }
 
 fn is_encrypted(path: &Path) -> bool {

@@ -119,28 +119,33 @@ impl Valgrind {
         has_valgrind().then(|| Valgrind { folder: Folder::new() })
     }
 
-    /// The number of instructions of a program.
-    pub fn total(&self, program: &Command) -> u64 {
-        let mut under = Command::new("valgrind");
-        under.arg("--tool=callgrind").arg(format!("--callgrind-out-file={}", self.folder.0.join("%p").display()));
+    /// The words before a program whose instructions are counted.
+    pub fn callgrind(&self) -> [String; 3] {
+        ["valgrind".into(), "--tool=callgrind".into(), format!("--callgrind-out-file={}", self.file().display())]
+    }
+
+    fn file(&self) -> PathBuf {
+        self.folder.0.join("callgrind.out")
+    }
+
+    /// The number of instructions in one function of a program, including the functions that it calls.
+    pub fn within(&self, function: &str, program: &Command) -> u64 {
+        let [valgrind, options @ ..] = self.callgrind();
+        let mut under = Command::new(valgrind);
+        under.args(options).arg(format!("--toggle-collect={function}"));
         let output = under.arg(program.get_program()).args(program.get_args()).output().expect("valgrind runs");
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{said}");
         let total = said.lines().find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok());
-        total.unwrap_or_else(|| panic!("valgrind has counted nothing. It says:\n{said}"))
+        total.filter(|total| *total > 0).unwrap_or_else(|| panic!("valgrind has counted nothing. It says:\n{said}"))
     }
 
-    /// The number of instructions of each function, including the functions that it calls. `run` runs a program behind the given
-    /// words.
+    /// The number of instructions of each function in the process that has ended last, including the functions that it calls.
     #[cfg(feature = "plugin")]
-    pub fn functions(&self, options: &[String], run: impl Fn(&[&str])) -> impl Fn(&str) -> u64 {
-        let file = self.folder.0.join(format!("{:?}", thread::current().id()));
-        let option = format!("--callgrind-out-file={}", file.display());
-        run(&[&["valgrind", "--tool=callgrind", &option], &options.iter().map(|word| &**word).collect::<Vec<_>>()[..]]
-            .concat());
+    pub fn functions(&self) -> impl Fn(&str) -> u64 {
         let listed = Command::new("callgrind_annotate")
             .args(["--auto=no", "--inclusive=yes", "--threshold=100"])
-            .arg(file)
+            .arg(self.file())
             .output();
         let listed = String::from_utf8_lossy(&listed.expect("it comes with valgrind").stdout).into_owned();
         move |function| {

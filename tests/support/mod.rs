@@ -20,10 +20,14 @@ pub mod kafka_json;
 pub mod load;
 #[cfg(feature = "plugin")]
 pub mod pdml;
+#[cfg(feature = "plugin")]
+pub mod printed;
 pub mod protocols;
 pub mod random;
 pub mod reader;
 pub mod rows;
+#[cfg(feature = "plugin")]
+pub mod started;
 pub mod talk;
 pub mod tiling;
 pub mod told;

@@ -2,11 +2,15 @@
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
+use std::iter::successors;
 
 use roxmltree::{Document, Node};
 
 /// Arguments of tshark for the PDML of this protocol alone, which is a quarter of all.
 pub const OURS: [&str; 4] = ["-T", "pdml", "-J", "kraft"];
+
+/// The last line of PDML. Statistics follow it.
+pub const END: &str = "</pdml>\n";
 
 /// An item of the protocol tree.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,57 +28,120 @@ pub struct Item {
 }
 
 /// The items of each PDU, by the frame that shows it; within a frame in the order of the PDUs.
-pub fn pdus(pdml: &str) -> BTreeMap<u32, Vec<Vec<Item>>> {
+pub type Pdus = BTreeMap<u32, Vec<Vec<Item>>>;
+
+/// The trees of this protocol in a capture.
+#[derive(Default)]
+pub struct Trees {
+    /// Those with bytes.
+    pub pdus: Pdus,
+    /// Those without, which are findings about connections: the frame, and the value of each filter name.
+    pub connections: Vec<(u32, BTreeMap<String, String>)>,
+}
+
+impl Trees {
+    pub fn of(pdml: &str) -> Trees {
+        let mut trees = Trees::default();
+        for_each_packet(pdml, |packet| trees.add(packet));
+        trees
+    }
+
+    /// Adds the trees of a packet.
+    pub fn add(&mut self, packet: Node) {
+        let frame = frame_number(packet);
+        for protocol in packet.children().filter(|node| node.attribute("name") == Some("kraft")).map(Element::of) {
+            if protocol.size == 0 {
+                let mut values = BTreeMap::new();
+                protocol.add_values(&mut values);
+                self.connections.push((frame, values));
+            } else {
+                let mut items = Vec::new();
+                protocol.add_items(protocol.pos, false, &mut items);
+                self.pdus.entry(frame).or_default().push(items);
+            }
+        }
+    }
+}
+
+/// The PDUs in a PDML.
+pub fn pdus(pdml: &str) -> Pdus {
+    Trees::of(pdml).pdus
+}
+
+/// Parses a PDML.
+pub fn for_each_packet(pdml: &str, each: impl FnMut(Node)) {
     // tshark writes control characters as they are, which XML does not allow. They are rare, and it takes long to look for them.
     let clean = LazyCell::new(|| pdml.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), ""));
     let document = Document::parse(pdml).or_else(|_| Document::parse(&clean)).expect("PDML is XML");
-    let packets = document.descendants().filter(|node| node.has_tag_name("packet"));
-    packets.map(|packet| (frame_number(packet), protocols(packet))).filter(|(_, pdus)| !pdus.is_empty()).collect()
+    document.root_element().children().filter(Node::is_element).for_each(each);
 }
 
-fn frame_number(packet: Node) -> u32 {
+/// The number of a packet.
+pub fn frame_number(packet: Node) -> u32 {
     let number = packet.descendants().find(|node| node.attribute("name") == Some("num"));
     number.and_then(|node| node.attribute("show")?.parse().ok()).expect("a packet has a number")
 }
 
-/// PDUs have bytes; what is said of a connection has none.
-fn protocols(packet: Node) -> Vec<Vec<Item>> {
-    let ours = packet.children().filter(|node| node.attribute("name") == Some("kraft"));
-    ours.filter(|node| number(*node, "size") > 0).map(items).collect()
+/// A protocol or a field. Its attributes are read once, because there are millions.
+#[derive(Default)]
+struct Element<'a> {
+    name: &'a str,
+    show: &'a str,
+    pos: u32,
+    size: u32,
+    below: Vec<Element<'a>>,
 }
 
-fn items(protocol: Node) -> Vec<Item> {
-    let mut items = Vec::new();
-    collect(protocol, number(protocol, "pos"), false, &mut items);
-    items
-}
-
-/// Adds what stands below a node; `start` is where the bytes of the PDU begin.
-fn collect(above: Node, start: u32, unpacked: bool, items: &mut Vec<Item>) {
-    let unpacked = unpacked || is_unpacked(above);
-    for node in above.children().filter(|node| node.has_tag_name("field")) {
-        if let Some(filter) = node.attribute("name").filter(|name| name.starts_with("kraft.")) {
-            let (at, len) = (number(node, "pos"), number(node, "size"));
-            items.push(Item {
-                filter: filter.to_owned(),
-                // What covers nothing stands nowhere.
-                at: if len == 0 { 0 } else { at.saturating_sub(if unpacked { 0 } else { start }) },
-                len,
-                show: show(node.attribute("show").unwrap_or_default()),
-                unpacked,
-            });
+impl<'a> Element<'a> {
+    fn of(node: Node<'a, '_>) -> Element<'a> {
+        let mut element = Element::default();
+        for attribute in node.attributes() {
+            match attribute.name().as_bytes() {
+                b"name" => element.name = attribute.value(),
+                b"show" => element.show = attribute.value(),
+                b"pos" => element.pos = attribute.value().parse().unwrap_or(0),
+                b"size" => element.size = attribute.value().parse().unwrap_or(0),
+                _ => {}
+            }
         }
-        collect(node, start, unpacked, items);
+        element.below = successors(node.first_element_child(), Node::next_sibling_element).map(Element::of).collect();
+        element
     }
-}
 
-/// Whether what stands below a node is in other bytes than the node itself: those begin anew. Wireshark moves an item that
-/// would begin before the one that it stands below, but not what is below that item.
-fn is_unpacked(above: Node) -> bool {
-    let is_sized = |node: &Node| node.has_tag_name("field") && number(*node, "size") > 0;
-    let first = |above: Node| above.descendants().skip(1).find(|node| is_sized(node)).map(|node| number(node, "pos"));
-    let begins_anew = |node: Node| first(node).is_some_and(|first| first < number(node, "pos"));
-    number(above, "size") > 0 && (begins_anew(above) || above.children().find(is_sized).is_some_and(begins_anew))
+    fn add_values(&self, values: &mut BTreeMap<String, String>) {
+        values.insert(self.name.to_owned(), self.show.to_owned());
+        self.below.iter().for_each(|field| field.add_values(values));
+    }
+
+    /// Adds what stands below it; `start` is where the bytes of the PDU begin.
+    fn add_items(&self, start: u32, unpacked: bool, items: &mut Vec<Item>) {
+        let unpacked = unpacked || self.is_unpacked();
+        for field in &self.below {
+            if field.name.starts_with("kraft.") {
+                items.push(Item {
+                    filter: field.name.to_owned(),
+                    // What covers nothing stands nowhere.
+                    at: if field.size == 0 { 0 } else { field.pos.saturating_sub(if unpacked { 0 } else { start }) },
+                    len: field.size,
+                    show: show(field.show),
+                    unpacked,
+                });
+            }
+            field.add_items(start, unpacked, items);
+        }
+    }
+
+    /// Whether what stands below it is in other bytes than itself: those begin anew. Wireshark moves an item that would begin before
+    /// the one that it stands below, but not what is below that item.
+    fn is_unpacked(&self) -> bool {
+        let begins_anew = |element: &Element| element.first_below().is_some_and(|first| first < element.pos);
+        self.size > 0 && (begins_anew(self) || self.below.iter().find(|field| field.size > 0).is_some_and(begins_anew))
+    }
+
+    /// The position of the first field below it that covers bytes.
+    fn first_below(&self) -> Option<u32> {
+        self.below.iter().find_map(|field| if field.size > 0 { Some(field.pos) } else { field.first_below() })
+    }
 }
 
 /// Booleans are numbers in Wireshark 4.0 and words later.
@@ -84,8 +151,4 @@ fn show(text: &str) -> String {
         "False" => "0".to_owned(),
         _ => text.to_owned(),
     }
-}
-
-fn number(node: Node, attribute: &str) -> u32 {
-    node.attribute(attribute).and_then(|text| text.parse().ok()).unwrap_or(0)
 }

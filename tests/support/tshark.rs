@@ -3,12 +3,14 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::sync::OnceLock;
-use std::time::Duration;
-use std::{env, process, thread};
+use std::process::{Command, Output, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, OnceLock};
+use std::{env, process};
 
 use kraft::tables::ALL;
+
+use super::started::{Cost, Started};
 
 /// Nobody: Debian's Wireshark, like others, loads no personal plugins for root.
 const NOBODY: &str = "65534";
@@ -18,23 +20,15 @@ const NO_TSHARK: &str = "tshark cannot be run. Install it: ./install.sh, or the 
 /// The name of a home folder, before the number of its process and a name of its own.
 const HOME_PREFIX: &str = "kraft-tshark-";
 
-/// Other plugins, capture programs, and dictionaries of other protocols. Without them, tshark starts in less than half the time, and the
-/// tests start it a thousand times.
+/// Other plugins, capture programs, and dictionaries of other protocols. Without them, tshark starts in less than half the time.
 const UNUSED_FOLDERS: [&str; 3] = ["WIRESHARK_PLUGIN_DIR", "WIRESHARK_EXTCAP_DIR", "WIRESHARK_DATA_DIR"];
 
 /// A tshark, with a home folder of its own that holds the plugin.
 pub struct Tshark {
     home: PathBuf,
     as_nobody: bool,
-}
-
-/// What a run of tshark takes.
-#[derive(Clone, Copy, Debug)]
-pub struct Cost {
-    /// CPU time.
-    pub time: Duration,
-    /// The most memory at a time, in KiB.
-    pub memory: u64,
+    /// Those that no test uses at the moment.
+    idle: Mutex<Vec<Started>>,
 }
 
 /// The tshark of this test run.
@@ -84,7 +78,7 @@ pub fn statistics() -> Vec<String> {
 impl Tshark {
     /// A tshark that finds this plugin in a home folder of this name, be it one that it will load or not.
     pub fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
-        let tshark = Tshark { home: home(name), as_nobody: is_root() };
+        let tshark = Tshark { home: home(name), as_nobody: is_root(), idle: Mutex::default() };
         static VERSION: OnceLock<String> = OnceLock::new();
         let version = VERSION.get_or_init(|| minor_version(&tshark.run(&["--version"])));
         let folder = tshark.home.join(format!(".local/lib/wireshark/plugins/{version}/epan"));
@@ -98,7 +92,24 @@ impl Tshark {
     /// # Panics
     /// If it fails.
     pub fn run(&self, arguments: &[&str]) -> String {
-        self.output(arguments).0
+        texts(self.attempt(arguments), arguments).0
+    }
+
+    /// A run that may fail.
+    pub fn attempt(&self, arguments: &[&str]) -> Output {
+        if Started::is_possible(arguments) { self.in_copy(arguments).0 } else { self.anew(&[], arguments) }
+    }
+
+    fn in_copy(&self, arguments: &[&str]) -> (Output, Cost) {
+        let idle = || self.idle.lock().expect("nothing panics while it is locked");
+        let started = {
+            let mut idle = idle();
+            idle.iter().position(|started| started.takes(arguments)).map(|place| idle.swap_remove(place))
+        };
+        let mut started = started.unwrap_or_else(|| self.start(&[], arguments));
+        let result = started.measure(arguments);
+        idle().push(started);
+        result
     }
 
     /// A copy of a file where the user of tshark can read it.
@@ -128,7 +139,7 @@ impl Tshark {
         folder
     }
 
-    /// What tshark prints, and what it says on stderr.
+    /// What a newly started tshark prints, and what it says on stderr.
     ///
     /// # Panics
     /// If it fails.
@@ -141,39 +152,27 @@ impl Tshark {
     /// # Panics
     /// If it fails.
     pub fn output_under(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
-        let output =
-            self.command(program, arguments).output().unwrap_or_else(|error| panic!("{} ({error})", NO_TSHARK));
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let said = text(&output.stderr);
-        assert!(output.status.success(), "{program:?} tshark {arguments:?}: {}\n{said}", output.status);
-        (text(&output.stdout), said)
+        texts(self.anew(program, arguments), &[program, &["tshark"], arguments].concat())
     }
 
-    /// What a tshark with these arguments takes, whose output nobody reads.
+    fn anew(&self, program: &[&str], arguments: &[&str]) -> Output {
+        self.command(program, arguments).output().unwrap_or_else(|error| panic!("{NO_TSHARK} ({error})"))
+    }
+
+    /// Starts it for several runs like the given one, by another program if there is one.
+    pub fn start(&self, program: &[&str], like: &[&str]) -> Started {
+        static NEXT: AtomicUsize = AtomicUsize::new(0);
+        let folder = self.folder(&format!("started-{}", NEXT.fetch_add(1, Ordering::Relaxed)));
+        Started::new(self.command(program, &[]), like, folder)
+    }
+
+    /// What tshark prints with these arguments, and what that takes.
     ///
     /// # Panics
     /// If it fails.
-    pub fn cost(&self, arguments: &[&str]) -> Cost {
-        let mut command = self.command(&[], arguments);
-        let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let mut child = child.unwrap_or_else(|error| panic!("{} ({error})", NO_TSHARK));
-        let about = Path::new("/proc").join(child.id().to_string());
-        let read = |file| fs::read_to_string(about.join(file)).expect("a process that nobody has waited for is there");
-        // The process of setpriv becomes that of tshark. When it has ended, it has no memory any more, but its times are still known.
-        let peak =
-            || Some(read("status").split_once("VmHWM:")?.1.split_whitespace().next()?.parse().expect("a number"));
-        let mut memory = 0;
-        while let Some(now) = peak() {
-            memory = now;
-            thread::sleep(Duration::from_millis(2));
-        }
-        let stat = read("stat");
-        let status = child.wait().expect("it is a child of ours");
-        assert!(status.success(), "tshark {arguments:?}: {status}");
-        // Behind the name in parentheses, utime and stime are the 12th and 13th value, in hundredths of a second (proc(5)).
-        let values = stat.rsplit_once(')').expect("a name").1.split_whitespace();
-        let ticks: u64 = values.skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a number")).sum();
-        Cost { time: Duration::from_millis(10 * ticks), memory }
+    pub fn cost(&self, arguments: &[&str]) -> (String, Cost) {
+        let (output, cost) = self.in_copy(arguments);
+        (texts(output, arguments).0, cost)
     }
 
     /// A tshark that finds the plugin, run by another program if there is one.
@@ -186,6 +185,18 @@ impl Tshark {
         command.envs(UNUSED_FOLDERS.map(|variable| (variable, self.home.join("none")))).stdin(Stdio::null());
         command
     }
+}
+
+/// What a run with these words has written to stdout and stderr.
+///
+/// # Panics
+/// If it has failed.
+pub fn texts(output: Output, words: &[&str]) -> (String, String) {
+    let text =
+        |bytes| String::from_utf8(bytes).unwrap_or_else(|other| String::from_utf8_lossy(other.as_bytes()).into());
+    let said = text(output.stderr);
+    assert!(output.status.success(), "{words:?}: {}\n{said}", output.status);
+    (text(output.stdout), said)
 }
 
 /// The plugin that cargo has built: it lies beside the test program.

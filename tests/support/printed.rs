@@ -1,0 +1,59 @@
+//! What tshark prints of a bundled capture. Tests share two runs for each: the cheapest way to get all tables, and
+//! the one that asks for everything.
+
+use std::path::Path;
+
+use super::corpus::PerCapture;
+use super::pdml::{self, Trees};
+use super::tshark::{statistics, tshark};
+
+/// What tshark prints after the last packet.
+pub struct Totals {
+    /// What `-z expert` prints of this protocol.
+    pub findings: String,
+    /// What all [`statistics`] print.
+    pub statistics: String,
+}
+
+/// The result of two passes with protocol trees.
+pub struct Printed {
+    pub trees: Trees,
+    pub totals: Totals,
+}
+
+/// One pass that prints no packets: `tshark -q`.
+pub fn totals(capture: &Path) -> &'static Totals {
+    static TOTALS: PerCapture<Totals> = PerCapture::new();
+    TOTALS.of(capture, || Totals::of(&with_totals(capture, &["-q"])))
+}
+
+/// Two passes that print all trees: `tshark -2 -T pdml`.
+pub fn printed(capture: &Path) -> &'static Printed {
+    static PRINTED: PerCapture<Printed> = PerCapture::new();
+    PRINTED.of(capture, || {
+        let text = with_totals(capture, &[&["-2"][..], &pdml::OURS].concat());
+        let (pdml, totals) = text.split_at(text.rfind(pdml::END).expect("PDML has an end") + pdml::END.len());
+        Printed { trees: Trees::of(pdml), totals: Totals::of(totals) }
+    })
+}
+
+/// The last `-z` is printed first.
+fn with_totals(capture: &Path, options: &[&str]) -> String {
+    let (file, statistics) = (tshark().readable(capture), statistics());
+    let statistics: Vec<&str> = statistics.iter().map(String::as_str).collect();
+    tshark().run(&[options, &["-r", &file], &statistics, &["-z", "expert,chat,kraft"]].concat())
+}
+
+impl Totals {
+    fn of(text: &str) -> Totals {
+        // The lines under the headings of `-z expert` are shorter.
+        let (findings, statistics) = text.split_at(text.find("\n====================").expect("there are tables"));
+        Totals { findings: findings.to_owned(), statistics: statistics.to_owned() }
+    }
+}
+
+/// The lines of a table among printed statistics: its head, its sections and their rows.
+pub fn table(statistics: &str, title: &str) -> Vec<String> {
+    let lines = statistics.lines().skip_while(|line| line.strip_suffix(':') != Some(title));
+    lines.skip(2).take_while(|line| !line.starts_with("=====")).map(|line| line.trim_end().to_owned()).collect()
+}
