@@ -54,7 +54,7 @@ pub enum Until {
     Reads,
     /// The node that reads the metadata log tries to register.
     Registers,
-    /// The registration of the broker is accepted, or refused for good. A single attempt that fails is no trouble.
+    /// The registration of the broker is accepted, or refused for good. A short search for the active controller is no trouble.
     Decided,
     /// The topic exists and has leaders, whoever learns it.
     Usable,

@@ -10,7 +10,7 @@ use super::At;
 use super::rows::{Cell, ColumnType, MAX_ROWS, Section, Show, show_blank};
 use super::story::{StorySubject, write_connection, write_finding};
 use super::why::is_of_log;
-use crate::bytes::rule::{Group, Rule, Severity, Until};
+use crate::bytes::rule::{Evidence, Group, Rule, Severity, Until};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::state::State;
 use crate::diagnosis::state::text::Text;
@@ -19,7 +19,7 @@ use crate::diagnosis::who::Who;
 use crate::diagnosis::wording::Wording;
 use crate::memory::Memory;
 
-/// A warning or an error.
+/// A finding that may be a trouble.
 #[derive(Clone, Copy, Debug)]
 enum AnyFinding {
     Finding(Finding),
@@ -123,6 +123,12 @@ impl Troubles {
     }
 }
 
+/// Whether a finding only says that a broker tries again after an error. The finding about that error says more.
+fn follows_answer(finding: &Finding, memory: &Memory) -> bool {
+    finding.rule.evidence == Evidence::RetryOf
+        && finding.evidence.is_some_and(|attempt| memory.conversations.partner(attempt).is_some())
+}
+
 /// Replaces what was only likely by what the same rule has proven of the same broker.
 fn prefer_proofs(troubles: &mut [&TroubleRow], memory: &Memory) {
     let key = |trouble: &TroubleRow, is_proven| match trouble.cause {
@@ -177,13 +183,20 @@ impl AnyFinding {
 
     fn lasts(&self, memory: &Memory) -> bool {
         match self {
-            AnyFinding::Finding(finding) => memory.lasts(finding),
+            AnyFinding::Finding(finding) => memory.lasts(finding) && !follows_answer(finding, memory),
             AnyFinding::Connection(finding) => memory.connection_lasts(finding),
         }
     }
 
     fn write(&self, memory: &Memory, out: &mut String) {
         match self {
+            // The text is about one attempt.
+            AnyFinding::Finding(finding @ Finding { who: Some(Who::Broker(_, id)), .. })
+                if finding.rule.until == Until::Decided =>
+            {
+                let _ = write!(out, "Broker {id} cannot register. ");
+                memory.write(finding, out);
+            }
             AnyFinding::Finding(finding) => write_finding(finding, finding.who.and_then(StorySubject::of), memory, out),
             AnyFinding::Connection(finding) => write_connection(finding, memory, out),
         }

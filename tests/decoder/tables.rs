@@ -124,11 +124,11 @@ fn a_new_refusal_does_not_bring_back_an_old_trouble() {
     assert_eq!(troubles(&talk), ["invalid_registration"]);
 }
 
-/// A broker tries to register once a second, and gets these error codes, or no answer.
-fn attempts(answers: &[Option<i16>]) -> Talk {
+/// A broker tries to register with pauses of so many milliseconds, and gets these error codes, or no answer.
+fn attempts(pause: i64, answers: &[Option<i16>]) -> Talk {
     let mut talk = Talk::new();
     for answer in answers {
-        talk.pause(1000);
+        talk.pause(pause);
         let line = talk.connect(HOST_1);
         talk.ask(line, 4, &registration(1));
         answer.iter().for_each(|code| talk.answer(line, &accepted(7).with_error_code(*code)));
@@ -139,7 +139,9 @@ fn attempts(answers: &[Option<i16>]) -> Talk {
 #[test]
 fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
     const NOT_CONTROLLER: Option<i16> = Some(41);
-    let cases: [(&[Option<i16>], &[&str]); 8] = [
+    let cases: [(&[Option<i16>], &[&str]); 10] = [
+        (&[NOT_CONTROLLER, NOT_CONTROLLER, None], &["not_controller"]),
+        (&[NOT_CONTROLLER, None, None], &["retry"]),
         (&[None, None, None], &["retry"]),
         (&[NOT_CONTROLLER, NOT_CONTROLLER], &["not_controller"]),
         (&[NOT_CONTROLLER, Some(31)], &["not_authorized"]),
@@ -150,15 +152,21 @@ fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
         (&[Some(0), NOT_CONTROLLER, NOT_CONTROLLER], &[]),
     ];
     for (answers, expected) in cases {
-        assert_eq!(troubles(&attempts(answers)), expected, "{answers:?}");
+        assert_eq!(troubles(&attempts(1000, answers)), expected, "{answers:?}");
     }
+}
+
+#[test]
+fn a_short_search_for_the_active_controller_is_no_trouble() {
+    assert!(troubles(&attempts(50, &[Some(41), Some(41), None])).is_empty());
+    assert_eq!(troubles(&attempts(50, &[Some(41); 6])), ["not_controller"]);
 }
 
 #[test]
 fn a_broker_that_stops_trying_may_have_been_accepted_elsewhere() {
     // Its own heartbeat proves it. That of another broker only shows that time has passed.
     for (broker, pause, is_trouble) in [(1, 100, false), (2, 100, true), (2, 10_000, false)] {
-        let mut talk = attempts(&[Some(41), Some(41)]);
+        let mut talk = attempts(1000, &[Some(41), Some(41)]);
         talk.pause(pause);
         let line = talk.connect(HOST_1);
         talk.ask(line, 1, &heartbeat(broker, 7));

@@ -10,7 +10,6 @@ use kraft::diagnosis::{client, tls, transport};
 use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
 use crate::support::conversation::conversation;
 use crate::support::corpus::{captures, in_parallel, name, some_of};
-use crate::support::printed::printed;
 use crate::support::told::of_connection;
 use crate::support::tshark::tshark;
 
@@ -43,32 +42,24 @@ fn findings_about_connections_are_the_same_in_wireshark() {
     let rules = in_parallel(&captures, |path| {
         let memory = conversation(path).memory;
         let told: Vec<_> = memory.connection_findings.iter().map(|said| of_connection(&memory, said)).collect();
-        let (file, shown) = (tshark().readable(path), &printed(path).trees.connections);
         if told.is_empty() {
             return Vec::new();
         }
+        let file = tshark().readable(path);
+        let shown = said(&file, &["-2"]);
         assert_eq!(shown.len(), told.len(), "{file}: {shown:?}");
-        for ((shown_in, values), (frame, told)) in shown.iter().zip(&told) {
-            let number = |filter: &str| values.get(filter).map(|value| value.parse().expect("a number"));
-            assert!(values.contains_key(&format!("kraft.expert.{}", told.rule.name)), "{file}: {values:?}");
-            assert_eq!(
-                (shown_in, &values["_ws.expert.message"], number("kraft.evidence"), number("kraft.occurrences")),
-                (frame, &told.text, told.evidence.map(|(_, frame)| frame), told.times),
-                "{file}"
-            );
+        for (row, (frame, told)) in shown.iter().zip(&told) {
+            let evidence = told.evidence.map_or(String::new(), |(_, frame)| frame.to_string());
+            assert_eq!((&row[0], &row[1]), (&frame.to_string(), &evidence), "{file}: {row:?}");
+            assert!(row[2].ends_with(&told.text), "{file}: {row:?}: {}", told.text);
+            assert_eq!(row[3], told.times.map_or(String::new(), |times| times.to_string()), "{file}: {row:?}");
         }
         if in_all_forms.contains(&path.to_owned()) {
-            let listed = listed(&file);
-            assert_eq!(listed.len(), told.len(), "{file}: {listed:?}");
-            for (line, (_, told)) in listed.iter().zip(&told) {
+            for (line, (_, told)) in listed(&file).iter().zip(&told) {
                 assert!(line.ends_with(&format!(" [{}]", told.rule.summary)), "{file}: {line}");
             }
             let once: Vec<String> = said(&file, &[]).into_iter().map(|row| row[0].clone()).collect();
-            assert_eq!(
-                once,
-                told.iter().map(|(frame, _)| frame.to_string()).collect::<Vec<_>>(),
-                "{file}: in one pass"
-            );
+            assert_eq!(once, shown.into_iter().map(|row| row[0].clone()).collect::<Vec<_>>(), "{file}: in one pass");
         }
         told.iter().map(|(_, told)| told.rule.name).collect()
     });

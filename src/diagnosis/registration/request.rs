@@ -416,7 +416,9 @@ pub fn learn(facts: &Facts, state: &mut State, suspicions: &Suspicions) {
     if same.is_none() {
         broker.earlier = broker.last.or(broker.earlier);
     }
-    let since_ns = same.filter(|last| !last.accepted).map_or(time_ns, |last| last.since_ns);
+    let failed = same.filter(|last| !last.accepted);
+    let (since_ns, retries) = failed.map_or((time_ns, 0), |last| (last.since_ns, last.retries.saturating_add(1)));
     let (connection, error) = (facts.connection, None);
-    broker.last = Some(Attempt { request, time_ns, incarnation, since_ns, accepted: false, connection, origin, error });
+    broker.last =
+        Some(Attempt { request, time_ns, incarnation, since_ns, retries, accepted: false, connection, origin, error });
 }

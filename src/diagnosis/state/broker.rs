@@ -55,6 +55,8 @@ pub struct Attempt {
     pub incarnation: [u8; 16],
     /// The time of the first attempt of its series.
     pub since_ns: i64,
+    /// The number of earlier attempts in its series, up to 255.
+    pub retries: u8,
     /// Whether it was accepted.
     pub accepted: bool,
     /// The connection.

@@ -15,6 +15,10 @@ use crate::bytes::pdu::PduId;
 /// one.
 const MISSED_NS: i64 = 3_000_000_000;
 
+/// A healthy broker may search for the active controller: with four retries if there are five, and for less than a second.
+const SEARCH_RETRIES: u8 = 4;
+const SEARCH_NS: i64 = 1_000_000_000;
+
 /// The state of a broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Standing {
@@ -99,9 +103,10 @@ impl State {
     pub fn retrying_since(&self, cluster: Text, id: i32) -> Option<i64> {
         let last = self.broker(cluster, id)?.last?;
         let tried_ns = last.time_ns.saturating_sub(last.since_ns);
+        let is_stuck = last.retries > SEARCH_RETRIES || tried_ns >= SEARCH_NS;
         // Its pauses at most double (`BrokerLifecycleManager`). After a longer one, a controller that was not captured may have taken it.
-        let goes_on = tried_ns > 0 && self.now_ns.saturating_sub(last.time_ns) / 2 <= tried_ns;
-        (goes_on && self.processes.is_registering(cluster, id)).then_some(last.since_ns)
+        let goes_on = self.now_ns.saturating_sub(last.time_ns) / 2 <= tried_ns;
+        (is_stuck && goes_on && self.processes.is_registering(cluster, id)).then_some(last.since_ns)
     }
 
     /// The state of a broker on its last connection, if its heartbeats do not reveal its cluster.
