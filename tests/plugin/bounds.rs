@@ -13,7 +13,7 @@ use crate::support::worst::{ALL, SIZE, TREES, Talk, Worst};
 
 /// What the plugin may take for a capture of [`SIZE`], in addition to what tshark takes without it.
 const TIME: Duration = Duration::from_secs(2);
-/// The same for memory, in KiB. A copy of a started tshark does not count the 3 MB of the plugin's code.
+/// The same for memory, in KiB. A copy of a started tshark does not count the code that only the start uses, about 3 MB.
 const MEMORY: u64 = (64 - 3) << 10;
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::corpus::{captures, in_parallel, name, some_of};
-use crate::support::pdml::{self, Item, Pdus, Trees};
+use crate::support::pdml::{self, Item, Pdus};
 use crate::support::printed::printed;
 use crate::support::tshark::tshark;
 
@@ -61,7 +61,7 @@ impl Whole {
             Some((frame, (all.parse::<u32>().ok()? - payload, payload)))
         };
         let payloads = (1..).zip(lengths.lines()).filter_map(payload).collect();
-        Whole { shown: &printed(capture).trees.pdus, payloads, file }
+        Whole { shown: &printed(capture).pdus, payloads, file }
     }
 
     /// Holds what is shown of it when its packets are cut to `length` bytes against what is shown else; gives the number of
@@ -150,9 +150,9 @@ fn pdml_of(file: &str) -> String {
 
 /// The PDUs, and the frames that say that they were cut. None says that it is malformed.
 fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
-    let (mut trees, mut short) = (Trees::default(), BTreeSet::new());
+    let (mut pdus, mut short) = (Pdus::new(), BTreeSet::new());
     pdml::for_each_packet(pdml, |packet| {
-        trees.add(packet);
+        pdml::add_pdus(packet, &mut pdus);
         let frame = pdml::frame_number(packet);
         for name in packet.descendants().filter_map(|node| node.attribute("name")) {
             match name {
@@ -164,7 +164,7 @@ fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
             }
         }
     });
-    (trees.pdus, short)
+    (pdus, short)
 }
 
 /// A copy of a capture whose packets are cut.

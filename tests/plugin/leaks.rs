@@ -55,7 +55,9 @@ fn nothing_is_lost_whichever_item_fails() {
     for needed in ["kraft.uuid", "kraft.topic.name", "kraft.null", "kraft.response_to", "kraft.evidence"] {
         assert!(failed.contains(needed), "{needed} has not failed: {failed:?}");
     }
-    let lost: Vec<&str> = said.split("are definitely lost").skip(1).filter(|record| is_ours(record)).collect();
+    let ours = said.split("are definitely lost").skip(1).filter(|record| is_ours(record));
+    let (made_once, lost): (Vec<&str>, Vec<&str>) = ours.partition(|record| is_made_once(record));
+    assert!(!made_once.is_empty(), "the plugin's blocks are not recognized in valgrind's report:\n{said}");
     assert!(lost.is_empty(), "{} blocks are lost. The first:{}", lost.len(), lost[0]);
 }
 
@@ -64,12 +66,20 @@ fn item(text: &str) -> Option<&str> {
     text.split_once(": Adding ")?.1.split_whitespace().next()
 }
 
-/// Whether Rust code of the plugin has allocated a block, by valgrind's record of it. What it makes once, when it is loaded or when a version of
-/// a message is first decoded, is never freed. The next record begins behind an empty line.
+/// Whether valgrind's record of a block has this name in its stack. The next record begins behind an empty line.
+fn has(record: &str, name: &str) -> bool {
+    record.lines().take_while(|line| !line.ends_with("== ")).any(|line| line.contains(name))
+}
+
+/// Whether Rust code of the plugin has allocated a block.
 fn is_ours(record: &str) -> bool {
-    let has = |name| record.lines().take_while(|line| !line.ends_with("== ")).any(|line| line.contains(name));
     let caller_of_malloc = record.lines().nth(2).unwrap_or_default();
-    (is_in_plugin(caller_of_malloc) || has("alloc::")) && has("kraft") && !has("kraft_register") && !has("OnceLock")
+    (is_in_plugin(caller_of_malloc) || has(record, "alloc::")) && has(record, "kraft")
+}
+
+/// What the plugin makes when it is loaded, or when a version of a message is first decoded, is never freed.
+fn is_made_once(record: &str) -> bool {
+    has(record, "kraft_register") || has(record, "OnceLock")
 }
 
 /// A request and its response, as they were sent.

@@ -275,7 +275,7 @@ static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
 
 /// All PDUs of a capture; requests know their answers.
 fn shown(capture: &Path) -> Vec<Pdu> {
-    let frames = printed(capture).trees.pdus.iter();
+    let frames = printed(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
     // What is said of connections stands in frames without messages.
     let of_connections: Vec<&str> = transport::RULES.iter().map(|rule| rule.name).collect();

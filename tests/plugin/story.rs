@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate::support::corpus::{all_captures, captures, in_parallel, name};
-use crate::support::printed::{printed, table, totals};
+use crate::support::printed::{printed, table, totals, with_totals};
 use crate::support::tshark::tshark;
 
 /// Recordings that are tested with filters.
@@ -13,11 +13,17 @@ const FILTERED: [&str; 2] = ["trouble-duplicate-id.pcap", "failover-kafka-4.4.pc
 
 const TABLES: [&str; 3] = ["brokers", "quorum", "story"];
 
-/// Also the tree of counters, the response times and the findings. Only the two passes print protocol trees.
+/// Also the tree of counters, the response times and the findings. With and without protocol trees.
 #[test]
 fn tables_are_the_same_in_one_pass_and_two() {
     in_parallel(&all_captures(), |capture| {
         let [one, two] = [totals(capture), &printed(capture).totals];
+        assert_eq!(
+            with_totals(capture, &["-2", "-q"]),
+            [&*one.findings, &one.statistics].concat(),
+            "{}",
+            name(capture)
+        );
         assert_eq!(one.statistics, two.statistics, "{}", name(capture));
         // In a tree, findings are in the order of their bytes.
         let [one, two] = [one, two].map(|totals| totals.findings.lines().collect::<BTreeSet<_>>());
@@ -60,7 +66,7 @@ fn a_filter_chooses_which_repetitions_are_counted() {
 fn the_brokers_table_agrees_with_the_protocol_tree() {
     let told = in_parallel(&all_captures(), |capture| {
         let mut shown: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
-        for pdus in printed(capture).trees.pdus.values() {
+        for pdus in printed(capture).pdus.values() {
             for items in pdus {
                 let value = |filter| items.iter().find(|item| item.filter == filter).map(|item| &*item.show);
                 let asks = value("kraft.response_to").is_none();

@@ -48,7 +48,7 @@ fn shown(capture: &Path, options: &[&str]) -> Pdus {
 
 fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
     match options(capture) {
-        [] => Cow::Borrowed(&printed(capture).trees.pdus),
+        [] => Cow::Borrowed(&printed(capture).pdus),
         options => Cow::Owned(shown(capture, &[&["-2"], options].concat())),
     }
 }

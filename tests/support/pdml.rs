@@ -30,42 +30,21 @@ pub struct Item {
 /// The items of each PDU, by the frame that shows it; within a frame in the order of the PDUs.
 pub type Pdus = BTreeMap<u32, Vec<Vec<Item>>>;
 
-/// The trees of this protocol in a capture.
-#[derive(Default)]
-pub struct Trees {
-    /// Those with bytes.
-    pub pdus: Pdus,
-    /// Those without, which are findings about connections: the frame, and the value of each filter name.
-    pub connections: Vec<(u32, BTreeMap<String, String>)>,
-}
-
-impl Trees {
-    pub fn of(pdml: &str) -> Trees {
-        let mut trees = Trees::default();
-        for_each_packet(pdml, |packet| trees.add(packet));
-        trees
-    }
-
-    /// Adds the trees of a packet.
-    pub fn add(&mut self, packet: Node) {
-        let frame = frame_number(packet);
-        for protocol in packet.children().filter(|node| node.attribute("name") == Some("kraft")).map(Element::of) {
-            if protocol.size == 0 {
-                let mut values = BTreeMap::new();
-                protocol.add_values(&mut values);
-                self.connections.push((frame, values));
-            } else {
-                let mut items = Vec::new();
-                protocol.add_items(protocol.pos, false, &mut items);
-                self.pdus.entry(frame).or_default().push(items);
-            }
-        }
-    }
-}
-
 /// The PDUs in a PDML.
 pub fn pdus(pdml: &str) -> Pdus {
-    Trees::of(pdml).pdus
+    let mut pdus = Pdus::new();
+    for_each_packet(pdml, |packet| add_pdus(packet, &mut pdus));
+    pdus
+}
+
+/// Adds those of a packet. PDUs have bytes; what is said of a connection has none.
+pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
+    let ours = packet.children().filter(|node| node.attribute("name") == Some("kraft")).map(Element::of);
+    for protocol in ours.filter(|protocol| protocol.size > 0) {
+        let mut items = Vec::new();
+        protocol.add_items(protocol.pos, false, &mut items);
+        pdus.entry(frame_number(packet)).or_default().push(items);
+    }
 }
 
 /// Parses a PDML.
@@ -106,11 +85,6 @@ impl<'a> Element<'a> {
         }
         element.below = successors(node.first_element_child(), Node::next_sibling_element).map(Element::of).collect();
         element
-    }
-
-    fn add_values(&self, values: &mut BTreeMap<String, String>) {
-        values.insert(self.name.to_owned(), self.show.to_owned());
-        self.below.iter().for_each(|field| field.add_values(values));
     }
 
     /// Adds what stands below it; `start` is where the bytes of the PDU begin.

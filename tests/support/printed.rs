@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::corpus::PerCapture;
-use super::pdml::{self, Trees};
+use super::pdml::{self, Pdus};
 use super::tshark::{statistics, tshark};
 
 /// What tshark prints after the last packet.
@@ -17,7 +17,7 @@ pub struct Totals {
 
 /// The result of two passes with protocol trees.
 pub struct Printed {
-    pub trees: Trees,
+    pub pdus: Pdus,
     pub totals: Totals,
 }
 
@@ -33,12 +33,12 @@ pub fn printed(capture: &Path) -> &'static Printed {
     PRINTED.of(capture, || {
         let text = with_totals(capture, &[&["-2"][..], &pdml::OURS].concat());
         let (pdml, totals) = text.split_at(text.rfind(pdml::END).expect("PDML has an end") + pdml::END.len());
-        Printed { trees: Trees::of(pdml), totals: Totals::of(totals) }
+        Printed { pdus: pdml::pdus(pdml), totals: Totals::of(totals) }
     })
 }
 
-/// The last `-z` is printed first.
-fn with_totals(capture: &Path, options: &[&str]) -> String {
+/// A run of its own that also prints the totals. The last `-z` is printed first.
+pub fn with_totals(capture: &Path, options: &[&str]) -> String {
     let (file, statistics) = (tshark().readable(capture), statistics());
     let statistics: Vec<&str> = statistics.iter().map(String::as_str).collect();
     tshark().run(&[options, &["-r", &file], &statistics, &["-z", "expert,chat,kraft"]].concat())

@@ -2,7 +2,7 @@
 //! capture, and the tests run it a thousand times. So `started.c` stops it after the registration, and each run is a `fork` of that
 //! process: it knows nothing of other runs.
 //!
-//! `KRAFT_START=anew` starts tshark anew for each run of [`Tshark::run`](super::tshark::Tshark::run).
+//! `KRAFT_START=anew` starts tshark anew for each run of [`Tshark::run`](super::tshark::Tshark::run). Tests that measure always use copies.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -10,7 +10,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::symlink;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output};
 use std::time::Duration;
 use std::{env, iter};
@@ -25,6 +25,7 @@ const FILLER: &str = "-Eheader=n";
 
 /// The files in its folder.
 const CAPTURE: &str = "capture";
+const LIBRARY: &str = "./started.so";
 const OUTPUTS: [&str; 2] = ["stdout", "stderr"];
 
 /// What a run of tshark takes.
@@ -62,7 +63,9 @@ impl Started {
             .arg("-r")
             .arg(folder.join(CAPTURE))
             .args(iter::repeat_n(FILLER, ARGUMENTS - early.len() - 2));
-        tshark.env("LD_PRELOAD", compile(&folder));
+        compile(&folder.join(LIBRARY));
+        // LD_PRELOAD cannot have a path with spaces.
+        tshark.current_dir(&folder).env("LD_PRELOAD", LIBRARY);
         let process = tshark.stdin(OwnedFd::from(theirs)).stdout(stdout).stderr(stderr).spawn().expect("tshark runs");
         Started { process, socket, folder, early }
     }
@@ -82,7 +85,8 @@ impl Started {
         assert!(self.takes(arguments), "{arguments:?} need another start than {:?}", self.early);
         let capture = arguments.iter().skip_while(|argument| **argument != "-r").nth(1).expect("-r names a file");
         let _ = fs::remove_file(self.folder.join(CAPTURE));
-        symlink(capture, self.folder.join(CAPTURE)).expect("a folder of ours");
+        symlink(path::absolute(capture).expect("a file has a name"), self.folder.join(CAPTURE))
+            .expect("a folder of ours");
         let all = iter::repeat_n(&FILLER, ARGUMENTS - arguments.len()).chain(arguments);
         let all: String = all.flat_map(|argument| [argument, "\0"]).collect();
         let mut end = [[0; 8]; 3];
@@ -90,7 +94,7 @@ impl Started {
             self.socket.write_all(all.as_bytes()).and_then(|()| self.socket.read_exact(end.as_flattened_mut()));
         let [stdout, stderr] = OUTPUTS.map(|name| take(&self.folder.join(name)));
         let said = String::from_utf8_lossy(&stderr);
-        assert!(answer.is_ok(), "tshark does not wait after its start. Try KRAFT_START=anew. It says:\n{said}");
+        assert!(answer.is_ok(), "tshark does not wait after its start. It says:\n{said}");
         let [status, time_us, memory] = end.map(u64::from_ne_bytes);
         let output = Output { status: ExitStatus::from_raw(status as i32), stdout, stderr };
         (output, Cost { time: Duration::from_micros(time_us), memory })
@@ -111,13 +115,11 @@ fn early(arguments: &[&str]) -> Vec<String> {
     (0..arguments.len()).flat_map(|at| &arguments[at..at + words(at)]).map(|word| (*word).to_owned()).collect()
 }
 
-/// Builds `started.c` in a folder, and returns the library.
-fn compile(folder: &Path) -> PathBuf {
-    let (source, library) =
-        (concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/started.c"), folder.join("started.so"));
-    let status = Command::new("cc").args(["-shared", "-fPIC", source, "-ldl", "-o"]).arg(&library).status();
+/// Builds `started.c`.
+fn compile(library: &Path) {
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/started.c");
+    let status = Command::new("cc").args(["-shared", "-fPIC", source, "-ldl", "-o"]).arg(library).status();
     assert!(status.is_ok_and(|status| status.success()), "cc cannot compile {source}");
-    library
 }
 
 /// Reads a file, and empties it.

@@ -162,7 +162,8 @@ impl Tshark {
     /// Starts it for several runs like the given one, by another program if there is one.
     pub fn start(&self, program: &[&str], like: &[&str]) -> Started {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
-        let folder = self.folder(&format!("started-{}", NEXT.fetch_add(1, Ordering::Relaxed)));
+        let folder = self.home.join(format!("started-{}", NEXT.fetch_add(1, Ordering::Relaxed)));
+        fs::create_dir(&folder).expect("the home folder can be written");
         Started::new(self.command(program, &[]), like, folder)
     }
 
