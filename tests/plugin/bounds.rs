@@ -25,6 +25,8 @@ fn no_capture_costs_more_than_its_size_allows() {
 
 /// What a line of a printed tree may take, in addition. Most lines take a tenth of that.
 const LINE: Duration = Duration::from_micros(25);
+/// The start of tshark belongs to the time of a printed tree, but a copy does not count it.
+const START: Duration = Duration::from_millis(250);
 
 #[test]
 fn a_printed_tree_costs_no_more_than_its_lines() {
@@ -35,7 +37,7 @@ fn a_printed_tree_costs_no_more_than_its_lines() {
         let (tree, Cost { time, memory }) = tshark.cost(&["-n", "-V", "-r", &file]);
         let lines = tree.lines().count() as u32;
         println!("{what}: {lines} lines take {time:?} and {} MB", memory >> 10);
-        assert!(time < TIME + LINE * lines, "{what}: {lines} lines take {time:?}");
+        assert!(START + time < TIME + LINE * lines, "{what}: {lines} lines take {time:?}");
         assert!(
             memory < least.memory + MEMORY,
             "{what}: {} MB, and {} MB for nothing",

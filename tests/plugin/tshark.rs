@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::fmt::Write;
+use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
 use kraft::bytes::rule::Evidence;
@@ -19,7 +20,7 @@ use crate::support::conversation::{Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, in_parallel, name, some_of};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::printed::printed;
-use crate::support::tshark::tshark;
+use crate::support::tshark::{texts, tshark};
 
 /// Segments that arrive out of order are put in order by the offline reader, and by tshark only when it is told to; with
 /// holes and cut packets it then loses what it finds by default.
@@ -83,7 +84,8 @@ fn one_pass_shows_the_same_trees_as_two() {
     let has_state = |path: &PathBuf| WITH_STATE.iter().any(|part| name(path).contains(part));
     let captures = some_of(captures().into_iter().filter(has_state).collect(), 2);
     in_parallel(&captures, |capture| {
-        let mut two = in_two_passes(capture).into_owned();
+        // Not the shared run: with its statistics, the plugin also takes port 9092.
+        let mut two = shown(capture, &[&["-2"], options(capture)].concat());
         let mut one = shown(capture, options(capture));
         // Answers, names of topics with the frames that tell them, and repetitions are known when they were seen.
         const LATE: [&str; 5] =
@@ -109,14 +111,17 @@ fn a_tshark_that_has_waited_prints_the_same_as_a_new_one() {
         &["-r", &first, "-V", "-M", "10"],
         &["-r", &first],
     ] {
-        assert_eq!(tshark().run(arguments), tshark().output(arguments).0, "{arguments:?}");
+        // Unlike `run`, `cost` uses a copy whatever KRAFT_START says.
+        assert_eq!(tshark().cost(arguments).0, tshark().output(arguments).0, "{arguments:?}");
     }
 }
 
 #[test]
-#[should_panic(expected = "kraft.no_such_field")]
 fn a_tshark_that_fails_is_noticed() {
-    tshark().run(&["-r", &tshark().readable(Path::new("captures/ok/errors-v4.pcap")), "-Y", "kraft.no_such_field"]);
+    let file = tshark().readable(Path::new("captures/ok/errors-v4.pcap"));
+    let output = tshark().attempt(&["-r", &file, "-Y", "kraft.no_such_field"]);
+    assert!(String::from_utf8_lossy(&output.stderr).contains("kraft.no_such_field"), "{output:?}");
+    assert!(catch_unwind(|| texts(output, &[])).is_err());
 }
 
 #[test]

@@ -148,6 +148,8 @@ impl Valgrind {
             .arg(self.file())
             .output();
         let listed = String::from_utf8_lossy(&listed.expect("it comes with valgrind").stdout).into_owned();
+        // The next process must not be judged by these numbers.
+        fs::remove_file(self.file()).expect("valgrind has written its counts");
         move |function| {
             // `1,234 (5.67%)  file.c:function [library]`
             let name = format!(":{function}");

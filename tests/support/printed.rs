@@ -54,6 +54,7 @@ impl Totals {
 
 /// The lines of a table among printed statistics: its head, its sections and their rows.
 pub fn table(statistics: &str, title: &str) -> Vec<String> {
-    let lines = statistics.lines().skip_while(|line| line.strip_suffix(':') != Some(title));
-    lines.skip(2).take_while(|line| !line.starts_with("=====")).map(|line| line.trim_end().to_owned()).collect()
+    let mut lines = statistics.lines().skip_while(|line| line.strip_suffix(':') != Some(title));
+    assert!(lines.next().is_some(), "there is no table {title}:\n{statistics}");
+    lines.skip(1).take_while(|line| !line.starts_with("=====")).map(|line| line.trim_end().to_owned()).collect()
 }
