@@ -98,22 +98,20 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
     let absent = Tshark::with_plugin("absent-names", b"");
     let capture = case("produce-ids-65536.pcap");
     let ours = ["-o", "kraft.tcp.port:9092"];
-    let names = NAMES.map(|name| format!("kafka.{name}"));
-    let fields: Vec<&str> = names.iter().flat_map(|name| ["-e", name]).collect();
-    let theirs = absent.run(&[&["-r", &absent.readable(&capture), "-T", "fields"], &fields[..]].concat());
-    let file = tshark().readable(&capture);
-    for (column, name) in names.iter().enumerate() {
-        let values = theirs.lines().filter_map(|line| line.split('\t').nth(column)).zip(1..);
-        let values = values.filter(|(value, _)| !value.is_empty());
-        let expected: Vec<String> = values.map(|(value, frame)| format!("{frame}\t{value}")).collect();
+    for name in NAMES.map(|name| format!("kafka.{name}")) {
+        let values = |tshark: &Tshark, arguments: &[&str]| {
+            let file = tshark.readable(&capture);
+            let fields = ["-r", &file, "-Y", &name, "-T", "fields", "-e", "frame.number", "-e", &name];
+            tshark.run(&[arguments, &fields].concat())
+        };
+        let expected = values(&absent, &[]);
         assert!(!expected.is_empty() || name == "kafka.consumer_group", "{name}");
         // The other dissector also has offsets of records.
         if name != "kafka.offset" {
-            // Each name in a run of its own: the plugin adds only what somebody asks for.
-            let fields = ["-r", &file, "-Y", name, "-T", "fields", "-e", "frame.number", "-e", name];
-            assert_eq!(tshark().run(&[&ours[..], &fields].concat()).lines().collect::<Vec<_>>(), expected, "{name}");
+            assert_eq!(values(tshark(), &ours), expected, "{name}");
         }
     }
+    let file = tshark().readable(&capture);
     let found = |arguments: &[&str]| frames(tshark(), &file, &[&ours[..], arguments].concat()).len();
     assert_eq!(found(&["-Y", "kafka"]), 40);
     assert_eq!(found(&["-Y", "kafka", "--disable-protocol", "kafka"]), 0, "who disables it wants none of it");

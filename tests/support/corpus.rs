@@ -24,11 +24,10 @@ pub fn files() -> Vec<PathBuf> {
 /// The captures that can be read offline. One whose name says `tls` or `ssl` cannot: it takes Wireshark to decrypt it. Where
 /// only a broker that finds no way in speaks TLS, all else can be read.
 pub fn captures() -> Vec<PathBuf> {
-    files().into_iter().filter(|path| is_capture(path) && !is_encrypted(path)).collect()
+    all_captures().into_iter().filter(|path| !is_encrypted(path)).collect()
 }
 
 /// All captures, also encrypted ones.
-#[cfg(feature = "plugin")]
 pub fn all_captures() -> Vec<PathBuf> {
     files().into_iter().filter(|path| is_capture(path)).collect()
 }
