@@ -97,7 +97,7 @@ fn one_pass_shows_the_same_trees_as_two() {
     });
 }
 
-/// Each of these options changes the output. If a new tshark read one before it waits, it would be lost.
+/// If a new version of tshark read one of these options before it waits, it would be lost.
 #[test]
 fn a_tshark_that_has_waited_prints_the_same_as_a_new_one() {
     let [first, second] = ["errors-v4", "trouble-duplicate-id"]

@@ -71,8 +71,7 @@ pub fn some_of(captures: Vec<PathBuf>, from: usize) -> Vec<PathBuf> {
     captures.into_iter().skip(from % step).step_by(step).collect()
 }
 
-/// What becomes of each of them, by all processors at once: what tshark is asked of all captures takes minutes. If one fails, the
-/// others are still tested.
+/// What becomes of each of them, by all processors at once. If one fails, the others are still tested.
 #[cfg(feature = "plugin")]
 pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);

@@ -1,4 +1,4 @@
-//! A tshark that has already started. It takes a quarter of a second to register its dissectors, and a tenth of that to read a usual
+//! A tshark that has already started. It takes a quarter of a second to register its dissectors, and much less to read a usual
 //! capture, and the tests run it a thousand times. So `started.c` stops it after the registration, and each run is a `fork` of that
 //! process: it knows nothing of other runs.
 //!
