@@ -8,12 +8,12 @@
 use std::path::PathBuf;
 use std::{env, fs};
 
-#[path = "src/schema/build/mod.rs"]
+#[path = "build/mod.rs"]
 mod schema;
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
-    println!("cargo:rerun-if-changed=src/schema/build");
+    println!("cargo:rerun-if-changed=build");
     make_tables();
     #[cfg(feature = "plugin")]
     plugin::build();
@@ -50,13 +50,13 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
 
     /// The C files of the interface to epan.
     const SHIM: [&str; 7] = [
-        "src/epan/shim.c",
-        "src/epan/connections.c",
-        "src/epan/names.c",
-        "src/epan/ports.c",
-        "src/epan/tables.c",
-        "src/epan/tls.c",
-        "src/epan/topics.c",
+        "src/epan/c/shim.c",
+        "src/epan/c/connections.c",
+        "src/epan/c/names.c",
+        "src/epan/c/ports.c",
+        "src/epan/c/tables.c",
+        "src/epan/c/tls.c",
+        "src/epan/c/topics.c",
     ];
 
     /// The parts of epan's API that need bindings. Their dependencies are included.
@@ -78,7 +78,7 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         |epan_dissect|_srt_stat_table";
 
     pub fn build() {
-        for file in ["wrapper.h", "src/epan/shim.h", "src/epan/parts.h"].iter().chain(&SHIM) {
+        for file in ["wrapper.h", "src/epan/c/shim.h", "src/epan/c/parts.h"].iter().chain(&SHIM) {
             println!("cargo:rerun-if-changed={file}");
         }
         let include_paths = headers();

@@ -6,7 +6,7 @@ cd -- "$(dirname -- "$(readlink -f -- "$0")")"
 source scripts/common.sh
 
 readonly CAPTURE=captures/ok/trouble-duplicate-id.pcap
-readonly PROFILE=docs/profile/KRaft
+readonly PROFILE=packaging/profile/KRaft
 
 usage() {
     cat <<'END'
@@ -216,7 +216,8 @@ To remove it, run: sudo ./install.sh --uninstall"
 main() {
     case $* in
     '') install_plugin ;;
-    --test | --package) "scripts/${1#--}" ;;
+    --test) scripts/test ;;
+    --package) packaging/package ;;
     --uninstall) uninstall ;;
     --help | -h) usage ;;
     *) usage >&2 && die "unknown arguments: $*" ;;

@@ -141,7 +141,7 @@ class MacOS(Installer, unittest.TestCase):
         folder.mkdir(parents=True)
         (folder / self.name).write_text("a plugin")
         file = self.home / "macos.zip"
-        subprocess.run([ROOT / "scripts/pack", "macos", folder.parent, file], check=True)
+        subprocess.run([ROOT / "packaging/pack", "macos", folder.parent, file], check=True)
         return file
 
 

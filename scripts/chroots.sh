@@ -1,4 +1,4 @@
-# Debian and Ubuntu chroots, one for each supported version of Wireshark. The tests (.ci/matrix) and the release (scripts/release) use
+# Debian and Ubuntu chroots, one for each supported version of Wireshark. The tests (.ci/matrix) and the release (packaging/release) use
 # them. They source this file from the top of the checkout, call `open_folder`, and then `each_version`.
 # shellcheck shell=bash
 

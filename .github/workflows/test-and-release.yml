@@ -30,7 +30,7 @@ jobs:
     steps:
       - run: apt-get update && apt-get install --yes git ca-certificates
       - uses: actions/checkout@v4
-      - run: scripts/release target/files
+      - run: packaging/release target/files
       - uses: actions/upload-artifact@v4
         with: {name: files, path: target/files}
 
@@ -64,7 +64,7 @@ jobs:
       - uses: actions/download-artifact@v4
         with: {path: target}
       - run: brew install pkgconf wireshark
-      - run: scripts/macos/build
+      - run: packaging/macos/build
       - run: brew uninstall wireshark && brew install --cask wireshark-app
       - run: unzip target/macos/*.zip -d target && sh target/wireshark-kraft/install.sh
       - run: python3 .ci/compare.py check target/texts/4.6 /Applications/Wireshark.app/Contents/MacOS/tshark

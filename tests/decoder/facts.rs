@@ -1,6 +1,6 @@
 //! If a facts file contradicts itself, the build fails and names the message and the field.
 
-#[path = "../../src/schema/build/mod.rs"]
+#[path = "../../build/mod.rs"]
 mod build;
 
 use std::panic;

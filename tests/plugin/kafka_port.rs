@@ -151,7 +151,7 @@ fn frames(tshark: &Tshark, file: &str, arguments: &[&str]) -> BTreeSet<u32> {
 }
 
 fn case(file: &str) -> std::path::PathBuf {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases").join(file);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases").join(file);
     assert!(fs::exists(&path).unwrap_or(false), "{}", path.display());
     path
 }

@@ -32,13 +32,16 @@ fn wireshark_refuses_a_plugin_for_another_version() {
 #[test]
 fn the_package_names_the_authors_of_all_libraries() {
     let manifest = read("Cargo.toml");
-    let copyright = read("docs/debian/copyright");
+    let copyright = read("packaging/debian/copyright");
     let (_, rest) = manifest.split_once("\n[dependencies]\n").expect("a manifest has dependencies");
     let names = rest.lines().take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once(" = "));
     // The libraries of the benchmarks are not in the plugin.
     let of_benchmarks = manifest.lines().find(|line| line.starts_with("bench = ")).expect("they are a feature");
     for (name, _) in names.filter(|(name, _)| !of_benchmarks.contains(&format!("\"dep:{name}\""))) {
-        assert!(copyright.lines().any(|line| line == format!("Files: {name}")), "docs/debian/copyright lacks {name}");
+        assert!(
+            copyright.lines().any(|line| line == format!("Files: {name}")),
+            "packaging/debian/copyright lacks {name}"
+        );
     }
 }
 

@@ -508,7 +508,7 @@ fn unescaped(value: &str) -> String {
 }
 
 fn profile() -> PathBuf {
-    root().join("docs/profile/KRaft")
+    root().join("packaging/profile/KRaft")
 }
 
 /// What tshark says of a capture with the profile.

@@ -48,12 +48,12 @@ fn a_plugin_that_does_not_load_does_not_replace_the_old_one() {
 fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
     let clone = fresh("umask");
     let copied = Command::new("sh")
-        .args(["-c", r#"umask 077 && cp -R Cargo.toml install.sh scripts docs "$0""#])
+        .args(["-c", r#"umask 077 && cp -R Cargo.toml install.sh scripts packaging "$0""#])
         .arg(&clone)
         .current_dir(root())
         .status();
     assert!(copied.expect("sh runs").success());
-    assert_eq!(mode(&clone.join("docs/profile/KRaft/preferences")), 0o600);
+    assert_eq!(mode(&clone.join("packaging/profile/KRaft/preferences")), 0o600);
 
     let run = run_in(&clone, "install.sh", "put_profile installed/profiles/KRaft");
 
@@ -71,7 +71,8 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder can be made");
         for file in ["preferences", "colorfilters", "dfilter_buttons", "recent"] {
-            fs::copy(root().join("docs/profile/KRaft").join(file), folder.join(file)).expect("a file can be copied");
+            fs::copy(root().join("packaging/profile/KRaft").join(file), folder.join(file))
+                .expect("a file can be copied");
         }
         fs::write(folder.join(changed), "changed").expect("a file can be written");
         let run = in_script("install.sh", &remove);
@@ -96,7 +97,7 @@ fn uninstalling_removes_only_empty_folders_of_wireshark() {
 
 #[test]
 fn a_package_names_its_maintainer_as_they_are_called() {
-    let run = in_script("scripts/package", "control 4.0");
+    let run = in_script("packaging/package", "control 4.0");
     let control = String::from_utf8(run.stdout).expect("a description is UTF-8");
     assert!(control.contains(&format!("\nMaintainer: {NAME} <kraft@example.org>\n")), "{control}");
     assert!(control.contains("wireshark-common (>= 4.0~), wireshark-common (<< 4.1~)"), "{control}");
@@ -118,7 +119,7 @@ fn a_package_can_be_built_in_any_folder_and_does_not_name_it() {
         "cd \"$FOLDER\"; cargo='{}'; build_reproducibly target/package >&2; target/package/release/place",
         env!("CARGO")
     );
-    let run = script(&root(), "scripts/package", &build).env("FOLDER", &folder).output().expect("bash runs");
+    let run = script(&root(), "packaging/package", &build).env("FOLDER", &folder).output().expect("bash runs");
 
     assert_eq!(String::from_utf8_lossy(&run.stdout), "./src/place.rs", "{}", String::from_utf8_lossy(&run.stderr));
 }

@@ -157,7 +157,7 @@ fn tables_include_messages_whose_tree_fails() {
 
 #[test]
 fn the_tables_of_other_traffic_only_say_that_there_is_no_kafka() {
-    let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases/http-on-9093.pcap");
+    let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases/http-on-9093.pcap");
     let tables = tables(&recording, &[], "");
     let all: Vec<_> = tables.iter().flat_map(|table| rows(table)).collect();
     assert!(matches!(&all[..], [only] if only["What happened"].starts_with("No Kafka messages found")), "{all:?}");

@@ -167,7 +167,7 @@ fn a_port_can_be_given_back() {
 
 #[test]
 fn the_profile_uses_the_plugin_on_port_9092() {
-    let profile = fs::read_to_string("docs/profile/KRaft/preferences").expect("the profile can be read");
+    let profile = fs::read_to_string("packaging/profile/KRaft/preferences").expect("the profile can be read");
     let ports = profile.lines().find(|line| line.starts_with("kraft.tcp.port: ")).expect("the profile names ports");
     let with = |arguments: &[&str]| rows(tshark(), "ours.pcap", &case("produce-ids-65536.pcap"), arguments);
     assert!(with(&[]).iter().all(|row| row[1] != "KRaft"), "its port belongs to another dissector");
@@ -295,6 +295,6 @@ fn rows(tshark: &Tshark, file: &str, capture: &[u8], arguments: &[&str]) -> Vec<
 }
 
 fn case(file: &str) -> Vec<u8> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases").join(file);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases").join(file);
     fs::read(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }

@@ -106,7 +106,7 @@ fn packets(capture: &[u8], which: std::ops::Range<usize>) -> Vec<u8> {
 
 #[test]
 fn tls_on_a_plaintext_listener_is_reported() {
-    let file = tshark().readable(Path::new("tests/cases/tls-against-plaintext.pcap"));
+    let file = tshark().readable(Path::new("captures/cases/tls-against-plaintext.pcap"));
     let said = said(&file, &["-2"]);
     let [first] = &said[..] else { panic!("{said:?}") };
     let text = "10.1.0.1:9093 closed a TLS connection without an answer. Is the listener plaintext?";
@@ -136,7 +136,7 @@ fn the_story_names_a_first_broker_that_refuses_connections() {
 
 #[test]
 fn a_listener_that_requires_sasl_closes_plain_connections() {
-    let file = tshark().readable(Path::new("tests/cases/no-sasl-on-sasl-listener.pcap"));
+    let file = tshark().readable(Path::new("captures/cases/no-sasl-on-sasl-listener.pcap"));
     let said: Vec<String> = said(&file, &["-2"]).into_iter().map(|row| row[2].clone()).collect();
     let [first, goes_on] = &said[..] else { panic!("{said:?}") };
     assert!(first.contains("10.1.0.1:9093 closed the connection instead of answering."), "{first}");
@@ -198,7 +198,7 @@ fn sized(message: &[u8]) -> Vec<u8> {
 #[test]
 fn unanswered_registrations_say_why() {
     let texts = |file: &str, passes: &[&str]| {
-        let file = tshark().readable(&Path::new("tests/cases").join(file));
+        let file = tshark().readable(&Path::new("captures/cases").join(file));
         let fields = ["-r", &file, "-Y", "kraft.expert.retry", "-T", "fields", "-e", "_ws.expert.message"];
         tshark().run(&[passes, &fields].concat())
     };
@@ -212,7 +212,7 @@ fn unanswered_registrations_say_why() {
 
 #[test]
 fn where_reassembly_is_off_nothing_is_malformed() {
-    let file = tshark().readable(Path::new("tests/cases/tcp-reassembly-off.pcap"));
+    let file = tshark().readable(Path::new("captures/cases/tcp-reassembly-off.pcap"));
     for preference in ["kraft.desegment:FALSE", "tcp.desegment_tcp_streams:FALSE"] {
         for passes in [&[][..], &["-2"]] {
             let shown = tshark().run(&[passes, &["-r", &file, "-o", preference, "-V"]].concat());
@@ -225,7 +225,7 @@ fn where_reassembly_is_off_nothing_is_malformed() {
 
 #[test]
 fn requests_are_not_called_unanswered_if_the_server_was_not_captured() {
-    let file = tshark().readable(Path::new("tests/cases/only-requests.pcap"));
+    let file = tshark().readable(Path::new("captures/cases/only-requests.pcap"));
     for passes in [&[][..], &["-2"]] {
         let tree = tshark().run(&[passes, &["-q", "-r", &file, "-z", "kraft,tree"]].concat());
         let row =
@@ -242,7 +242,7 @@ fn requests_are_not_called_unanswered_if_the_server_was_not_captured() {
 #[test]
 fn every_server_that_uses_kafka_is_watched() {
     const BROKER: u16 = 9292;
-    let capture = fs::read("tests/cases/no-sasl-on-sasl-listener.pcap").expect("the capture is there");
+    let capture = fs::read("captures/cases/no-sasl-on-sasl-listener.pcap").expect("the capture is there");
     let renamed = on_other_ports(&capture, |port| if port == 9093 { BROKER } else { port });
     let texts = |name, capture: &[u8]| {
         let file = tshark().write(name, capture);

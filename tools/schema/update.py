@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Adds the message definitions of a Kafka release to messages.json.
+"""Adds the message definitions of a Kafka release to src/schema/messages.json.
 
 usage: update.py [--check] [--facts FILE] JAR...
 
@@ -12,7 +12,7 @@ a known version, the program writes nothing and exits with code 1.
 """
 import argparse, json, os, re, sys, zipfile
 
-FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "messages.json")
+FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/schema/messages.json")
 DEFINITION = re.compile(r"common/(message|metadata)/\w+\.json")
 COMMENT = re.compile(r'("(?:\\.|[^"\\])*")|//[^\n]*')
 # The keys that are read from a definition, with our names for them, in our order.

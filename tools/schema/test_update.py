@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Tests of update.py with made-up releases: python3 src/schema/test_update.py"""
+"""Tests of update.py with made-up releases: python3 tools/schema/test_update.py"""
 import json, os, subprocess, sys, tempfile, unittest, zipfile
 
 PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "update.py")
-FACTS = os.path.join(os.path.dirname(PROGRAM), "messages.json")
+FACTS = os.path.join(os.path.dirname(PROGRAM), "../../src/schema/messages.json")
 
 
 def field(name, type_, versions, **more):

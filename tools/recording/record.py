@@ -742,8 +742,8 @@ def arguments_of(argv):
     add = parser.add_argument
     add("scenarios", nargs="*", metavar="SCENARIO", help="what to record (default: everything)")
     add("--list", action="store_true", help="list the scenarios")
-    add("--into", type=Path, metavar="DIR", default=Path(__file__).resolve().parent / "ok",
-        help="folder for the results (default: ok/ beside this script)")
+    add("--into", type=Path, metavar="DIR", default=Path(__file__).resolve().parents[2] / "captures/ok",
+        help="folder for the results (default: captures/ok)")
     add("--port", type=int, default=9093, help="the controller's port (default: 9093)")
     add("--kafka-home", action="append", default=[], metavar="DIR",
         help="an unpacked Kafka, used instead of Maven for scenarios with its version; can be repeated")
