@@ -13,12 +13,13 @@ jobs:
   # All tests. This also writes what the plugin prints on Linux, with which Windows and macOS are compared.
   linux:
     runs-on: ubuntu-24.04
-    container: {image: "rust:1-bookworm", options: --privileged}
+    # The tests of cost have numbers only for this Rust and for Debian 12's Wireshark (tests/instructions.txt).
+    container: {image: "rust:1.95-bookworm", options: --privileged}
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
-      - run: .ci/run 4.2
+      - run: .ci/run all
         env: {KRAFT_CHROOTS: target/chroots}
       - uses: actions/upload-artifact@v4
         with: {name: texts, path: target/chroots/texts}
