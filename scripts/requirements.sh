@@ -9,6 +9,7 @@ needs_table() {
     cat <<END
 need         | what it is                               | apt                             | dnf                         | pacman
 tshark       | tshark $OLDEST_WIRESHARK or newer                      | tshark                          | wireshark-cli               | wireshark-cli
+sharkd       | sharkd (to test what the window shows)   | wireshark-common                | wireshark-cli               | wireshark-cli
 headers      | Wireshark's development headers          | libwireshark-dev libglib2.0-dev | wireshark-devel glib2-devel | wireshark-cli glib2
 libclang     | libclang and its headers                 | clang                           | clang-devel                 | clang
 compiler     | a C compiler and the C library's headers | gcc libc6-dev                   | gcc glibc-devel             | gcc

@@ -21,7 +21,7 @@ use crate::support::tshark::tshark;
 const CONTROLLER: u16 = 9093;
 /// A port that no dissector owns.
 const ODD: u16 = 39_093;
-/// The port that Wireshark's own Kafka dissector owns.
+/// The default port of brokers.
 const KAFKA: u16 = 9092;
 /// An ephemeral port that another dissector owns, EtherNet/IP.
 const ENIP: u16 = 44_818;
@@ -36,7 +36,7 @@ const NOTE: u32 = 0x0040_0000;
 
 #[test]
 fn the_port_of_the_server_does_not_matter() {
-    for port in [ODD, 29_093, 1024] {
+    for port in [KAFKA, ODD, 29_093, 1024] {
         let renamed = on_server_port(&several(), port);
         assert_same(several_shown(), &shown(&format!("server-{port}.pcap"), &renamed, &[]));
     }
@@ -53,13 +53,11 @@ fn the_port_of_the_client_does_not_matter() {
 
 #[test]
 fn ports_of_other_protocols_are_left_alone() {
-    for (port, owner) in [(KAFKA, "kafka"), (ENIP, "enip")] {
-        let (file, renamed) = (format!("server-{port}.pcap"), on_server_port(&read("seg-split-points.pcap"), port));
-        let told = format!("tcp.port=={port},{owner}");
-        let want = shown(&file, &renamed, &[&NO_HEURISTICS[..], &["-d", &told]].concat());
-        assert_eq!(shown(&file, &renamed, &NO_HEURISTICS).layers, want.layers);
-        assert!(want.trees.is_empty());
-    }
+    let (file, renamed) = (format!("server-{ENIP}.pcap"), on_server_port(&read("seg-split-points.pcap"), ENIP));
+    let told = format!("tcp.port=={ENIP},enip");
+    let want = shown(&file, &renamed, &[&NO_HEURISTICS[..], &["-d", &told]].concat());
+    assert_eq!(shown(&file, &renamed, &NO_HEURISTICS).layers, want.layers);
+    assert!(want.trees.is_empty());
 }
 
 #[test]

@@ -1,128 +1,187 @@
-//! Port 9092, which the plugin shares with Wireshark's own Kafka dissector, and the names of that dissector's fields.
+//! Port 9092, which the plugin takes from Wireshark's own Kafka dissector, and the names of that dissector's fields.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use kraft::schema::APIS;
+use serde_json::{Value, json};
 
-use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::capture_writer::with_broker_on_port;
+use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::printed::table;
 use crate::support::tshark::{Tshark, tshark};
 
-/// The port of Wireshark's own Kafka dissector.
+/// The default port of brokers.
 const KAFKA: u16 = 9092;
+/// A port that no dissector owns, and no capture has.
+const OTHER: u16 = 39_092;
 
 /// Kafka 4.2 with clients in Java, C, Python, Go and JavaScript. 527 of 907 messages are on port 9092.
 const CLIENTS: &str = "healthy-clients.pcap";
+/// Frames that Wireshark's own dissector got.
+const THEIRS: &str = "frame.protocols contains \"tcp:kafka\"";
 
-/// The plugin has a table of what the other dissector knows. The other dissector tells what it does not.
 #[test]
-fn requests_that_wireshark_cannot_read_are_ours() {
-    let mut writer = CaptureWriter::new();
-    let versions =
-        APIS.iter().flat_map(|api| (api.versions().first..=api.versions().last).map(|version| (api.key, version)));
-    for ((key, version), port) in versions.zip(10_000..) {
-        let mut connection = writer.open(port, KAFKA);
-        let [key, version] = [key, version].map(i16::to_be_bytes);
-        let request = [&[0, 0, 0, 22][..], &key, &version, &[0, 0, 0, 1, 0, 4], b"shop", &[0; 8]].concat();
-        writer.send(&mut connection, End::Client, &request);
-    }
-    let capture = writer.finish();
-    let absent = Tshark::with_plugin("absent-versions", b"");
-    let is_unknown = r#"_ws.expert.message contains "Unsupported" or _ws.expert.message contains "API key""#;
-    let unknown = frames(&absent, &absent.write("versions.pcap", &capture), &["-Y", is_unknown]);
-    assert!(unknown.len() > 100, "{unknown:?}");
-    assert_eq!(frames(tshark(), &tshark().write("versions.pcap", &capture), &["-Y", "kraft"]), unknown);
+fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
+    let mut captures: Vec<_> = all_captures().into_iter().filter(|path| name(path).starts_with("client")).collect();
+    captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(case));
+    let stories = in_parallel(&captures, |path| {
+        let (capture, recorded) = (fs::read(path).expect("a capture"), brokers_port(path));
+        let [on_9092, on_other] = [KAFKA, OTHER].map(|port| {
+            let file =
+                tshark().write(&format!("{port}-{}", name(path)), &with_broker_on_port(&capture, recorded, port));
+            let story = story_of_tshark(&file);
+            assert_eq!(story_of_window(&file), story, "{file}: window and tshark");
+            // Without statistics, as when people follow a filter of the story.
+            let packets = tshark().run(&["-n", "-r", &file, "-Y", "kraft", "-T", "fields", "-e", "frame.number"]);
+            (without_ports(&story, [recorded, port]), packets)
+        });
+        assert_eq!(on_9092, on_other, "{}: port {KAFKA} and port {OTHER}", name(path));
+        on_9092.0
+    });
+    let different: BTreeSet<_> = stories.into_iter().collect();
+    assert!(different.len() > 25, "each trouble has its own story: {different:#?}");
+}
+
+/// The first port like 9092 or 9192 that a client connects to.
+fn brokers_port(capture: &Path) -> u16 {
+    let file = tshark().readable(capture);
+    let ports = tshark().run(&["-r", &file, "-Y", "tcp.flags == 2", "-T", "fields", "-e", "tcp.dstport"]);
+    ports.lines().filter_map(|port| port.parse().ok()).find(|port| port % 100 == 92).expect("a client connects")
+}
+
+/// Sections and rows, without the head.
+fn story_of_tshark(file: &str) -> String {
+    let printed = tshark().run(&["-q", "-r", file, "-z", "kraft,story"]);
+    words(&table(&printed, "Kafka KRaft Story")[1..])
+}
+
+/// Like the window, sharkd reads the whole file before it opens statistics.
+fn story_of_window(file: &str) -> String {
+    let [_, story] = tshark().sharkd([("load", json!({"file": file})), ("tap", json!({"tap0": "nstat:kraft,story"}))]);
+    let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{file}: {story}")).clone();
+    let cells = list(&story["taps"][0]["tables"]).into_iter().flat_map(|section| {
+        let rows = list(&section["i"]);
+        [section["t"].clone()].into_iter().chain(rows.into_iter().flat_map(|row| list(&row)))
+    });
+    let texts = cells.map(|cell| match cell.as_str() {
+        // Only a window has the unit of seconds.
+        Some(text) => text.strip_suffix(" s").filter(|time| time.trim().parse::<f64>().is_ok()).unwrap_or(text).into(),
+        None => cell.to_string(),
+    });
+    words(&texts.collect::<Vec<_>>())
+}
+
+/// The texts without padding and without the lines between columns. Where a window has no time, tshark prints 0.000.
+fn words(texts: &[String]) -> String {
+    let words = texts.iter().flat_map(|text| text.split([' ', '|'])).filter(|word| !["", "0.000"].contains(word));
+    words.collect::<Vec<_>>().join(" ")
+}
+
+fn without_ports(text: &str, ports: [u16; 2]) -> String {
+    let parts = text.split_inclusive(|c: char| !c.is_ascii_digit()).map(|part| {
+        let (number, rest) = part.split_at(part.find(|c: char| !c.is_ascii_digit()).unwrap_or(part.len()));
+        if number.parse().is_ok_and(|number| ports.contains(&number)) { format!("PORT{rest}") } else { part.into() }
+    });
+    parts.collect()
 }
 
 #[test]
-fn healthy_clients_on_port_9092_are_hardly_called_malformed() {
+fn all_messages_on_port_9092_are_ours() {
     let file = tshark().readable(&case(CLIENTS));
-    for passes in [&[][..], &["-2"]] {
-        let found = |filter| frames(tshark(), &file, &[passes, &["-Y", filter]].concat()).len();
-        assert!(found("_ws.malformed") <= 5);
-        assert!(found("kraft and tcp.port == 9092") > 100, "the newer clients");
-        assert!(found("frame.protocols contains \"tcp:kafka\"") > 100, "the older clients");
-    }
-}
-
-/// Also statistics of other kinds, which need every message.
-#[test]
-fn statistics_get_the_whole_port() {
-    let file = tshark().readable(&case(CLIENTS));
-    for statistics in ["kraft,tree", "kraft,srt", "kraft,story"] {
-        for passes in [&[][..], &["-2"]] {
-            let count = |filter| frames(tshark(), &file, &[passes, &["-z", statistics, "-Y", filter]].concat()).len();
-            assert_eq!([count("kraft"), count("frame.protocols contains \"tcp:kafka\"")], [907, 0], "{statistics}");
-        }
-    }
-}
-
-#[test]
-fn port_9092_can_be_given_back() {
-    let absent = Tshark::with_plugin("absent-clients", b"");
-    let file = |tshark: &Tshark| tshark.readable(&case(CLIENTS));
-    let on_port = ["-Y", "tcp.port == 9092", "-T", "fields", "-e", "_ws.col.Protocol", "-e", "_ws.col.Info"];
-    let shown = |tshark: &Tshark, arguments: &[&str]| {
-        tshark.run(&[&["-n", "-r", &file(tshark)], arguments, &on_port[..]].concat())
-    };
-    let without = shown(&absent, &[]);
     for arguments in
-        [&["-d", "tcp.port==9092,kafka"][..], &["--disable-heuristic", "kraft_tcp"], &["--disable-protocol", "kraft"]]
+        [&[][..], &["-2"], &["--disable-protocol", "kafka"], &["-o", "kafka.show_string_bytes_lengths:TRUE"]]
     {
-        assert!(shown(tshark(), arguments) == without, "{arguments:?}");
+        let count = |filter| frames(tshark(), &file, &[arguments, &["-Y", filter]].concat()).len();
+        assert_eq!(["kraft", THEIRS, "_ws.malformed"].map(count), [907, 0, 0], "{arguments:?}");
+    }
+}
+
+#[test]
+fn a_password_on_port_9092_is_not_shown() {
+    let capture = fs::read("captures/ok/sasl-kafka-4.4.pcap").expect("the capture is there");
+    let file = tshark().write("sasl-on-9092.pcap", &with_broker_on_port(&capture, 9093, KAFKA));
+    let logins = ["-r", &file, "-Y", "kafka.request_key == 36", "-O", "kraft,kafka"];
+    let details = |arguments: &[&str]| tshark().run(&[&logins, arguments].concat());
+    let (text, hex) = ("not-a-secret", "6e6f742d612d736563726574");
+    let is_shown = |details: &str| details.contains(text) || details.contains(hex);
+    assert!(is_shown(&details(&["--disable-protocol", "kraft"])), "Wireshark's own dissector shows it");
+    let ours = details(&[]);
+    assert!(ours.contains("SaslAuthenticate") && !is_shown(&ours), "{ours}");
+}
+
+#[test]
+fn decode_as_gives_port_9092_back() {
+    let shown = |tshark: &Tshark, arguments: &[&str]| {
+        let on_port = ["-Y", "tcp.port == 9092", "-T", "fields", "-e", "_ws.col.Protocol", "-e", "_ws.col.Info"];
+        tshark.run(&[&["-n", "-r", &tshark.readable(&case(CLIENTS))], arguments, &on_port[..]].concat())
+    };
+    let without = shown(&Tshark::with_plugin("absent-clients", b""), &[]);
+    // What the dialog saves.
+    let entry = "decode_as_entry: tcp.port,9092,KRaft instead of Kafka,Kafka\n";
+    let profile = tshark().folder(".config/wireshark/profiles/given-back");
+    fs::write(profile.join("decode_as_entries"), entry).expect("a profile can be written");
+    for arguments in [["-d", "tcp.port==9092,kafka"], ["-C", "given-back"], ["--disable-protocol", "kraft"]] {
+        assert!(shown(tshark(), &arguments) == without, "{arguments:?}");
     }
     assert!(shown(tshark(), &[]) != without);
+}
+
+/// The names in the table of docs/traffic.md, without that of the protocol.
+fn old_names() -> BTreeSet<String> {
+    let page = fs::read_to_string("docs/traffic.md").expect("the page is there");
+    let rows = page.lines().filter_map(|line| line.strip_prefix("| `kafka.")?.split_once('`'));
+    rows.map(|(name, _)| format!("kafka.{name}")).collect()
+}
+
+#[test]
+fn the_page_lists_the_old_filter_names_that_work() {
+    let registered = tshark().run(&["-G", "fields"]);
+    let all: BTreeSet<&str> = registered
+        .lines()
+        .filter_map(|line| line.split('\t').nth(2))
+        .filter(|name| name.starts_with("kafka."))
+        .collect();
+    let file = tshark().readable(&case(CLIENTS));
+    let (any, fields) = (Vec::from_iter(all.clone()).join(" or "), all.iter().flat_map(|name| ["-e", name]));
+    let arguments: Vec<&str> = ["-r", &file, "-Y", &any, "-T", "fields"].into_iter().chain(fields).collect();
+    let printed = tshark().run(&arguments);
+    let values = printed.lines().flat_map(|line| all.iter().zip(line.split('\t')));
+    let working: BTreeSet<String> =
+        values.filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.to_string()).collect();
+    assert!(!working.is_empty());
+    assert_eq!(working, old_names());
 }
 
 /// Filters and columns that people have from Wireshark's own dissector.
 #[test]
 fn old_filter_names_find_our_messages_with_the_same_values() {
-    const NAMES: [&str; 15] = [
-        "api_key",
-        "api_version",
-        "client_id",
-        "consumer_group",
-        "correlation_id",
-        "error",
-        "len",
-        "offset",
-        "partition_id",
-        "request.version",
-        "request_frame",
-        "request_key",
-        "response.version",
-        "response_key",
-        "topic_name",
-    ];
     let absent = Tshark::with_plugin("absent-names", b"");
     let capture = case("produce-ids-65536.pcap");
-    let ours = ["-o", "kraft.tcp.port:9092"];
-    for name in NAMES.map(|name| format!("kafka.{name}")) {
-        let values = |tshark: &Tshark, arguments: &[&str]| {
+    for name in old_names() {
+        let values = |tshark: &Tshark| {
             let file = tshark.readable(&capture);
-            let fields = ["-r", &file, "-Y", &name, "-T", "fields", "-e", "frame.number", "-e", &name];
-            tshark.run(&[arguments, &fields].concat())
+            tshark.run(&["-r", &file, "-Y", &name, "-T", "fields", "-e", "frame.number", "-e", &name])
         };
-        let expected = values(&absent, &[]);
+        let expected = values(&absent);
         assert!(!expected.is_empty() || name == "kafka.consumer_group", "{name}");
         // The other dissector also has offsets of records.
         if name != "kafka.offset" {
-            assert_eq!(values(tshark(), &ours), expected, "{name}");
+            assert_eq!(values(tshark()), expected, "{name}");
         }
     }
     let file = tshark().readable(&capture);
-    let found = |arguments: &[&str]| frames(tshark(), &file, &[&ours[..], arguments].concat()).len();
-    assert_eq!(found(&["-Y", "kafka"]), 40);
+    let found = |arguments: &[&str]| frames(tshark(), &file, arguments).len();
+    assert_eq!(found(&["-Y", "kafka and kraft"]), 40);
     assert_eq!(found(&["-Y", "kafka", "--disable-protocol", "kafka"]), 0, "who disables it wants none of it");
-    let details = tshark().run(&["-r", &file, "-o", "kraft.tcp.port:9092", "-Y", "kafka.topic_name", "-V"]);
+    let details = tshark().run(&["-r", &file, "-Y", "kafka.topic_name", "-V"]);
     assert!(!details.contains("Kafka (Topic"), "they are hidden");
 }
 
 #[test]
 fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     let file = tshark().readable(&case(CLIENTS));
-    let count = |filter| frames(tshark(), &file, &["-z", "kraft,srt", "-Y", filter]).len();
+    let count = |filter| frames(tshark(), &file, &["-Y", filter]).len();
     assert_eq!(count("kraft.api_key == 0 and not kraft.topic.name"), 0);
     assert_eq!(count("kraft.api_key == 0 and not kraft.partition_id"), 0);
     assert_eq!(count("kraft.response_to and not kraft.client_id"), 0);
@@ -150,7 +209,7 @@ fn frames(tshark: &Tshark, file: &str, arguments: &[&str]) -> BTreeSet<u32> {
     printed.lines().filter_map(|line| line.parse().ok()).collect()
 }
 
-fn case(file: &str) -> std::path::PathBuf {
+fn case(file: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases").join(file);
     assert!(fs::exists(&path).unwrap_or(false), "{}", path.display());
     path

@@ -12,7 +12,7 @@ use crate::support::tshark::{Tshark, tshark};
 
 /// The port of the controllers in all captures.
 const CONTROLLER: u16 = 9093;
-/// The port of Wireshark's own Kafka dissector.
+/// The default port of brokers.
 const KAFKA: u16 = 9092;
 
 #[test]
@@ -26,7 +26,7 @@ fn disabled_is_like_not_installed() {
         let file = format!("off-{port}.pcap");
         let without = rows(&absent, &file, &renamed, &[]);
         assert_eq!(rows(tshark(), &file, &renamed, &["--disable-protocol", "kraft"]), without, "port {port}");
-        if port != CONTROLLER {
+        if port != CONTROLLER && port != KAFKA {
             assert_eq!(rows(tshark(), &file, &renamed, &["--disable-heuristic", "kraft_tcp"]), without, "port {port}");
         }
     }
@@ -43,9 +43,7 @@ fn gated_ports() -> Vec<u16> {
 fn responses_that_look_like_requests_do_not_open_connections() {
     let capture = case("produce-ids-65536.pcap");
     let of = |port: u16| on_other_ports(&capture, |old| if old == KAFKA { port } else { old });
-    let on_kafkas = rows(tshark(), "produce.pcap", &capture, &[]);
-    assert_eq!(on_kafkas.iter().filter(|row| row[1] == "Kafka").count(), 40, "{on_kafkas:?}");
-    for midway in [without_handshake(&capture), without_handshake(&of(40_000)), without_handshake(&of(44_818))] {
+    for midway in [without_handshake(&of(40_000)), without_handshake(&of(44_818))] {
         let rows = rows(tshark(), "produce-midway.pcap", &midway, &[]);
         assert!(rows.iter().all(|row| row[1] != "KRaft"), "{rows:?}");
     }
@@ -53,19 +51,21 @@ fn responses_that_look_like_requests_do_not_open_connections() {
 
 /// The port says who the client is, be the beginning of the connection captured or not.
 #[test]
-fn responses_are_not_taken_for_requests_on_controller_ports() {
+fn responses_are_not_taken_for_requests_on_the_default_ports() {
     let mut writer = CaptureWriter::new();
     let topics = [0u8, 0, 0, 1, 0, 6, b'o', b'r', b'd', b'e', b'r', b's', 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
     // Of a Produce response, ids from 65536 on read as a Fetch, the topic as the client id.
     let response = [&[0, 0, 0, 50, 0, 1, 0, 7][..], &topics, &[0; 24]].concat();
-    for mut connection in [writer.open(40_001, CONTROLLER), Connection::midway(40_002, CONTROLLER)] {
-        writer.send(&mut connection, End::Server, &response);
+    for port in [CONTROLLER, KAFKA] {
+        for mut connection in [writer.open(40_001, port), Connection::midway(40_002, port)] {
+            writer.send(&mut connection, End::Server, &response);
+        }
     }
     let capture = writer.finish();
     for passes in [&[][..], &["-2"]] {
         let rows = rows(tshark(), "responses.pcap", &capture, passes);
         let ours: Vec<_> = rows.iter().filter(|row| row[1] == "KRaft").map(|row| &row[2][..]).collect();
-        assert_eq!(ours, ["Response, its request was not captured"; 2]);
+        assert_eq!(ours, ["Response, its request was not captured"; 4]);
     }
 }
 
@@ -153,6 +153,20 @@ fn http_on_the_port_of_controllers_stays_http() {
 }
 
 #[test]
+fn http_on_port_9092_is_shown_as_on_a_port_of_nobody() {
+    let protocols = |port: u16, passes: &[&str]| {
+        let renamed = on_other_ports(&case("http-on-9093.pcap"), |old| if old == CONTROLLER { port } else { old });
+        let rows = rows(tshark(), &format!("http-{port}.pcap"), &renamed, passes);
+        rows.into_iter().map(|[_, protocol, ..]| protocol).collect::<Vec<_>>()
+    };
+    for passes in [&[][..], &["-2"]] {
+        let on_9092 = protocols(KAFKA, passes);
+        assert_eq!(on_9092.iter().filter(|protocol| protocol.starts_with("HTTP")).count(), 8, "{on_9092:?}");
+        assert_eq!(on_9092, protocols(39_092, passes));
+    }
+}
+
+#[test]
 fn a_port_can_be_given_back() {
     let capture = case("foreign-bytes-between.pcap");
     let kraft = |arguments: &[&str]| {
@@ -166,13 +180,13 @@ fn a_port_can_be_given_back() {
 }
 
 #[test]
-fn the_profile_uses_the_plugin_on_port_9092() {
-    let profile = fs::read_to_string("packaging/profile/KRaft/preferences").expect("the profile can be read");
-    let ports = profile.lines().find(|line| line.starts_with("kraft.tcp.port: ")).expect("the profile names ports");
-    let with = |arguments: &[&str]| rows(tshark(), "ours.pcap", &case("produce-ids-65536.pcap"), arguments);
-    assert!(with(&[]).iter().all(|row| row[1] != "KRaft"), "its port belongs to another dissector");
-    let rows = with(&["-o", &ports.replace(": ", ":")]);
-    assert_eq!(rows.iter().filter(|row| row[1] == "KRaft").count(), 40, "{rows:?}");
+fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
+    let midway = without_handshake(&case("produce-ids-65536.pcap"));
+    for arguments in [&[][..], &["-2"], &["--disable-heuristic", "kraft_tcp"], &["--disable-protocol", "kafka"]] {
+        let rows = rows(tshark(), "midway-9092.pcap", &midway, arguments);
+        let produce = |what| rows.iter().filter(|row| row[1] == "KRaft" && row[2].contains(what)).count();
+        assert_eq!([" Request", " Response"].map(produce), [20, 20], "{arguments:?}: {rows:?}");
+    }
 }
 
 #[test]
@@ -202,8 +216,6 @@ fn a_broker_port_that_is_used_as_controller_port_is_reported() {
         });
         assert_eq!(told.count(), 1, "{passes:?}");
     }
-    let off = rows(tshark(), "raft-client-on-9092.pcap", &renamed, &["--disable-heuristic", "kraft_tcp"]);
-    assert!(off.iter().any(|row| row[1] == "Kafka"), "the port is left to its owner");
 }
 
 #[test]

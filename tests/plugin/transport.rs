@@ -35,7 +35,7 @@ fn listed(file: &str) -> Vec<String> {
 
 #[test]
 fn findings_about_connections_are_the_same_in_wireshark() {
-    // On port 9092, Wireshark's own dissector has a part of the messages.
+    // Without Wireshark, only the ports in `PORTS` are read, and most clients use others.
     let is_left_out = |path: &PathBuf| name(path).contains("malformed") || name(path).starts_with("clients-");
     let captures: Vec<PathBuf> = captures().into_iter().filter(|path| !is_left_out(path)).collect();
     let in_all_forms = some_of(captures.clone(), 3);

@@ -59,7 +59,7 @@ const UNFRAMED: &str = "kraft.expert.unframed";
 
 #[test]
 fn the_protocol_tree_agrees_with_the_tape() {
-    // On the ports of clients, Wireshark's own dissectors have a part of the messages.
+    // Without Wireshark, only the ports in `PORTS` are read, and most clients use others.
     let captures: Vec<_> = captures().into_iter().filter(|path| !name(path).starts_with("client")).collect();
     let wrong = in_parallel(&captures, |capture| {
         let tree = in_two_passes(capture);
@@ -84,8 +84,7 @@ fn one_pass_shows_the_same_trees_as_two() {
     let has_state = |path: &PathBuf| WITH_STATE.iter().any(|part| name(path).contains(part));
     let captures = some_of(captures().into_iter().filter(has_state).collect(), 2);
     in_parallel(&captures, |capture| {
-        // Not the shared run: with its statistics, the plugin also takes port 9092.
-        let mut two = shown(capture, &[&["-2"], options(capture)].concat());
+        let mut two = in_two_passes(capture).into_owned();
         let mut one = shown(capture, options(capture));
         // Answers, names of topics with the frames that tell them, and repetitions are known when they were seen.
         const LATE: [&str; 5] =

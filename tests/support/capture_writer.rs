@@ -177,6 +177,19 @@ pub fn on_other_ports(capture: &[u8], renamed: impl Fn(u16) -> u16) -> Vec<u8> {
     copy
 }
 
+/// A capture in which a broker has another port: in the headers of TCP, and in the messages that advertise it.
+pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
+    let mut copy = on_other_ports(capture, |port| if port == old { new } else { port });
+    let [old, new] = [old, new].map(|port| i32::from(port).to_be_bytes());
+    for payload in packets(capture).into_iter().filter_map(|(link, packet)| Some(tcp(link, packet)?.payload())) {
+        for advertised in payload.windows(4).filter(|bytes| *bytes == old) {
+            let at = advertised.as_ptr().addr() - capture.as_ptr().addr();
+            copy[at..at + 4].copy_from_slice(&new);
+        }
+    }
+    copy
+}
+
 /// The packets of a capture, as parts of it.
 fn packets(capture: &[u8]) -> Vec<(DataLink, &[u8])> {
     if capture.starts_with(&SECTION_HEADER_BLOCK.to_be_bytes()) {

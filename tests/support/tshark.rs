@@ -1,6 +1,7 @@
 //! Runs a real tshark with the plugin of this build, as a user that can load personal plugins.
 
 use std::fs;
+use std::io::Write;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -9,6 +10,7 @@ use std::sync::{Mutex, OnceLock};
 use std::{env, process};
 
 use kraft::tables::ALL;
+use serde_json::{Value, json};
 
 use super::started::{Cost, Started};
 
@@ -16,6 +18,7 @@ use super::started::{Cost, Started};
 const NOBODY: &str = "65534";
 
 const NO_TSHARK: &str = "tshark cannot be run. Install it: ./install.sh, or the package tshark (wireshark-cli)";
+const NO_SHARKD: &str = "sharkd cannot be run. Install it: ./install.sh --test, or the package wireshark-common";
 
 /// The name of a home folder, before the number of its process and a name of its own.
 const HOME_PREFIX: &str = "kraft-tshark-";
@@ -176,11 +179,36 @@ impl Tshark {
         (texts(output, arguments).0, cost)
     }
 
+    /// The results of sharkd, Wireshark's server, for these methods with their parameters.
+    ///
+    /// # Panics
+    /// If there is no sharkd, or it refuses a request.
+    pub fn sharkd<const N: usize>(&self, requests: [(&str, Value); N]) -> [Value; N] {
+        let mut command = self.with_home(&["sharkd", "-"]);
+        let started = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let mut sharkd = started.unwrap_or_else(|error| panic!("{NO_SHARKD} ({error})"));
+        let mut input = sharkd.stdin.take().expect("it was piped");
+        for (method, params) in requests {
+            let request = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
+            writeln!(input, "{request}").expect(NO_SHARKD);
+        }
+        drop(input);
+        let (answers, said) = texts(sharkd.wait_with_output().expect("it was started"), &["sharkd"]);
+        let answers: Vec<Value> = answers.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+        let results: Vec<Value> = answers.iter().filter_map(|answer| answer.get("result").cloned()).collect();
+        results.try_into().unwrap_or_else(|_| panic!("sharkd answers {answers:?}\n{said}"))
+    }
+
     /// A tshark that finds the plugin, run by another program if there is one.
     fn command(&self, program: &[&str], arguments: &[&str]) -> Command {
+        self.with_home(&[program, &["tshark"], arguments].concat())
+    }
+
+    /// A command of the user whose home folder has the plugin.
+    fn with_home(&self, words: &[&str]) -> Command {
         let (user, group) = (format!("--reuid={NOBODY}"), format!("--regid={NOBODY}"));
         let as_nobody: &[&str] = if self.as_nobody { &["setpriv", &user, &group, "--clear-groups"] } else { &[] };
-        let words = [as_nobody, program, &["tshark"], arguments].concat();
+        let words = [as_nobody, words].concat();
         let mut command = Command::new(words[0]);
         command.args(&words[1..]).env("HOME", &self.home).env("XDG_CONFIG_HOME", self.home.join(".config"));
         command.envs(UNUSED_FOLDERS.map(|variable| (variable, self.home.join("none")))).stdin(Stdio::null());

@@ -182,19 +182,25 @@ opened_by(const struct tcp_analysis *tcp, packet_info *pinfo, gboolean source_is
     return from_client < 0 ? -1 : from_client ? source_is_b : !source_is_b;
 }
 
+static gboolean
+is_servers_port(guint32 port)
+{
+    return port == BROKER_PORT || kraft_is_controllers_port(port);
+}
+
 /*
- * The side that must be the client: it opened the connection, or only the other side has a controller port. -1 if neither is
+ * The side that must be the client: it opened the connection, or only the other side has the port of a server. -1 if neither is
  * known.
  */
 static gint
 client_of(packet_info *pinfo, conversation_t *conversation, gboolean source_is_b)
 {
     gint asker = pinfo->ptype == PT_TCP ? opened_by(get_tcp_conversation_data(conversation, pinfo), pinfo, source_is_b) : -1;
-    gboolean to_controller = kraft_is_controllers_port(pinfo->destport);
+    gboolean to_server = is_servers_port(pinfo->destport);
 
-    if (asker >= 0 || to_controller == kraft_is_controllers_port(pinfo->srcport))
+    if (asker >= 0 || to_server == is_servers_port(pinfo->srcport))
         return asker;
-    return to_controller ? source_is_b : !source_is_b;
+    return to_server ? source_is_b : !source_is_b;
 }
 
 static const kept_connection *

@@ -16,6 +16,9 @@ typedef bool kraft_bool;
 typedef gboolean kraft_bool;
 #endif
 
+/* The default port of brokers. It is not in the preference, whose ports are taken for those of controllers. */
+#define BROKER_PORT 9092
+
 /*
  * One dissection of a frame. The PDUs of a frame are always dissected in the same order. Therefore, the id of the first PDU and
  * the index identify each PDU in later passes. Valid as long as the packet.
@@ -26,8 +29,7 @@ typedef struct kraft_visit {
     wmem_list_t *offers;  /* of the current PDU; NULL if there are none */
 } kraft_visit;
 
-/* shim.c: dissects the messages in a segment, and knows whether statistics are open */
-gboolean kraft_has_statistics(void);
+/* shim.c: dissects the messages in a segment */
 kraft_pdu kraft_pdu_of_segment(packet_info *pinfo, proto_tree *tree);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
@@ -44,7 +46,6 @@ void kraft_forget_conversations(void);
 void kraft_register_transport(int protocol);
 
 /* ports.c: finds Kafka connections */
-guint32 kraft_packets_left(void);
 dissector_handle_t kraft_gate_of(dissector_t gate, dissector_handle_t owner, const char *what);
 
 /* tls.c: finds out why TLS handshakes fail */

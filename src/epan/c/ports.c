@@ -11,7 +11,6 @@
 #include <epan/dissectors/packet-tls.h>
 
 static dissector_handle_t kraft_handle;
-static dissector_handle_t kafka_handle;
 
 /* The default port of controllers, for the preference and as a number. */
 #define CONTROLLER_PORTS "9093"
@@ -261,24 +260,17 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 }
 
 /*
- * Gates: dissectors in front of others. Some ports belong to other dissectors, but Kafka uses them, too: 9092, and Linux's
- * ephemeral ports, from which brokers connect. Wireshark checks ports before heuristics, so the owner of such a port would
- * always get the connection. Therefore, a gate replaces each owner. If a connection starts with a request to a controller, it
- * is Kafka; everything else goes to the owner. On port 9092, the owner is Wireshark's own Kafka dissector, which keeps the connections
- * that it can read.
+ * Gates: dissectors in front of others. Some of Linux's ephemeral ports, from which brokers connect, belong to other dissectors.
+ * Wireshark checks ports before heuristics, so the owner of such a port would always get the connection. Therefore, a gate replaces
+ * each owner. If a connection starts with a request, it is Kafka; everything else goes to the owner.
  *
- * A gate is registered as a part of its owner's protocol and has its name. It therefore still works if KRaft is disabled, and
- * Decode As shows the owner. Port 9093 also has a gate. It rejects connections if the user has removed the port from the
- * preference.
+ * Such a gate is registered as a part of its owner's protocol and has its name. It therefore still works if KRaft is disabled, and
+ * Decode As shows the owner. Ports 9092 and 9093 have gates of their own.
  */
-#define KAFKA_PORT 9092
 #define FIRST_EPHEMERAL_PORT 32768
 #define LAST_EPHEMERAL_PORT 60999
 
 static GHashTable *owners;
-
-/* The owner of port 9092. It is stored separately, because this port has the most traffic. */
-static dissector_handle_t owner_of_kafka_port;
 
 /* Key for conversation data: the owner of the port has already dissected this connection. */
 static int proto_gate = -1;
@@ -288,6 +280,12 @@ kraft_register_gate(void)
 {
     proto_gate = proto_register_protocol_in_name_only("KRaft, by content", "KRaft by content", "kraft.by_content", proto_kraft,
         FT_PROTOCOL);
+}
+
+static gboolean
+is_enabled(void)
+{
+    return proto_is_protocol_enabled(find_protocol_by_id(proto_kraft));
 }
 
 /*
@@ -301,24 +299,18 @@ heuristic_is_on(void)
 
     if (!heuristic)
         heuristic = find_heur_dissector_by_unique_short_name("kraft_tcp");
-    return heuristic && heuristic->enabled && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft));
+    return heuristic && heuristic->enabled && is_enabled();
 }
 
 /* Whether a connection on a port of another dissector uses Kafka from this segment on. */
 static gboolean
-passes_gate(tvbuff_t *tvb, packet_info *pinfo, dissector_handle_t owner)
+passes_gate(tvbuff_t *tvb, packet_info *pinfo)
 {
-    gint from_client;
-
     if (!may_open(tvb) || PINFO_FD_VISITED(pinfo) || !heuristic_is_on())
-        return FALSE;
-    from_client = is_from_client(pinfo);
-    /* If the start of the connection was not captured, the side with port 9092 is the server. */
-    if (owner == kafka_handle && from_client != 1)
         return FALSE;
     if (conversation_get_proto_data(find_or_create_conversation(pinfo), proto_gate))
         return FALSE;
-    return opens_connection(tvb, pinfo, from_client);
+    return opens_connection(tvb, pinfo, is_from_client(pinfo));
 }
 
 /* Passes a segment to the owner of the port, and records that the owner has accepted it. */
@@ -330,19 +322,6 @@ let_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, proto_tre
     if (taken != 0 && !PINFO_FD_VISITED(pinfo))
         conversation_add_proto_data(find_or_create_conversation(pinfo), proto_gate, GUINT_TO_POINTER(1));
     return taken;
-}
-
-/*
- * Whether a request comes from a node that looks for a controller, by its client id. On a broker's port that is a configuration
- * error, which we can explain.
- */
-static gboolean
-is_of_raft_client(tvbuff_t *tvb)
-{
-    static const guint8 name[12] = { 'r', 'a', 'f', 't', '-', 'c', 'l', 'i', 'e', 'n', 't', '-' };
-    const gint at = 14; /* after size, API key, version, correlation id, and length of the client id */
-
-    return tvb_captured_length(tvb) >= at + sizeof name && tvb_memeql(tvb, at, name, sizeof name) == 0;
 }
 
 /* Dissects a segment of a connection that was found by its port, unless its content is something else. */
@@ -359,112 +338,56 @@ dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
     return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
 }
 
-/*
- * Statistics need every message. So if some are open, port 9092 belongs to the plugin as a whole. This is decided with the first packet
- * to that port, because tshark opens statistics after the file, and holds for all passes. -1 if it is not decided yet.
- */
-static gint takes_kafka_port;
-
-/* The number of packets on port 9092 that Wireshark's own dissector got. */
-static guint32 packets_left;
-
-static void
-forget_kafka_port(void)
-{
-    takes_kafka_port = -1;
-    packets_left = 0;
-}
-
-static gboolean
-is_kafka_port_ours(void)
-{
-    if (takes_kafka_port < 0)
-        takes_kafka_port = kraft_has_statistics();
-    return takes_kafka_port;
-}
-
-guint32
-kraft_packets_left(void)
-{
-    return packets_left;
-}
-
-/*
- * Whether a client on port 9092 sends a request that Wireshark's own Kafka dissector does not know. It would call this and many later
- * messages malformed, so the connection is ours from here on.
- */
-static gboolean
-outgrows_owner(tvbuff_t *tvb, packet_info *pinfo)
-{
-    kraft_segment segment;
-    kraft_pdu request;
-
-    if (PINFO_FD_VISITED(pinfo) || pinfo->match_uint != pinfo->destport)
-        return FALSE;
-    segment = kraft_segment_of(tvb, NULL);
-    if (!kraft_outgrows_kafka(&segment) || is_from_client(pinfo) == 0)
-        return FALSE;
-    request = kraft_pdu_of_segment(pinfo, NULL);
-    kraft_client_speaks(&request);
-    return TRUE;
-}
-
-/* Claims the connection and dissects its first segment. */
-static int
-take_over(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
-{
-    claim(pinfo);
-    cancel_reassembly(pinfo);
-    return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
-}
-
-/* Lets Wireshark's own Kafka dissector have a segment on port 9092. */
-static int
-leave_to_kafka(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
-{
-    int taken = call_dissector_only(kafka_handle, tvb, pinfo, tree, data);
-
-    if (taken != 0 && pinfo->desegment_len == 0 && !PINFO_FD_VISITED(pinfo))
-        packets_left++;
-    return taken;
-}
-
 static int
 dissect_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    dissector_handle_t owner = pinfo->match_uint == KAFKA_PORT
-        ? owner_of_kafka_port
-        : (dissector_handle_t)g_hash_table_lookup(owners, GUINT_TO_POINTER(pinfo->match_uint));
+    dissector_handle_t owner = (dissector_handle_t)g_hash_table_lookup(owners, GUINT_TO_POINTER(pinfo->match_uint));
 
     /*
      * epan accepts requests for more data only from the dissector directly above TCP. That must be the called dissector, not
      * the gate.
      */
     pinfo->can_desegment = pinfo->saved_can_desegment;
-
-    if (owner == kafka_handle && heuristic_is_on()) {
-        /* Wireshark's own Kafka dissector would take the start of a TLS record for a size, and wait for 369 MB. */
-        if (is_tls_record(tvb))
-            return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
-        if (is_kafka_port_ours())
-            return dissect_by_port(tvb, pinfo, tree, data);
-        if (outgrows_owner(tvb, pinfo))
-            return take_over(tvb, pinfo, tree, data);
-    }
-    /* Other requests to port 9092 belong to Wireshark's own Kafka dissector, unless they are meant for a controller. */
-    if (owner == kafka_handle && pinfo->match_uint == pinfo->destport && !is_of_raft_client(tvb))
-        return leave_to_kafka(tvb, pinfo, tree, data);
-    if (passes_gate(tvb, pinfo, owner))
-        return take_over(tvb, pinfo, tree, data);
-    return owner == kafka_handle ? leave_to_kafka(tvb, pinfo, tree, data) : let_owner(owner, tvb, pinfo, tree, data);
+    if (!passes_gate(tvb, pinfo))
+        return let_owner(owner, tvb, pinfo, tree, data);
+    claim(pinfo);
+    cancel_reassembly(pinfo);
+    return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
 }
 
-/* The gate of port 9093. */
+/* The gate of port 9093. It rejects connections if the user has removed the port from the preference. */
 static int
 dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     pinfo->can_desegment = pinfo->saved_can_desegment;
     return kraft_is_controllers_port(pinfo->match_uint) ? dissect_by_port(tvb, pinfo, tree, data) : 0;
+}
+
+/* Wireshark's own Kafka dissector, which has port 9092 without the plugin. */
+static dissector_handle_t kafka_handle;
+
+/*
+ * The gate of port 9092. Wireshark's own dissector gets nothing while KRaft is enabled: the diagnosis would miss those messages,
+ * and that dissector shows passwords.
+ */
+static int
+dissect_broker_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
+{
+    pinfo->can_desegment = pinfo->saved_can_desegment;
+    if (is_enabled())
+        return dissect_by_port(tvb, pinfo, tree, data);
+    return kafka_handle ? call_dissector_only(kafka_handle, tvb, pinfo, tree, data) : 0;
+}
+
+/* The gate is a part of TCP's protocol, so that it works if either KRaft or Kafka is disabled. */
+static void
+take_broker_port(void)
+{
+    const char *name = "KRaft instead of Kafka";
+    int gate = proto_register_protocol_in_name_only(name, name, "kraft.gate.kafka", proto_get_id_by_filter_name("tcp"), FT_PROTOCOL);
+
+    kafka_handle = find_dissector_add_dependency("kafka", proto_kraft);
+    dissector_add_uint("tcp.port", BROKER_PORT, create_dissector_handle(dissect_broker_port, gate));
 }
 
 static void
@@ -473,7 +396,7 @@ note_owner(const gchar *table _U_, ftenum_t selector _U_, gpointer key, gpointer
     guint port = GPOINTER_TO_UINT(key);
     dissector_handle_t owner = dtbl_entry_get_initial_handle((dtbl_entry_t *)value);
 
-    if (owner && (port == KAFKA_PORT || (port >= FIRST_EPHEMERAL_PORT && port <= LAST_EPHEMERAL_PORT)))
+    if (owner && port >= FIRST_EPHEMERAL_PORT && port <= LAST_EPHEMERAL_PORT)
         g_hash_table_insert(owners, key, owner);
 }
 
@@ -508,10 +431,10 @@ register_gates(void)
 
     owners = g_hash_table_new(g_direct_hash, g_direct_equal);
     dissector_table_foreach("tcp.port", note_owner, NULL);
-    owner_of_kafka_port = (dissector_handle_t)g_hash_table_lookup(owners, GUINT_TO_POINTER(KAFKA_PORT));
     g_hash_table_foreach(owners, put_gate, gates);
     g_hash_table_destroy(gates);
     dissector_add_uint("tcp.port", CONTROLLER_PORT, kraft_gate_of(dissect_port, kraft_handle, " by port"));
+    take_broker_port();
 }
 
 void
@@ -527,12 +450,10 @@ kraft_register_dissectors(void)
     dissector_add_uint_range_with_preference("tls.port", "9093", kraft_tls_handle);
     heur_dissector_add("tcp", heuristic_tcp, "KRaft over TCP", "kraft_tcp", proto_kraft, HEURISTIC_ENABLE);
     heur_dissector_add("tls", heuristic_tls, "KRaft over TLS", "kraft_tls", proto_kraft, HEURISTIC_ENABLE);
-    kafka_handle = find_dissector_add_dependency("kafka", proto_kraft);
     register_gates();
     kraft_register_tls();
     kraft_register_names();
     kraft_register_transport(proto_gate);
     kraft_offer_formats();
     register_init_routine(kraft_look_for_formats);
-    register_init_routine(forget_kafka_port);
 }

@@ -208,13 +208,6 @@ queue(int tap, const kraft_pdu *pdu, const void *data)
         tap_queue_packet(tap, pdu->pinfo, data);
 }
 
-/* Whether statistics of the plugin are open. */
-gboolean
-kraft_has_statistics(void)
-{
-    return have_tap_listener(kraft_tap) || have_tap_listener(told_tap);
-}
-
 /* Passes the facts from the PDU to the tables, if any is open. */
 static void
 tell(const kraft_pdu *pdu)

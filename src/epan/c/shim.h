@@ -149,7 +149,6 @@ guint32 kraft_first_of_frame(guint32 frame);
 gboolean kraft_had_frame(guint32 frame);
 gboolean kraft_opens_connection(const kraft_segment *segment);
 gboolean kraft_is_server(guint32 address, guint16 port);
-gboolean kraft_outgrows_kafka(const kraft_segment *segment);
 gboolean kraft_is_ours(const kraft_pdu *next, const kraft_segment *segment);
 gboolean kraft_speaks_plain(guint32 connection);
 void kraft_client_speaks(const kraft_pdu *next);

@@ -20,8 +20,6 @@ typedef struct {
     guint *widths;               /* of the columns, when printed */
     gboolean is_printed;         /* by tshark, which does not align columns itself */
     guint *made;                 /* by section: rows that exist; Wireshark may show fewer */
-    char *note;                  /* see show_note(); NULL if there is none */
-    guint note_at;               /* its place among the sections */
     const kraft_table *table;
 } shown_table;
 
@@ -38,17 +36,17 @@ shown_of(const stat_tap_table_ui *ui)
     return NULL;
 }
 
-/* The number of sections that exist, without the note. */
+/* The number of sections that exist. */
 static guint
 section_count(const shown_table *shown)
 {
-    return shown->ui.tables && shown->ui.tables->len > 0 ? shown->ui.tables->len - (shown->note != NULL) : 0;
+    return shown->ui.tables ? shown->ui.tables->len : 0;
 }
 
 static stat_tap_table *
 section_of(const shown_table *shown, guint32 section)
 {
-    return g_array_index(shown->ui.tables, stat_tap_table *, section + (shown->note && section >= shown->note_at));
+    return g_array_index(shown->ui.tables, stat_tap_table *, section);
 }
 
 /* The maximum width of a printed column. Longer texts are not aligned. The last column has no width. */
@@ -98,43 +96,14 @@ add_section(shown_table *shown, guint32 section)
         stat_tap_init_table(shown->table->sections[section], (int)shown->table->column_count, 0, NULL));
 }
 
-/*
- * A window says what is missing: packets on port 9092 that Wireshark's own Kafka dissector got. tshark's tables have them. The text is the
- * title of a section without rows, because a title may be as wide as the window. Wireshark sorts the titles, and this one comes first.
- */
-static void
-show_note(shown_table *shown)
-{
-    const guint32 left = kraft_packets_left();
-    char *old = shown->note;
-
-    if (shown->is_printed || (left == 0 && !old))
-        return;
-    shown->note = left == 0
-        ? g_strdup("All packets on port 9092 are included")
-        : g_strdup_printf("%u packets on port 9092 were left to Wireshark's own Kafka dissector. To include them, add 9092 to the TCP "
-            "ports of KRaft (Preferences)", left);
-    if (old) {
-        g_array_index(shown->ui.tables, stat_tap_table *, shown->note_at)->title = shown->note;
-        g_free(old);
-        return;
-    }
-    shown->note_at = shown->ui.tables ? shown->ui.tables->len : 0;
-    stat_tap_add_table(&shown->ui, stat_tap_init_table(shown->note, (int)shown->table->column_count, 0, NULL));
-}
-
 /* The other sections are added with their first row, so that empty ones are not shown. */
 static void
 init_table(stat_tap_table_ui *ui)
 {
     shown_table *shown = shown_of(ui);
 
-    if (section_count(shown) == 0) {
-        /* Wireshark has freed the sections of the last window. */
-        g_clear_pointer(&shown->note, g_free);
-        show_note(shown);
+    if (section_count(shown) == 0)
         add_section(shown, 0);
-    }
     kraft_table_reset((guint32)(shown - tables));
 }
 
@@ -180,8 +149,6 @@ kraft_clear_table(guint32 table)
             empty_row(shown, section, row);
         section->num_elements = 0;
     }
-    if (section_count(shown) > 0)
-        show_note(shown);
 }
 
 static void
