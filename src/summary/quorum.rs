@@ -283,7 +283,7 @@ fn replica([id, end]: [u16; 2], replica: &View, out: &mut String) {
     let _ = write!(out, "{id}, log end {end}");
 }
 
-/// See [`replica`].
+/// See `replica`.
 pub fn voter_state(voter: &View, out: &mut String) {
     const ID: u16 =
         DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentVoters.CurrentVoter.ReplicaId");
@@ -292,7 +292,7 @@ pub fn voter_state(voter: &View, out: &mut String) {
     replica([ID, LOG], voter, out);
 }
 
-/// See [`replica`].
+/// See `replica`.
 pub fn observer_state(observer: &View, out: &mut String) {
     const ID: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.ReplicaId");
     const LOG: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.LogEndOffset");

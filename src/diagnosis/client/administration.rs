@@ -51,7 +51,7 @@ const CHANGES: [(i16, &str, &str); 23] = [
     (UNREGISTER_CONTROLLER_REQUEST.key, "unregister a controller", ""),
 ];
 
-/// The responses to [`CHANGES`].
+/// The responses to `CHANGES`.
 pub const RESPONSES: [u16; CHANGES.len()] = {
     let (mut all, mut i) = ([0; CHANGES.len()], 0);
     while i < all.len() {
