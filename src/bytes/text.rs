@@ -18,16 +18,23 @@ pub const fn same(a: &[u8], b: &[u8]) -> bool {
     true
 }
 
-/// Writes text from the wire for people. Invalid UTF-8 becomes U+FFFD. Control characters become their visible pictures (U+2400
-/// and following), because a terminal would execute them.
+/// Writes text from the wire for people. Control characters become their visible pictures (U+2400 and following), because a
+/// terminal would execute them. Invalid UTF-8, and characters that break a line or change its direction, become U+FFFD.
 pub fn write_text(bytes: &[u8], out: &mut String) {
-    // In UTF-8, every control character is one of these bytes or starts with 0xc2. Without branches, many are tested at once.
-    let is_plain =
-        |text: &&str| !text.bytes().fold(false, |any, byte| any | (byte < 0x20) | (byte == 0x7f) | (byte == 0xc2));
-    match std::str::from_utf8(bytes).ok().filter(is_plain) {
+    match std::str::from_utf8(bytes).ok().filter(|text| is_printable_ascii(text)) {
         Some(text) => out.push_str(text),
         None => write_odd_text(bytes, out),
     }
+}
+
+/// Whether [`write_text`] leaves a text as it is.
+pub fn is_harmless(text: &str) -> bool {
+    is_printable_ascii(text) || text.chars().all(|c| visible(c) == c)
+}
+
+fn is_printable_ascii(text: &str) -> bool {
+    // Without branches, many bytes are tested at once.
+    text.bytes().fold(true, |all, byte| all & (b' '..=b'~').contains(&byte))
 }
 
 /// Whether bytes can be the name of a client. In a damaged request, it may reach into the bytes behind it, and these may be secret.
@@ -43,11 +50,7 @@ pub fn beginning(text: &[u8], most: usize) -> &[u8] {
 
 fn write_odd_text(bytes: &[u8], out: &mut String) {
     for chunk in bytes.utf8_chunks() {
-        if chunk.valid().contains(char::is_control) {
-            out.extend(chunk.valid().chars().map(visible_control));
-        } else {
-            out.push_str(chunk.valid());
-        }
+        out.extend(chunk.valid().chars().map(visible));
         if !chunk.invalid().is_empty() {
             out.push(char::REPLACEMENT_CHARACTER);
         }
@@ -59,12 +62,21 @@ pub fn write_number(number: impl itoa::Integer, out: &mut String) {
     out.push_str(itoa::Buffer::new().format(number));
 }
 
-/// The visible replacement of a control character; other characters are unchanged.
-fn visible_control(c: char) -> char {
+/// The visible replacement of a character that controls how text is shown; other characters are unchanged.
+fn visible(c: char) -> char {
     match c {
         '\0'..='\x1f' => char::from_u32(0x2400 + u32::from(c)).unwrap_or(char::REPLACEMENT_CHARACTER),
         '\x7f' => '\u{2421}',
-        c if c.is_control() => char::REPLACEMENT_CHARACTER,
+        // The second set of control characters, and the separators of lines and paragraphs.
+        '\u{80}'..='\u{9f}' | '\u{2028}' | '\u{2029}' => char::REPLACEMENT_CHARACTER,
+        // Marks, overrides and isolates for the direction of text.
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{206f}' => {
+            char::REPLACEMENT_CHARACTER
+        }
+        // Invisible, so that two names would look the same. The joiners U+200C and U+200D stay: languages and emojis need them.
+        '\u{200b}' | '\u{2060}'..='\u{2064}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}' => {
+            char::REPLACEMENT_CHARACTER
+        }
         c => c,
     }
 }
@@ -111,6 +123,14 @@ mod tests {
         let mut out = String::new();
         write_text(b"a\x1b[31m\n\xff\xc2\x9b\x7f\xc3\xa9", &mut out);
         assert_eq!(out, "a\u{241b}[31m\u{240a}\u{fffd}\u{fffd}\u{2421}\u{e9}");
+    }
+
+    #[test]
+    fn text_cannot_break_or_reverse_a_line() {
+        let mut out = String::new();
+        write_text("a\u{2028}b\u{202e}c\u{2067}d\u{61c} grün 注文 سلام".as_bytes(), &mut out);
+        assert_eq!(out, "a\u{fffd}b\u{fffd}c\u{fffd}d\u{fffd} grün 注文 سلام");
+        assert!(is_harmless(&out) && !is_harmless("a\u{2029}"));
     }
 
     #[test]

@@ -165,7 +165,7 @@ impl Display for Named<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bytes = self.1.bytes(self.0);
         match std::str::from_utf8(&bytes) {
-            Ok(text) if !text.contains(char::is_control) => f.write_str(text),
+            Ok(text) if text::is_harmless(text) => f.write_str(text),
             _ => {
                 let mut out = String::new();
                 text::write_text(&bytes, &mut out);

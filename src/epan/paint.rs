@@ -612,7 +612,10 @@ impl<'p> Painter<'p> {
                 Value::Int(n) => self.number(field, hf, start, length, n),
                 Value::Bool(byte) => sys::proto_tree_add_boolean(tree, hf, tvb, start, length, byte.into()),
                 Value::Uuid => self.uuid(field, hf, at),
-                Value::Text { prefix } => self.string(hf, at, len, prefix),
+                Value::Text { prefix } => {
+                    set_text(payload(self.pdu, at, len, prefix), self.text);
+                    self.string(tree, hf, field.title(), Place { at, len })
+                }
                 Value::Bytes { prefix } => {
                     let is_empty = matches!(field.kind, Kind::Records) && len == u32::from(prefix);
                     self.bytes(hf, at, if is_empty { NO_BATCHES } else { len }, prefix)
@@ -702,23 +705,19 @@ impl<'p> Painter<'p> {
             Some(TokenClaims::Error(error)) => (TOLD_ERROR, error),
             None => return,
         };
-        self.text.clear();
-        text::write_text(said, self.text);
-        self.end_text();
+        set_text(said, self.text);
         // SAFETY: as the caller promises.
         unsafe { self.add_generated_text(id, item, self.registered.subtree(field), at) };
     }
 
     /// Adds the current text below an item. It is not a value in the message.
     unsafe fn add_generated_text(&mut self, id: FieldId, item: *mut sys::proto_item, subtree: c_int, at: u32) {
-        let Some(hf) = schema::field(id).and_then(|field| self.registered.hf(field)).filter(|hf| self.shows(*hf))
-        else {
-            return;
-        };
-        // SAFETY: as the caller promises; epan copies the text.
+        let Some(field) = schema::field(id) else { return };
+        let Some(hf) = self.registered.hf(field).filter(|hf| self.shows(*hf)) else { return };
+        // SAFETY: as the caller promises.
         unsafe {
             let tree = sys::proto_item_add_subtree(item, subtree);
-            generated(sys::proto_tree_add_string(tree, hf.id(), self.tvb, at as c_int, 0, self.text.as_ptr().cast()));
+            generated(self.string(tree, hf.id(), field.title(), Place { at, len: 0 }));
         }
     }
 
@@ -810,19 +809,35 @@ impl<'p> Painter<'p> {
         }
     }
 
-    unsafe fn string(&mut self, hf: c_int, at: u32, len: u32, prefix: u8) -> *mut sys::proto_item {
-        let bytes = payload(self.pdu, at, len, prefix);
-        self.text.clear();
-        match std::str::from_utf8(bytes) {
-            Ok(text) => self.text.push_str(text),
-            Err(_) => self.text.push_str(&String::from_utf8_lossy(bytes)),
-        }
+    /// Adds the current text, which is from the wire. Filters and exports get it as it is. The line of the item gets it escaped:
+    /// Wireshark itself lets some characters pass that break a line.
+    unsafe fn string(
+        &mut self,
+        tree: *mut sys::proto_tree,
+        hf: c_int,
+        title: &str,
+        Place { at, len }: Place,
+    ) -> *mut sys::proto_item {
+        let needs_label = self.visible && !text::is_harmless(self.text);
         self.end_text();
-        // SAFETY: as the caller promises.
+        // SAFETY: as the caller promises; epan copies the text.
         unsafe {
-            let text = self.text.as_ptr().cast();
-            sys::proto_tree_add_string(self.tree(), hf, self.tvb, at as c_int, len as c_int, text)
+            let added =
+                sys::proto_tree_add_string(tree, hf, self.tvb, at as c_int, len as c_int, self.text.as_ptr().cast());
+            if needs_label {
+                self.label_string(added, title);
+            }
+            added
         }
+    }
+
+    /// Sets the line of an item whose value is the current text. That must end with NUL, and stays as it is.
+    unsafe fn label_string(&mut self, item: *mut sys::proto_item, title: &str) {
+        let end = self.text.len();
+        append_label(title, self.text);
+        // SAFETY: as the caller promises.
+        unsafe { set_label_with_value(item, &self.text[end..], title.len() + ": ".len()) };
+        self.text.truncate(end);
     }
 
     /// Adds a UUID. Its value has the RFC 4122 form. Kafka's form is in the text, and in a separate field for filters.
@@ -861,25 +876,35 @@ impl<'p> Painter<'p> {
         below: *mut sys::proto_tree,
         at: u32,
     ) {
-        let known = self.memory.state.topics.name(id);
-        self.text.clear();
-        match known {
-            // The state shares the name, so it must be given back before epan is called.
-            Some((name, _)) => text::write_text(&self.memory.state.bytes(name), self.text),
-            None if id == METADATA_TOPIC_ID => text::write_text(METADATA_TOPIC, self.text),
-            None => return,
-        }
-        self.end_text();
         // SAFETY: as the caller promises.
         unsafe {
             if self.visible {
-                sys::proto_item_append_text(item, c" %s".as_ptr(), self.text.as_ptr());
+                self.text.clear();
+                if self.with_topic_name(id, text::write_text) {
+                    self.end_text();
+                    sys::proto_item_append_text(item, c" %s".as_ptr(), self.text.as_ptr());
+                }
+            }
+            if !self.with_topic_name(id, set_text) {
+                return;
             }
             self.add_generated_text(TOLD_TOPIC, below, self.registered.subtree(field), at);
+            let known = self.memory.state.topics.name(id);
             if let Some(seen) = known.and_then(|(_, seen)| self.memory.conversations.sighting(seen)) {
                 self.generated_number(below, self.registered.evidence, seen.frame);
             }
         }
+    }
+
+    /// Writes the name of a topic id to the current text. Returns false if it is unknown.
+    fn with_topic_name(&mut self, id: [u8; 16], write: fn(&[u8], &mut String)) -> bool {
+        match self.memory.state.topics.name(id) {
+            // The state shares the name, so it must be given back before epan is called.
+            Some((name, _)) => write(&self.memory.state.bytes(name), self.text),
+            None if id == METADATA_TOPIC_ID => write(METADATA_TOPIC, self.text),
+            None => return false,
+        }
+        true
     }
 
     /// Adds the item of the UUID itself.
@@ -1005,14 +1030,9 @@ impl<'p> Painter<'p> {
     unsafe fn named_client(&mut self, summary: &Summary) {
         let Some(request) = summary.request.filter(|_| self.shows(self.registered.client_id)) else { return };
         let Some(name) = self.memory.conversations.clients.name(self.packet.connection(), request) else { return };
-        self.text.clear();
-        self.text.push_str(&String::from_utf8_lossy(name));
-        self.end_text();
-        // SAFETY: as the caller promises; epan copies the text.
-        unsafe {
-            let (hf, text) = (self.registered.client_id.id(), self.text.as_ptr().cast());
-            generated(sys::proto_tree_add_string(self.root, hf, self.tvb, 0, 0, text));
-        }
+        set_text(name, self.text);
+        // SAFETY: as the caller promises.
+        unsafe { generated(self.string(self.root, self.registered.client_id.id(), "Client ID", Place::WHOLE)) };
     }
 
     /// Adds how far the reader of a partition is behind.
@@ -1038,6 +1058,27 @@ impl<'p> Painter<'p> {
         }
         self.text.push('\0');
     }
+}
+
+/// Replaces a text with one from the wire, as the value of a field.
+fn set_text(bytes: &[u8], text: &mut String) {
+    text.clear();
+    match std::str::from_utf8(bytes) {
+        Ok(valid) => text.push_str(valid),
+        Err(_) => text.push_str(&String::from_utf8_lossy(bytes)),
+    }
+}
+
+/// Appends `Title: value` to a value that ends with NUL. The value is escaped, and the label ends with NUL, too.
+fn append_label(title: &str, text: &mut String) {
+    // Wireshark shows no more of a label.
+    const MOST: usize = sys::ITEM_LABEL_LENGTH as usize;
+    let value = text::beginning(&text.as_bytes()[..text.len() - 1], MOST);
+    let (mut copy, len) = ([0; MOST], value.len());
+    copy[..len].copy_from_slice(value);
+    text.extend([title, ": "]);
+    text::write_text(&copy[..len], text);
+    text.push('\0');
 }
 
 /// The title of a field as a C string.

@@ -450,7 +450,10 @@ impl<'a> Parts<'a> {
             }
             Parts { host: Some(host), port: Some(port), node, .. } => endpoint::write_node(node, host, port, out),
             Parts { value: Some((field, value)), .. } => self.write_setting(field, value, out),
-            Parts { key: Some(key), removed: true, .. } => out.extend([&*String::from_utf8_lossy(key), " removed"]),
+            Parts { key: Some(key), removed: true, .. } => {
+                write_text(key, out);
+                out.push_str(" removed");
+            }
             Parts { entity: Some((kind, name)), matched, .. } => write_entity(kind, matched, name, out),
             Parts { partition: Some(partition), has_topic: false, .. } => {
                 write_partition(above, partition, out);

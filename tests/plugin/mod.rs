@@ -11,6 +11,7 @@ mod golden;
 mod kafka_port;
 mod large_cluster;
 mod leaks;
+mod odd_names;
 mod packaging;
 mod pages;
 mod scripts;

@@ -42,6 +42,12 @@ pub fn record(offset_delta: i32, value: &[u8]) -> Vec<u8> {
     [&varint(body.len() as i32)[..], &body].concat()
 }
 
+/// The first record of a batch, with a key.
+pub fn keyed(key: &[u8], value: &[u8]) -> Vec<u8> {
+    let body = [&[0, 0, 0][..], &varint(key.len() as i32), key, &varint(value.len() as i32), value, &[0]].concat();
+    [&varint(body.len() as i32)[..], &body].concat()
+}
+
 /// A signed varint.
 pub fn varint(value: i32) -> Vec<u8> {
     let mut folded = (value << 1 ^ value >> 31) as u32;

@@ -4,9 +4,8 @@
 use std::ffi::c_int;
 use std::ptr;
 
-use super::{Painter, generated, payload};
+use super::{Painter, generated, payload, set_text};
 use crate::bytes::tape::{Event, FieldId, Value};
-use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::dissect::Summary;
 use crate::epan::kafka::{Kafka, KafkaField, kafka};
 use crate::epan::register::Hf;
@@ -123,11 +122,11 @@ impl<'p> Painter<'p> {
                     }
                     if let Some(name) = name {
                         let item = self.text_of(name);
-                        generated(item);
-                        if self.visible && subject == Subject::Topic {
-                            // The title of the field is only "Name".
-                            sys::proto_item_set_text(item, c"Topic: %s".as_ptr(), self.text.as_ptr());
+                        if self.visible {
+                            // The title of the field for topics is only "Name".
+                            self.label_string(item, if subject == Subject::Topic { "Topic" } else { "Group ID" });
                         }
+                        generated(item);
                     }
                     self.hide_text(old);
                 }
@@ -138,15 +137,11 @@ impl<'p> Painter<'p> {
 
     /// Reads a text, or the name of a topic id. Returns false if the name is unknown.
     fn read_text(&mut self, at: u32, len: u32, value: Value) -> bool {
-        self.text.clear();
         let bytes = payload(self.pdu, at, len, value.prefix());
         match (value, bytes.first_chunk::<16>()) {
-            (Value::Uuid, Some(id)) => match self.memory.state.topics.name(*id) {
-                Some((name, _)) => self.text.push_str(&String::from_utf8_lossy(&self.memory.state.bytes(name))),
-                None if *id == METADATA_TOPIC_ID => self.text.push_str(&String::from_utf8_lossy(METADATA_TOPIC)),
-                None => return false,
-            },
-            _ => self.text.push_str(&String::from_utf8_lossy(bytes)),
+            (Value::Uuid, Some(id)) if self.with_topic_name(*id, set_text) => {}
+            (Value::Uuid, _) => return false,
+            _ => set_text(bytes, self.text),
         }
         self.end_text();
         true
