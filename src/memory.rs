@@ -11,6 +11,7 @@ use crate::conversation::recognize::Side;
 use crate::conversation::snapshots::Snapshots;
 use crate::conversation::tls;
 use crate::conversation::transport::{TcpEvent, TcpFrame, TcpTrouble, Transport};
+use crate::decode::echoes::Echoes;
 use crate::diagnosis::client;
 use crate::diagnosis::client::connections::ConnectionCase;
 use crate::diagnosis::finding::{Finding, Findings, FindingsOfPdu};
@@ -32,6 +33,8 @@ pub struct Memory {
     pub offsets: Offsets,
     /// Snapshots that are being fetched.
     pub snapshots: Snapshots,
+    /// Secrets that a server may repeat.
+    pub echoes: Echoes,
     /// Facts about clusters.
     pub state: State,
     /// Findings, in the order of the PDUs.

@@ -3,6 +3,7 @@
 pub mod certificate;
 pub mod compression;
 pub mod crc;
+pub mod echoes;
 pub mod message;
 mod nested;
 mod plan;

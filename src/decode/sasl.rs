@@ -24,6 +24,15 @@ pub fn token_claims(token: &[u8]) -> Option<TokenClaims<'_>> {
     })
 }
 
+/// The part of a client's token that nobody may see. The name of the user is not secret, and servers often repeat it.
+pub fn secret(token: &[u8]) -> &[u8] {
+    match (scram(token), plain(token)) {
+        (Some(TokenClaims::User(_)), _) => &[],
+        (_, Some(_)) => token.rsplit(|byte| *byte == 0).next().unwrap_or(token),
+        _ => bearer(token).unwrap_or(token),
+    }
+}
+
 /// Text without control characters.
 fn is_name(name: &[u8]) -> bool {
     (1..=MAX_NAME).contains(&name.len()) && std::str::from_utf8(name).is_ok_and(|name| !name.contains(char::is_control))
@@ -51,11 +60,15 @@ fn scram(token: &[u8]) -> Option<TokenClaims<'_>> {
     parts.next()?.strip_prefix(b"r=").map(|_| TokenClaims::User(user))
 }
 
+/// The access token in a token of OAUTHBEARER.
+fn bearer(token: &[u8]) -> Option<&[u8]> {
+    token.split(|byte| *byte == 1).find_map(|field| field.strip_prefix(b"auth=Bearer "))
+}
+
 /// When a token of OAUTHBEARER expires, in seconds since the epoch (RFC 7628 and RFC 7519). Nothing else of it is read.
 pub fn expires_s(token: &[u8]) -> Option<i64> {
     const MAX_TOKEN: usize = 64 * 1024;
-    let mut fields = token.get(..MAX_TOKEN).unwrap_or(token).split(|byte| *byte == 1);
-    let bearer = fields.find_map(|field| field.strip_prefix(b"auth=Bearer "))?;
+    let bearer = bearer(token.get(..MAX_TOKEN).unwrap_or(token))?;
     let claims = BASE64URL_NOPAD.decode(bearer.split(|byte| *byte == b'.').nth(1)?).ok()?;
     let expires = number(&claims, b"exp")?;
     expires.is_finite().then_some(expires as i64)

@@ -7,6 +7,7 @@ use crate::bytes::reader::Reader;
 use crate::bytes::tape::{Tape, Value, View};
 use crate::conversation::framing::foreign;
 use crate::conversation::pairing::PduKind;
+use crate::decode::echoes::Echoes;
 use crate::decode::message::{ChunkBeginning, Context, Stopped, decode, decode_in, undecoded};
 use crate::memory::Memory;
 use crate::schema::messages::{FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
@@ -31,6 +32,27 @@ pub fn read(summary: &mut Summary, pdu: &Pdu, look: Pass, memory: &mut Memory, t
     if !matches!(tape.stop(), Some(stop) if matches!(stop.why, StopReason::NotCaptured { .. })) {
         // The rest is undecoded: an unknown body, extra bytes after the message, or bytes after a fault.
         undecoded(&mut reader, tape, secret);
+    }
+    if summary.api.and_then(|(key, _)| schema::api(key)).is_some_and(|api| api.request.secret) {
+        hide_echoes(summary, pdu, look, &mut memory.echoes, tape);
+    }
+}
+
+/// Remembers the secrets of a request, or hides them in its response.
+#[inline(never)]
+fn hide_echoes(summary: &Summary, pdu: &Pdu, look: Pass, echoes: &mut Echoes, tape: &mut Tape) {
+    let Some(id) = summary.id else { return };
+    match (summary.request, look) {
+        (Some(request), _) => {
+            if look == Pass::First {
+                echoes.search(request, id, tape, pdu.captured);
+            }
+            echoes.hide(id, tape);
+        }
+        (None, Pass::First) => {
+            echoes.remember(id, tape, pdu.captured, pdu.captured.len() >= pdu.length as usize, summary.token());
+        }
+        (None, Pass::Again(_)) => {}
     }
 }
 

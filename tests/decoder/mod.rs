@@ -4,6 +4,7 @@ mod broker_logs;
 mod capture_reader;
 mod captures;
 mod cost;
+mod echoes;
 mod facts;
 mod filter_names;
 pub mod findings;

@@ -63,6 +63,26 @@ fn wireshark_shows_and_exports_no_secret() {
     }
 }
 
+#[test]
+fn wireshark_shows_no_password_that_a_server_repeats() {
+    let mut writer = CaptureWriter::new();
+    for (port, value) in [(51_515, PASSWORD), (51_516, SIZE)] {
+        let mut connection = writer.open(port, 9093);
+        writer.send(&mut connection, End::Client, &alter_configs(0));
+        let text = format!("Policy refuses the request for configuration {value}");
+        // Correlation id, throttle time, one resource with error 44, its text, broker 3.
+        let head = [0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 44, 0, text.len() as u8];
+        let response = [&head[..], text.as_bytes(), &[4, 0, 1, b'3']].concat();
+        writer.send(&mut connection, End::Server, &[&(response.len() as u32).to_be_bytes()[..], &response].concat());
+    }
+    let file = tshark().write("echoes.pcap", &writer.finish());
+    let story = ["-q", "-z", "kraft,story", "-z", "expert"];
+    for output in [&[][..], &["-V"], &["-2", "-V"], &["-T", "fields", "-e", "kraft.response.error_message"], &story] {
+        let text = tshark().run(&[&["-r", &file], output].concat());
+        assert!(text.contains(SIZE) && !text.contains(PASSWORD), "{output:?}: {text}");
+    }
+}
+
 /// All cases, each on a connection of its own.
 fn capture() -> Vec<u8> {
     let mut writer = CaptureWriter::new();

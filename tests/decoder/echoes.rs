@@ -1,0 +1,128 @@
+//! A text of a server is hidden if it repeats a secret of the request, and only then.
+
+use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
+use kafka_protocol::messages::{
+    EnvelopeRequest, EnvelopeResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    SaslAuthenticateRequest, SaslAuthenticateResponse,
+};
+use kraft::bytes::tape::{Event, Value};
+
+use crate::support::talk::{HOST_1, Line, Talk};
+
+const JAAS: &str =
+    r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="hunter2";"#;
+
+fn change(password: &str) -> IncrementalAlterConfigsRequest {
+    let config =
+        AlterableConfig::default().with_name("ssl.key.password".into()).with_value(Some(password.to_owned().into()));
+    IncrementalAlterConfigsRequest::default()
+        .with_resources(vec![AlterConfigsResource::default().with_configs(vec![config])])
+}
+
+fn refusal(text: &str) -> IncrementalAlterConfigsResponse {
+    let response =
+        AlterConfigsResourceResponse::default().with_error_code(40).with_error_message(Some(text.to_owned().into()));
+    IncrementalAlterConfigsResponse::default().with_responses(vec![response])
+}
+
+fn connected() -> (Talk, Line) {
+    let mut talk = Talk::new();
+    let line = talk.connect(HOST_1);
+    (talk, line)
+}
+
+/// Whether a value of the last message shows the text. A later look must show the same.
+fn shows(talk: &mut Talk, text: &str) -> bool {
+    let again = talk.look_again(talk.said.len() - 1);
+    let said = talk.last();
+    assert_eq!(again.events(), said.tape.events());
+    assert!(said.bytes.windows(text.len()).any(|part| part == text.as_bytes()), "the server did not say {text}");
+    again.events().iter().any(|event| match *event {
+        Event::Leaf { at, len, value: Value::Text { .. } | Value::Bytes { .. }, .. } => {
+            String::from_utf8_lossy(&said.bytes[at as usize..(at + len) as usize]).contains(text)
+        }
+        _ => false,
+    })
+}
+
+#[test]
+fn an_error_is_hidden_only_if_it_repeats_a_config() {
+    for (secret, text, is_shown) in [
+        ("hunter2", "Cannot apply {ssl.key.password=hunter2}", false),
+        ("hunter2", "Cannot apply key%3Dhunter2", false),
+        ("hunter2", "Invalid value [hidden] for configuration ssl.key.password", true),
+        ("pass", "Invalid value pass", false),
+        ("pass", "The password is too short", true),
+        ("a b c d e f g h", "Invalid value a b c d e f g h", false),
+        ("a-very-long-password-indeed", "Invalid value a-very-long-pa...", false),
+        (JAAS, "Value not specified for key 'hunter2'", false),
+        (JAAS, "org.apache.kafka.common.KafkaException: a username and a password are required", true),
+        ("", "The password is empty", true),
+    ] {
+        let (mut talk, line) = connected();
+        talk.ask(line, 1, &change(secret));
+        talk.answer(line, &refusal(text));
+        assert_eq!(shows(&mut talk, text), is_shown, "{text}");
+    }
+}
+
+#[test]
+fn a_refused_login_may_name_the_user_but_not_the_password() {
+    for (token, text, is_shown) in [
+        ("\0alice\0hunter2", "Wrong password hunter2", false),
+        ("\0alice\0hunter2", "Unknown user alice", true),
+        ("n,,n=alice,r=fyko", "Unknown user alice", true),
+        ("n,,\x01auth=Bearer e30.e30.sig\x01\x01", "Cannot parse e30.e30.sig", false),
+        ("n,,\x01auth=Bearer e30.e30.sig\x01\x01", "The Bearer token has expired", true),
+    ] {
+        let (mut talk, line) = connected();
+        talk.ask(line, 2, &SaslAuthenticateRequest::default().with_auth_bytes(token.into()));
+        talk.answer(
+            line,
+            &SaslAuthenticateResponse::default().with_error_code(58).with_error_message(Some(text.into())),
+        );
+        assert_eq!(shows(&mut talk, text), is_shown, "{text}");
+    }
+}
+
+#[test]
+fn an_error_inside_an_envelope_is_hidden_too() {
+    for (text, is_shown) in [("Invalid value hunter2", false), ("Invalid value", true)] {
+        let (mut talk, line) = connected();
+        talk.ask(line, 1, &change("hunter2"));
+        talk.answer(line, &refusal(text));
+        let [request, response] = [0, 1].map(|index| talk.said[index].bytes[4..].to_vec());
+        talk.ask(line, 0, &EnvelopeRequest::default().with_request_data(request.into()));
+        talk.answer(line, &EnvelopeResponse::default().with_response_data(Some(response.into())));
+        assert_eq!(shows(&mut talk, text), is_shown, "{text}");
+    }
+}
+
+#[test]
+fn an_error_in_a_version_that_nobody_knows_is_hidden_too() {
+    let (mut talk, line) = connected();
+    talk.ask_with(line, 1, &change("hunter2"), |bytes| [&bytes[..6], &[0, 99], &bytes[8..]].concat());
+    talk.answer(line, &refusal("Invalid value hunter2"));
+    assert!(!shows(&mut talk, "hunter2"));
+}
+
+#[test]
+fn an_error_is_hidden_if_the_secret_was_not_captured() {
+    let (mut talk, line) = connected();
+    talk.ask_cut(line, 1, &change("hunter2"), |bytes| &bytes[..bytes.len() - 9]);
+    talk.answer(line, &refusal("Invalid value hunter2"));
+    assert!(!shows(&mut talk, "hunter2"));
+}
+
+#[test]
+fn an_error_is_hidden_if_its_secret_had_to_make_room() {
+    let (mut talk, first) = connected();
+    talk.ask(first, 1, &change("hunter2"));
+    let other = talk.connect(HOST_1);
+    (0..100).for_each(|_| talk.ask(other, 1, &change(&"x".repeat(30_000))));
+    talk.answer(first, &refusal("Invalid value"));
+    assert!(!shows(&mut talk, "Invalid value"));
+    talk.answer(other, &refusal("Invalid value"));
+    assert!(shows(&mut talk, "Invalid value"), "the newest secret is still known");
+}
