@@ -5,7 +5,7 @@
 //! balanced and contains everything before the fault.
 
 use super::plan::{Length, Read, Step, plan};
-use super::secrets;
+use super::{connect, secrets};
 use crate::bytes::fault::{Fault, Part, StopReason};
 use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
 pub use crate::bytes::tape::MAX_EVENTS;
@@ -617,7 +617,7 @@ impl Walk<'_, '_> {
         self.tape.stopped(at, why);
         if let StopReason::Fault(fault) = why {
             self.tape.note(id, at, self.reader.left(), fault);
-            undecoded(&mut self.reader, self.tape, self.context.secret);
+            undecoded(&mut self.reader, self.tape, self.context.secret, self.context.records);
         }
         Err(Stopped)
     }
@@ -634,10 +634,12 @@ fn is_ascii(text: &[u8]) -> bool {
     }
 }
 
-/// Shows the remaining captured bytes undecoded, or only their number if they may be secret.
-pub fn undecoded(reader: &mut Reader, tape: &mut Tape, may_be_secret: bool) {
-    let (at, captured) = (reader.pos(), reader.captured_left());
+/// Shows the remaining captured bytes undecoded, or only their number if they may be secret. They may be records, so they are searched
+/// for secrets if somebody looks at records.
+pub fn undecoded(reader: &mut Reader, tape: &mut Tape, may_be_secret: bool, records: fn() -> Wanted) {
+    let (at, captured, rest) = (reader.pos(), reader.captured_left(), reader.rest());
     if captured > 0 && reader.bytes(u64::from(captured)).is_ok() {
+        let may_be_secret = may_be_secret || records() == Wanted::All && connect::may_be_in(rest);
         tape.leaf(header::UNDECODED, at, captured, Value::raw(0, may_be_secret));
     }
     if reader.left() > 0 {

@@ -2,6 +2,7 @@
 
 pub mod certificate;
 pub mod compression;
+mod connect;
 pub mod crc;
 pub mod echoes;
 pub mod message;

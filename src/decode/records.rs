@@ -9,9 +9,9 @@
 //! `MetadataRecordSerde` (`AbstractApiMessageSerde`).
 
 use super::compression::{Codec, Limit, Outcome, decompress};
-use super::crc;
 use super::message::{ChunkBeginning, Context, Walk, Wanted, decode_in};
 use super::nested::is_sound;
+use super::{connect, crc};
 use crate::bytes::fault::{Fault, Part, StopReason};
 use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
 use crate::bytes::tape::{Event, FieldId, Tape, Value};
@@ -112,6 +112,8 @@ pub const RECORD_HEADER_VALUE: FieldId = HEADER_VALUE;
 pub const SET_KEY: FieldId = KEY_OF_SET;
 /// The value of a message of magic 0 or 1.
 pub const SET_VALUE: FieldId = VALUE_OF_SET;
+/// Records that could not be decompressed.
+pub(super) const COMPRESSED_RECORDS: FieldId = COMPRESSED;
 /// A metadata record.
 pub const METADATA_RECORD: FieldId = METADATA;
 /// The epoch of the leader that wrote the batch.
@@ -181,7 +183,7 @@ impl Walk<'_, '_> {
             Wanted::Metadata if !self.of_metadata => return false,
             Wanted::Metadata | Wanted::Faults | Wanted::All => {}
         }
-        let inside = self.reader.part(len);
+        let (inside, start) = (self.reader.part(len), self.tape.len());
         let mark = self.tape.open(id, at, prefix, 0);
         // Without information about the chunk, assume that the start of the first batch is missing.
         let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
@@ -200,6 +202,10 @@ impl Walk<'_, '_> {
         }
         let end = batches.reader.pos();
         self.tape.close(mark, end);
+        // Otherwise, nobody sees keys and values, or they are hidden anyway.
+        if wanted == Wanted::All && !self.of_metadata {
+            connect::hide(self.tape, start, self.reader.captured());
+        }
         // Cannot fail, because all bytes were captured.
         let _ = self.reader.bytes(u64::from(len));
         true

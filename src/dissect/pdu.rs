@@ -35,7 +35,7 @@ pub struct Pdu<'a> {
     pub is_local: bool,
     /// On the first look: whether framing is lost, so that the bytes cannot be assigned to a message.
     pub stray: bool,
-    /// Returns which records are needed. It is called only for PDUs with records.
+    /// Returns which records are needed. It is called only for PDUs with records or undecoded bytes.
     pub records: fn() -> Wanted,
 }
 

@@ -31,7 +31,7 @@ pub fn read(summary: &mut Summary, pdu: &Pdu, look: Pass, memory: &mut Memory, t
     }
     if !matches!(tape.stop(), Some(stop) if matches!(stop.why, StopReason::NotCaptured { .. })) {
         // The rest is undecoded: an unknown body, extra bytes after the message, or bytes after a fault.
-        undecoded(&mut reader, tape, secret);
+        undecoded(&mut reader, tape, secret, pdu.records);
     }
     if summary.api.and_then(|(key, _)| schema::api(key)).is_some_and(|api| api.request.secret) {
         hide_echoes(summary, pdu, look, &mut memory.echoes, tape);

@@ -113,7 +113,7 @@ static PRINTED: LazyLock<Vec<c_int>> = LazyLock::new(|| {
 pub struct Registered {
     /// The fields, in the order of [`FILTERS`].
     filters: &'static [sys::hf_register_info],
-    /// Those of them that only occur in records.
+    /// Those of them that need decoded records.
     of_records: Vec<Hf>,
     /// For each field in [`FIELDS`], where epan stores whether its filter is needed. Fields that can contain another message
     /// always count as needed.
@@ -481,12 +481,13 @@ fn holds_message(field: &Field) -> bool {
     !is_plain || matches!(field.kind, Kind::Records)
 }
 
-/// The indexes of the filters that occur in records.
+/// The indexes of the filters that occur in records, and of those for all their bytes: only decoding tells whether these are secret.
 fn of_records() -> impl Iterator<Item = usize> {
     let structures = MESSAGES
         .iter()
         .filter(|message| header::is_of_records(message.id) || METADATA_RECORDS.contains(&Some(message)));
-    structures.flat_map(|message| message.fields()).filter_map(|field| field.filter.map(usize::from))
+    let bytes = FIELDS.iter().filter(|field| matches!(field.kind, Kind::Records));
+    structures.flat_map(|message| message.fields()).chain(bytes).filter_map(|field| field.filter.map(usize::from))
 }
 
 /// The registration data of a field. The texts must never be freed.

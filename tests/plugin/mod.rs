@@ -1,6 +1,7 @@
 //! Tests of the plugin in a real tshark.
 
 mod bounds;
+mod connect;
 mod cost;
 mod cut_packets;
 mod damaged_batches;
