@@ -70,36 +70,8 @@ pub fn expires_s(token: &[u8]) -> Option<i64> {
     const MAX_TOKEN: usize = 64 * 1024;
     let bearer = bearer(token.get(..MAX_TOKEN).unwrap_or(token))?;
     let claims = BASE64URL_NOPAD.decode(bearer.split(|byte| *byte == b'.').nth(1)?).ok()?;
-    let expires = number(&claims, b"exp")?;
-    expires.is_finite().then_some(expires as i64)
-}
-
-/// The number with this name in a JSON object, but not in the objects inside it.
-fn number(json: &[u8], name: &[u8]) -> Option<f64> {
-    let (mut depth, mut rest) = (0_i32, json);
-    while let Some((byte, after)) = rest.split_first() {
-        rest = after;
-        match byte {
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            b'"' => {
-                let mut is_escaped = false;
-                let end = rest.iter().position(|byte| {
-                    let ends = *byte == b'"' && !is_escaped;
-                    is_escaped = *byte == b'\\' && !is_escaped;
-                    ends
-                })?;
-                let text = &rest[..end];
-                rest = rest[end + 1..].trim_ascii_start();
-                if let Some(value) = rest.strip_prefix(b":").filter(|_| depth == 1 && text == name) {
-                    let value = value.split(|byte| b",}".contains(byte)).next()?;
-                    return std::str::from_utf8(value).ok()?.trim().parse().ok();
-                }
-            }
-            _ => {}
-        }
-    }
-    None
+    let claims: serde_json::Value = serde_json::from_slice(&claims).ok()?;
+    Some(claims.get("exp")?.as_f64()? as i64)
 }
 
 #[cfg(test)]
