@@ -1,7 +1,7 @@
 //! Filter names must not change, because people use them in scripts, buttons and coloring rules. `src/schema/filter_names.txt`
 //! contains every name with its type. The test fails if a name is gone or has another type.
 //!
-//! `KRAFT_BLESS=1 cargo test filter_names` adds new names. It never removes any.
+//! `UPDATE_EXPECT=1 cargo test filter_names` adds new names. It never removes any.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -12,7 +12,7 @@ use kraft::schema::{Class, FILTERS};
 
 #[test]
 fn every_name_keeps_its_type() {
-    let (promised, is_bless) = (promised(), env::var_os("KRAFT_BLESS").is_some());
+    let (promised, is_bless) = (promised(), env::var_os("UPDATE_EXPECT").is_some());
     let now = names();
     for (name, class) in &promised {
         match now.get(name) {
@@ -26,7 +26,7 @@ fn every_name_keeps_its_type() {
         let lines: String = now.iter().map(|(name, class)| format!("{name}\t{class}\n")).collect();
         return fs::write(file(), lines).expect("the list can be written");
     }
-    assert!(new.is_empty(), "new names, to be added with KRAFT_BLESS=1 once they are right: {new:?}");
+    assert!(new.is_empty(), "new names, to be added with UPDATE_EXPECT=1 once they are right: {new:?}");
 }
 
 /// The names that were promised, and their types.

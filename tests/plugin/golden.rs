@@ -3,16 +3,16 @@
 //! - `captures/*/NAME.txt`: the findings and tables of a capture, of some also the packet list
 //! - `tests/trees/*.txt`: the protocol tree of a message of each kind, and of a record of each type
 //!
-//! `KRAFT_BLESS=1 cargo test golden` writes them anew. Review the changes before you commit them.
+//! `UPDATE_EXPECT=1 cargo test golden` writes them anew. Review the changes before you commit them.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use expect_test::expect_file;
 use kraft::tables::ALL;
 
 use crate::support::corpus::{all_captures, in_parallel, name};
-use crate::support::golden::difference;
 use crate::support::printed::{table, totals};
 use crate::support::tshark::tshark;
 
@@ -36,10 +36,10 @@ const OVERLAPPING: &str = "tcp-overlap.pcap";
 #[test]
 fn captures_have_their_golden_findings_and_tables() {
     let captures: Vec<PathBuf> = all_captures().into_iter().filter(|capture| name(capture) != OVERLAPPING).collect();
-    let wrong = in_parallel(&captures, |capture| {
-        difference(&capture.with_extension("txt"), &[findings(capture), tables(capture), packet_list(capture)].concat())
+    in_parallel(&captures, |capture| {
+        let text = [findings(capture), tables(capture), packet_list(capture)].concat();
+        expect_file![capture.with_extension("txt")].assert_eq(&text);
     });
-    assert!(wrong.concat().is_empty(), "\n{}", wrong.concat());
 }
 
 /// What `-z expert` prints, with a line for each finding.
@@ -90,9 +90,9 @@ fn messages_and_records_have_their_golden_trees() {
         printed_trees(capture).iter().for_each(|tree| trees.add_message(tree));
     }
     printed_trees("log-4.4.pcap").iter().for_each(|tree| trees.add_records(tree));
-    let wrong: String =
-        trees.0.iter().map(|(name, (_, _, tree))| difference(&folder.join(format!("{name}.txt")), tree)).collect();
-    assert!(wrong.is_empty(), "\n{wrong}");
+    for (name, (_, _, tree)) in &trees.0 {
+        expect_file![folder.join(format!("{name}.txt"))].assert_eq(tree);
+    }
     assert_eq!(fs::read_dir(folder).expect("golden trees").count(), trees.0.len(), "a golden tree has no message");
 }
 

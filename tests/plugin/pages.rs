@@ -1,7 +1,7 @@
 //! Tests the README and the pages in `docs`: the output of every command, every generated table, links and pictures. Also tests
 //! the Wireshark profile.
 //!
-//! `KRAFT_BLESS=1 cargo test pages` updates outputs and tables. Review the changes before you commit them.
+//! `UPDATE_EXPECT=1 cargo test pages` updates outputs and tables. Review the changes before you commit them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -32,7 +32,7 @@ const PICTURE: u64 = 150_000;
 
 #[test]
 fn the_pages_show_real_output() {
-    let is_bless = env::var_os("KRAFT_BLESS").is_some();
+    let is_bless = env::var_os("UPDATE_EXPECT").is_some();
     assert!(!is_bless || env::var_os("CI").is_none(), "texts are blessed by people, not by CI");
     let (mut wrong, mut compared) = (String::new(), 0);
     for path in pages() {

@@ -1,20 +1,20 @@
 //! Tests the statistics of a real tshark (`-z kraft,tree`, `-z kraft,srt`). Some recordings have golden tables. For every
 //! capture, the numbers are compared with the protocol tree.
 //!
-//! `KRAFT_BLESS=1 cargo test golden` updates the golden tables. Review the changes before you commit them.
+//! `UPDATE_EXPECT=1 cargo test golden` updates the golden tables. Review the changes before you commit them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use expect_test::expect_file;
 use kraft::bytes::fault;
 use kraft::diagnosis::transport;
 use kraft::schema;
 use kraft::schema::values::{Names, is_ordinary};
 
 use crate::support::corpus::{all_captures, captures, in_parallel, name};
-use crate::support::golden::difference;
 use crate::support::pdml::Item;
 use crate::support::printed::{printed, totals};
 use crate::support::tshark::tshark;
@@ -40,8 +40,7 @@ fn recordings_give_their_golden_tables() {
     for recording in GOLDEN {
         let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plugin/statistics").join(recording);
         let text = indented(&tree(&totals(&capture(recording)).statistics));
-        let difference = difference(&golden.with_extension("txt"), &text);
-        assert!(difference.is_empty(), "\n{difference}");
+        expect_file![golden.with_extension("txt")].assert_eq(&text);
     }
 }
 

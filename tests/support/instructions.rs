@@ -2,7 +2,7 @@
 //!
 //! Times are unreliable on a busy machine. The numbers of the plugin are those of a release build, those of the decoder alone of a test
 //! build. A test fails if a message needs 20 % more instructions than before.
-//! `KRAFT_BLESS=1 cargo test cost` updates the numbers. Review the changes before you commit them. Each compiler and Wireshark
+//! `UPDATE_EXPECT=1 cargo test cost` updates the numbers. Review the changes before you commit them. Each compiler and Wireshark
 //! version has its own numbers.
 
 use std::collections::BTreeMap;
@@ -19,14 +19,14 @@ const TOLERANCE: f64 = 1.2;
 const COUNTS: &str = "tests/instructions.txt";
 const ABOUT: &str = "\
 # Instructions per message, as the tests named `cost` count them: where, what, how many.
-# KRAFT_BLESS=1 cargo test cost updates them. Lines of other compilers and other versions of Wireshark stay.
+# UPDATE_EXPECT=1 cargo test cost updates them. Lines of other compilers and other versions of Wireshark stay.
 ";
 
-/// Compares counts with those in the file, or writes them if `KRAFT_BLESS` is set.
+/// Compares counts with those in the file, or writes them if `UPDATE_EXPECT` is set.
 pub fn compare(place: &str, counts: &[(&str, u64)]) {
     let place = format!("{}-{place}", env::consts::ARCH);
     let is_ci = env::var_os("CI").is_some();
-    if env::var_os("KRAFT_BLESS").is_some() {
+    if env::var_os("UPDATE_EXPECT").is_some() {
         assert!(!is_ci, "counts are blessed by people, not by CI");
         return bless(&place, counts);
     }
@@ -40,8 +40,8 @@ pub fn compare(place: &str, counts: &[(&str, u64)]) {
         |wanted| judged.iter().filter(|(verdict, _)| *verdict == wanted).map(|(_, line)| &**line).collect::<String>();
     let [grown, fallen, unknown] = [Verdict::Grown, Verdict::Fallen, Verdict::Unknown].map(all);
     say(&format!("{fallen}{unknown}"));
-    assert!(grown.is_empty(), "\n{grown}Find out why; if it must be so, KRAFT_BLESS=1 cargo test cost");
-    assert!(unknown.is_empty() || !is_ci, "\n{unknown}KRAFT_BLESS=1 cargo test cost updates the file");
+    assert!(grown.is_empty(), "\n{grown}Find out why; if it must be so, UPDATE_EXPECT=1 cargo test cost");
+    assert!(unknown.is_empty() || !is_ci, "\n{unknown}UPDATE_EXPECT=1 cargo test cost updates the file");
 }
 
 /// What a count is beside the one taken down.
@@ -62,7 +62,7 @@ pub fn judge(count: u64, before: Option<u64>) -> (Verdict, String) {
     if ratio > TOLERANCE {
         (Verdict::Grown, why)
     } else if ratio < 1.0 / TOLERANCE {
-        (Verdict::Fallen, format!("{why}; well done, KRAFT_BLESS=1 cargo test cost updates the file"))
+        (Verdict::Fallen, format!("{why}; well done, UPDATE_EXPECT=1 cargo test cost updates the file"))
     } else {
         (Verdict::Same, why)
     }

@@ -13,8 +13,6 @@ pub mod encoder;
 pub mod fetched;
 pub mod floods;
 pub mod fuzz;
-#[cfg(feature = "plugin")]
-pub mod golden;
 pub mod instructions;
 pub mod kafka_json;
 pub mod load;
