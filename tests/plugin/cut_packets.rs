@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
+
+use kraft::schema::{FIELDS, Kind};
 
 use crate::support::corpus::{captures, in_parallel, name, some_of};
 use crate::support::pdml::{self, Item, Pdus};
@@ -109,7 +112,10 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
     let raw: Vec<_> = cut.iter().filter(is_raw).collect();
     let whole_raw: Vec<_> = whole.iter().filter(is_raw).collect();
     let messages: Vec<_> = whole_raw.iter().copied().filter(|item| HOLD_MESSAGES.contains(&&*item.filter)).collect();
-    let is_read = |item: &&Item| !is_inside(item, &messages, &raw);
+    // Like any other value, records are only decoded if all their bytes were captured.
+    let cut_records = whole_raw.iter().find(|item| is_records(item) && item.at + item.len > captured);
+    let is_read =
+        |item: &&Item| !is_inside(item, &messages, &raw) && cut_records.is_none_or(|records| item.at < records.at);
     let whole_raw: Vec<_> = whole_raw.iter().copied().filter(is_read).collect();
     for (i, item) in raw.iter().enumerate() {
         let as_whole = whole_raw.get(i).is_some_and(|whole| {
@@ -129,6 +135,15 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
         Some(item) if is_known(cut) || !is_known(whole) => Err(format!("{item:?} is missing of {captured} bytes")),
         _ => Ok(raw.len()),
     }
+}
+
+/// Whether an item has all batches of a partition.
+fn is_records(item: &Item) -> bool {
+    static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+        let fields = FIELDS.iter().filter(|field| matches!(field.kind, Kind::Records));
+        fields.filter_map(|field| field.filter()?.name.to_str().ok()).collect()
+    });
+    NAMES.contains(&&*item.filter)
 }
 
 /// Fields whose bytes are another message.
