@@ -18,16 +18,16 @@
 #![cfg_attr(not(feature = "plugin"), forbid(unsafe_code))]
 #![deny(unsafe_code)]
 
+pub mod analysis;
 pub mod bytes;
-pub mod conversation;
 pub mod decode;
-pub mod diagnosis;
-pub mod dissect;
-pub mod dump;
 #[cfg(feature = "plugin")]
 mod epan;
-pub mod memory;
+pub mod facts;
+pub mod findings;
+pub mod net;
+pub mod report;
+pub mod rules;
 pub mod schema;
+pub mod state;
 pub mod summary;
-pub mod tables;
-pub mod tally;

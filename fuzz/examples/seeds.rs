@@ -3,16 +3,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::bytes::tape::Tape;
-use kraft::bytes::tape::{Event, FieldId, Value};
-use kraft::conversation::pairing::{ConnectionId, Sighting};
-use kraft::conversation::recognize::Side;
+use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::memory::Memory;
+use kraft::bytes::tape::{Event, FieldId, Tape, Value};
 use kraft::decode::records::{RECORDS_OF_BATCH, SET_VALUE};
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::memory::Memory;
-use kraft::schema::Direction;
+use kraft::net::pairing::{ConnectionId, Sighting};
+use kraft::net::recognize::Side;
+use kraft::schema::{Direction, Kind, self};
 use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
-use kraft::schema::{self, Kind};
 use kraft_fuzz::{batches, codecs, connection, pdu};
 
 #[path = "../../tests/support/reader/mod.rs"]

@@ -1,11 +1,11 @@
 //! Fuzzes record batches. An input consists of two bytes, which select the surrounding message, and the bytes of the batches.
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, Summary, dissect};
 use kraft::bytes::tape::{Event, Tape};
-use kraft::conversation::pairing::Sighting;
-use kraft::conversation::recognize::Side;
 use kraft::decode::message::Wanted;
-use kraft::dissect::{Pass, Pdu, Summary, dissect};
-use kraft::memory::Memory;
+use kraft::net::pairing::Sighting;
+use kraft::net::recognize::Side;
 
 use super::sound::{show, sound};
 

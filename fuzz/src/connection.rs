@@ -4,12 +4,12 @@
 //! This module does the same as Wireshark between TCP and a PDU (`tcp_dissect_pdus`, and `kraft_dissect_segment` in
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, Summary, dissect};
 use kraft::bytes::tape::{Event, Tape};
-use kraft::conversation::framing::Segment;
-use kraft::conversation::pairing::{ConnectionId, PduId, Sighting};
-use kraft::conversation::recognize::{Sender, Side, opens_connection};
-use kraft::dissect::{Pass, Pdu, Summary, dissect};
-use kraft::memory::Memory;
+use kraft::net::framing::Segment;
+use kraft::net::pairing::{ConnectionId, PduId, Sighting};
+use kraft::net::recognize::{Sender, Side, opens_connection};
 
 use super::sound::{show, sound};
 use super::told::told;

@@ -2,7 +2,7 @@
 //! the first segment.
 
 use kraft::bytes::tape::Tape;
-use kraft::conversation::recognize::{Sender, opens_connection, request_likeness};
+use kraft::net::recognize::{Sender, opens_connection, request_likeness};
 
 use super::tiling::tiled;
 

@@ -1,11 +1,11 @@
 //! Fuzzes single PDUs. An input consists of three bytes and the PDU without its size prefix. The first two bytes select the API
 //! and version of a response; the third describes how the PDU was captured.
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, dissect};
 use kraft::bytes::tape::Tape;
-use kraft::conversation::pairing::Sighting;
-use kraft::conversation::recognize::Side;
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::memory::Memory;
+use kraft::net::pairing::Sighting;
+use kraft::net::recognize::Side;
 
 use super::sound::{show, sound};
 

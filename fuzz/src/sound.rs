@@ -1,12 +1,12 @@
 //! Properties that the tape of every PDU must have, whatever its bytes.
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pdu, Summary};
 use kraft::bytes::fault::StopReason;
 use kraft::bytes::tape::{Event, Tape};
 use kraft::decode::message::MAX_EVENTS;
-use kraft::dissect::{Pdu, Summary};
-use kraft::dump;
-use kraft::memory::Memory;
-use kraft::tally::Tally;
+use kraft::report::dump;
+use kraft::report::statistics::Tally;
 
 use super::tiling::tiled;
 

@@ -1,6 +1,5 @@
 //! Decodes bytes according to the schema. The result is a tape of events.
 
-pub mod certificate;
 pub mod compression;
 mod connect;
 pub mod crc;

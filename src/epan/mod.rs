@@ -27,19 +27,19 @@ use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 
+use crate::analysis::memory::Memory;
+use crate::analysis::{Pass, Pdu, Summary, dissect};
 use crate::bytes::fault::StopReason;
 use crate::bytes::tape::{Stop, Tape};
-use crate::conversation::framing::Segment;
-use crate::conversation::names::unknown_name;
-use crate::conversation::pairing::{ConnectionId, PduId, PduKind, Sighting};
-use crate::conversation::recognize::{Sender, Side, opens_connection};
-use crate::conversation::tls::TlsSegment;
-use crate::conversation::transport::{TcpFrame, is_brokers, is_customary};
 use crate::decode::message::Wanted;
-use crate::diagnosis::finding::Finding;
-use crate::dissect::{Pass, Pdu, Summary, dissect};
-use crate::memory::Memory;
-use crate::tables::Tables;
+use crate::findings::finding::Finding;
+use crate::net::dns::unknown_name;
+use crate::net::framing::Segment;
+use crate::net::pairing::{ConnectionId, PduId, PduKind, Sighting};
+use crate::net::recognize::{Sender, Side, opens_connection};
+use crate::net::tcp::{TcpFrame, is_brokers, is_customary};
+use crate::net::tls::TlsSegment;
+use crate::report::tables::Tables;
 
 /// The state between two calls from epan: the memory of the open file, and the result of the last dissection.
 struct Plugin {

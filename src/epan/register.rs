@@ -15,7 +15,7 @@ use crate::bytes::fault;
 use crate::bytes::rule::{Group, Rule, Severity};
 use crate::bytes::tape::FieldId;
 use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
-use crate::diagnosis;
+use crate::rules;
 use crate::schema::messages::{TAGS, TOLD};
 use crate::schema::values::Names;
 use crate::schema::{Class, FIELDS, FILTERS, Field, Holds, Kind, MESSAGES, METADATA_RECORDS, header, place_of};
@@ -579,7 +579,7 @@ pub static INTERNAL_ERROR: Rule = Rule::new(
 /// Call this only during epan's registration.
 unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, Expert> {
     let mut rules: Vec<&'static Rule> = fault::RULES.iter().chain([&INTERNAL_ERROR]).collect();
-    for rule in diagnosis::rules() {
+    for rule in rules::rules() {
         // Some messages share rules.
         if rules.iter().all(|known| known.name != rule.name) {
             rules.push(rule);

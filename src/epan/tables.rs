@@ -1,4 +1,4 @@
-//! The tables `-z kraft,NAME`, which [`tables`](crate::tables) defines.
+//! The tables `-z kraft,NAME`, which [`tables`](crate::report::tables) defines.
 //!
 //! While a packet is dissected, each PDU is stored if a table is open, and all tables check whether it is a response that they wait for.
 //! After the packet, epan calls the tables whose filter matches. `tables.c` says when rows are shown.
@@ -10,8 +10,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::ptr;
 
 use super::{Plugin, plugin, sys};
-use crate::tables::rows::{Cell, ColumnType};
-use crate::tables::{ALL, At, CellPosition, CountedPdu, Item, Tables};
+use crate::report::tables::rows::{Cell, ColumnType};
+use crate::report::tables::{ALL, At, CellPosition, CountedPdu, Item, Tables};
 
 /// Registers the tables. Their data is never freed.
 pub fn register() {
@@ -20,7 +20,7 @@ pub fn register() {
     unsafe { sys::kraft_register_tables(tables.leak().as_ptr(), ALL.len() as u32) };
 }
 
-fn described(table: &mut dyn crate::tables::Table) -> sys::kraft_table {
+fn described(table: &mut dyn crate::report::tables::Table) -> sys::kraft_table {
     let text = |text: &str| CString::new(text).expect("no name has a zero byte").into_raw().cast_const();
     let kind = |kind| match kind {
         ColumnType::Text => sys::KRAFT_TEXT,

@@ -13,8 +13,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use foldhash::HashSet;
 
 use super::{Plugin, plugin, sys};
+use crate::report::statistics::{ROOTS, RowLabel, Tally, Unanswered};
 use crate::schema;
-use crate::tally::{ROOTS, RowLabel, Tally, Unanswered};
 
 const _: () = assert!(size_of::<Tally>() <= size_of::<sys::kraft_tally>());
 const _: () = assert!(align_of::<Tally>() <= align_of::<sys::kraft_tally>() && !std::mem::needs_drop::<Tally>());

@@ -2,7 +2,6 @@
 //!
 //! [`general`] works for all messages. A specific function replaces it if the result is not good enough.
 
-pub mod cargo;
 pub mod cluster;
 pub mod configs;
 pub mod endpoint;

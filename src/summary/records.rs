@@ -2,16 +2,16 @@
 
 use std::fmt::Write;
 
-use super::general::write_id;
+use super::feature;
+use super::general::{self, write_id};
 use super::words::{self, write_short};
-use super::{feature, general};
 use crate::bytes::tape::{Event, FieldId, Found, Value, View, node};
 use crate::bytes::text::{kafka_uuid, write_number, write_text};
 use crate::decode::records::{self, CONTROL_RECORD, METADATA_RECORD, RECORD_BATCH};
-use crate::diagnosis::state::State;
 use crate::schema::messages::*;
 use crate::schema::values::{self, Names};
 use crate::schema::{self, Message};
+use crate::state::State;
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
 const HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");

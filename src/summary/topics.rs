@@ -7,10 +7,10 @@ use super::partitions::{PartitionFields, write_topics};
 use super::{endpoint, words, write_error};
 use crate::bytes::tape::{Event, Value, View};
 use crate::bytes::text::{kafka_uuid, write_number};
-use crate::diagnosis::state::State;
 use crate::schema;
 use crate::schema::messages::*;
 use crate::schema::values::{ACKS, Names};
+use crate::state::State;
 
 /// In all messages with topic ids, the first one is among this many events.
 const BEFORE_FIRST_ID: usize = 64;

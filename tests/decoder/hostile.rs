@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, dissect};
 use kraft::bytes::tape::{Event, MOST_EVENTS, Tape};
-use kraft::conversation::recognize::Side;
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::memory::Memory;
+use kraft::net::recognize::Side;
 use kraft::schema::{self, Direction, Message};
 
 use crate::support::alone::pdu;

@@ -3,15 +3,15 @@
 
 use std::time::{Duration, Instant};
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, dissect};
 use kraft::bytes::fault::Fault;
 use kraft::bytes::rule::Severity;
 use kraft::bytes::tape::{Event, FieldId, Tape};
-use kraft::conversation::recognize::Side;
 use kraft::decode::compression::{Bound, Codec, Limit, Outcome, ZSTD_WINDOW, decompress};
 use kraft::decode::message::MAX_EVENTS;
 use kraft::decode::records::RECORD_BATCH;
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::memory::Memory;
+use kraft::net::recognize::Side;
 use kraft::schema::Direction;
 use kraft::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
 

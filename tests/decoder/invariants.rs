@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::iter;
 
+use kraft::analysis::{Pass, Pdu, Summary, dissect};
 use kraft::bytes::fault::StopReason;
 use kraft::bytes::tape::{Event, Tape, Value};
 use kraft::decode::message::MAX_EVENTS;
-use kraft::dissect::{Pass, Pdu, Summary, dissect};
-use kraft::dump;
+use kraft::report::dump;
 use kraft::schema::{Direction, header};
 
 use crate::support::conversation::{

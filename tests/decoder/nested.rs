@@ -11,12 +11,12 @@ use kafka_protocol::messages::{
     JoinGroupRequest, RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Summary, dissect};
 use kraft::bytes::tape::Tape;
-use kraft::conversation::pairing::ConnectionId;
-use kraft::conversation::recognize::Side;
-use kraft::dissect::{Pass, Summary, dissect};
-use kraft::dump;
-use kraft::memory::Memory;
+use kraft::net::pairing::ConnectionId;
+use kraft::net::recognize::Side;
+use kraft::report::dump;
 
 use crate::support::alone::pdu;
 use crate::support::rows::{Is, rows};

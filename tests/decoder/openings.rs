@@ -9,8 +9,8 @@ use std::path::Path;
 
 use kraft::bytes::reader::Reader;
 use kraft::bytes::tape::{Event, Tape, Value};
-use kraft::conversation::recognize::{Sender, opens_connection};
 use kraft::decode::message::decode;
+use kraft::net::recognize::{Sender, opens_connection};
 use kraft::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
 use kraft::schema::{APIS, Api, header};
 

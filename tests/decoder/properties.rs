@@ -12,13 +12,13 @@ use kafka_protocol::messages::{
     RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, dissect};
 use kraft::bytes::reader::Reader;
 use kraft::bytes::tape::{Event, FieldId, Tape};
-use kraft::conversation::pairing::ConnectionId;
-use kraft::conversation::recognize::Side;
 use kraft::decode::message::{Stopped, decode};
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::memory::Memory;
+use kraft::net::pairing::ConnectionId;
+use kraft::net::recognize::Side;
 use kraft::schema::{self, Api, Direction, Message, header};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;

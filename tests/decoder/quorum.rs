@@ -1,6 +1,6 @@
 //! Compares the state of the quorum at the end of a recording with its messages.
 
-use kraft::diagnosis::state::quorum::Role;
+use kraft::state::quorum::Role;
 
 use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{captures, name};
@@ -16,9 +16,7 @@ fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
     let cluster = quorums.only().expect("there is one cluster");
     assert_eq!(memory.state.bytes(cluster).len(), 22, "{capture} names its cluster");
     let quorum = quorums.of(cluster).expect("it is known");
-    let node = |(id, node): (i32, &kraft::diagnosis::state::quorum::Node)| {
-        (id, quorums.role(cluster, id), node.end, node.lag())
-    };
+    let node = |(id, node): (i32, &kraft::state::quorum::Node)| (id, quorums.role(cluster, id), node.end, node.lag());
     let mut nodes: Vec<Node> = quorums.nodes(cluster).map(node).collect();
     nodes.sort_by_key(|node| node.0);
     let leaders = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();

@@ -9,15 +9,16 @@ use crate::support::batches;
 use crate::support::encoder::{encoded, varint};
 use crate::support::told::told;
 use data_encoding::HEXLOWER;
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, dissect};
 use kraft::bytes::tape::{Event, Tape, Value, View, hides, node};
-use kraft::conversation::pairing::ConnectionId;
-use kraft::conversation::recognize::Side;
 use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, Wanted};
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::memory::Memory;
+use kraft::net::pairing::ConnectionId;
+use kraft::net::recognize::Side;
+use kraft::report::dump;
 use kraft::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::schema::{self, APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, Style, header};
-use kraft::{dump, summary};
+use kraft::summary;
 
 const SECRET: &str = "hunter2qz";
 /// The name of a config that is secret by its name.

@@ -5,12 +5,12 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest, RequestHeader, TopicName};
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, dissect};
 use kraft::bytes::tape::Tape;
-use kraft::conversation::pairing::ConnectionId;
-use kraft::conversation::recognize::Side;
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::dump;
-use kraft::memory::Memory;
+use kraft::net::pairing::ConnectionId;
+use kraft::net::recognize::Side;
+use kraft::report::dump;
 
 use crate::support::alone;
 

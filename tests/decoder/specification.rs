@@ -1,12 +1,12 @@
 //! Golden test: the two sample messages on the specification page of API key 62 must result in exactly the object tree on that
 //! page, including all offsets.
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, dissect};
 use kraft::bytes::tape::Tape;
-use kraft::conversation::pairing::ConnectionId;
-use kraft::conversation::recognize::Side;
-use kraft::dissect::{Pass, dissect};
-use kraft::dump;
-use kraft::memory::Memory;
+use kraft::net::pairing::ConnectionId;
+use kraft::net::recognize::Side;
+use kraft::report::dump;
 
 use crate::support::alone::pdu;
 

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{FetchRequest, ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kraft::analysis::memory::Memory;
 use kraft::bytes::pdu::PduId;
-use kraft::conversation::recognize::Side;
-use kraft::diagnosis::state::journal::Change;
-use kraft::memory::Memory;
-use kraft::tables::rows::Cell;
-use kraft::tables::{ALL, Item, Tables};
+use kraft::net::recognize::Side;
+use kraft::report::tables::rows::Cell;
+use kraft::report::tables::{ALL, Item, Tables};
+use kraft::state::journal::Change;
 
 use super::findings::group::reads;
 use super::findings::messages::{accepted, alive, heartbeat, incarnation, refused, registration};

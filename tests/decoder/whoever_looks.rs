@@ -4,11 +4,11 @@
 use crate::support::conversation::{PORTS, as_sent, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
 use crate::support::reader;
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, dissect};
 use kraft::bytes::tape::Tape;
 use kraft::decode::message::Wanted;
-use kraft::diagnosis::finding::Finding;
-use kraft::dissect::{Pass, Pdu, dissect};
-use kraft::memory::Memory;
+use kraft::findings::finding::Finding;
 
 #[test]
 fn lines_and_findings_are_the_same_whoever_looks() {

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
+use kraft::analysis::Summary;
 use kraft::bytes::tape::{Event, FieldId, Value};
-use kraft::dissect::Summary;
 use kraft::schema::Direction;
 use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
-use kraft::tables::ALL;
+use kraft::report::tables::ALL;
 
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::printed::{table, totals};

@@ -11,7 +11,8 @@ use std::{env, fs, iter};
 
 use kraft::bytes::fault;
 use kraft::bytes::rule::{Group, Rule, Severity};
-use kraft::diagnosis::{client, protocol, tls, transport};
+use kraft::rules::network::{controllers, protocol};
+use kraft::rules::security::tls;
 use kraft::schema::{self, Class, Filter, Message, Versions, header};
 
 use crate::decoder::findings::pairs;
@@ -387,10 +388,14 @@ fn rules() -> Vec<&'static Rule> {
         Group::Undecoded,
         "A bug of this dissector: please report it with the capture",
     );
-    let of_messages = schema::MESSAGES.iter().flat_map(|message| kraft::diagnosis::of(message.id).iter());
+    let of_messages = schema::MESSAGES.iter().flat_map(|message| kraft::rules::of(message.id).iter());
     let of_messages = of_messages.flat_map(|rules| rules.checks).map(|check| &check.rule);
-    let of_connections =
-        transport::RULES.iter().chain(&protocol::RULES).chain(&tls::RULES).chain(&client::connections::RULES).copied();
+    let of_connections = controllers::RULES
+        .iter()
+        .chain(&protocol::RULES)
+        .chain(&tls::RULES)
+        .chain(&kraft::rules::network::clients::RULES)
+        .copied();
     let all = of_messages.chain(of_connections).chain(&fault::RULES).chain([&INTERNAL_ERROR]);
     // Some rules are about several messages.
     let mut names = BTreeSet::new();

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 use expect_test::expect_file;
 use kraft::bytes::fault;
-use kraft::diagnosis::transport;
+use kraft::rules::network::controllers;
 use kraft::schema;
 use kraft::schema::values::{Names, is_ordinary};
 
@@ -277,7 +277,7 @@ fn shown(capture: &Path) -> Vec<Pdu> {
     let frames = printed(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
     // What is said of connections stands in frames without messages.
-    let of_connections: Vec<&str> = transport::RULES.iter().map(|rule| rule.name).collect();
+    let of_connections: Vec<&str> = controllers::RULES.iter().map(|rule| rule.name).collect();
     pdus.filter(|pdu| !pdu.rules().any(|rule| of_connections.contains(&rule))).collect()
 }
 
@@ -385,5 +385,5 @@ fn findings() -> HashMap<&'static str, (&'static str, &'static str)> {
         kraft::bytes::rule::Severity::Warn => "Warning",
         kraft::bytes::rule::Severity::Error => "Error",
     };
-    kraft::diagnosis::rules().chain(&fault::RULES).map(|rule| (rule.name, (named(rule), rule.summary))).collect()
+    kraft::rules::rules().chain(&fault::RULES).map(|rule| (rule.name, (named(rule), rule.summary))).collect()
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::diagnosis::{client, tls, transport};
+use kraft::rules::network::controllers;
+use kraft::rules::security::tls;
 
 use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
 use crate::support::conversation::conversation;
@@ -15,7 +16,7 @@ use crate::support::tshark::tshark;
 
 /// A filter for all that is said of connections.
 fn filter() -> String {
-    let rules = transport::RULES.iter().chain(&tls::RULES).chain(&client::connections::RULES);
+    let rules = controllers::RULES.iter().chain(&tls::RULES).chain(&kraft::rules::network::clients::RULES);
     rules.map(|rule| format!("kraft.expert.{}", rule.name)).collect::<Vec<_>>().join(" || ")
 }
 

@@ -5,14 +5,14 @@ use std::fmt::Write;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
+use kraft::analysis::memory::Memory;
 use kraft::bytes::rule::Evidence;
 use kraft::bytes::tape::{Event, FieldId, Place, Value, hides, node};
 use kraft::bytes::text;
-use kraft::conversation::pairing::NamedBroker;
 use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft::decode::sasl::{self, TokenClaims};
-use kraft::diagnosis::finding::{Finding, FindingsOfPdu};
-use kraft::memory::Memory;
+use kraft::findings::finding::{Finding, FindingsOfPdu};
+use kraft::net::pairing::NamedBroker;
 use kraft::schema::values::Names;
 use kraft::schema::{self, Class, Direction, Field, Kind, Style};
 

@@ -1,9 +1,9 @@
 //! A message that a test has made, without a capture around it.
 
-use kraft::conversation::pairing::{ConnectionId, Sighting};
-use kraft::conversation::recognize::Side;
+use kraft::analysis::Pdu;
 use kraft::decode::message::Wanted;
-use kraft::dissect::Pdu;
+use kraft::net::pairing::{ConnectionId, Sighting};
+use kraft::net::recognize::Side;
 
 /// A message that one side of a connection sends. It was captured completely. The server is side B.
 pub fn pdu(captured: &[u8], connection: ConnectionId, sender: Side, frame: u32) -> Pdu<'_> {

@@ -1,16 +1,16 @@
-//! Dissects a whole capture with [`kraft::dissect`] like Wireshark: first every PDU in order, then all of them again.
+//! Dissects a whole capture with [`kraft::analysis`] like Wireshark: first every PDU in order, then all of them again.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, Summary, dissect};
 use kraft::bytes::tape::Tape;
-use kraft::conversation::pairing::{ConnectionId, Sighting};
-use kraft::conversation::recognize::Side;
-use kraft::conversation::transport::TcpFrame;
-use kraft::dissect::{Pass, Pdu, Summary, dissect};
-use kraft::memory::Memory;
+use kraft::net::pairing::{ConnectionId, Sighting};
+use kraft::net::recognize::Side;
+use kraft::net::tcp::TcpFrame;
 
 use super::corpus::PerCapture;
 use super::reader;

@@ -6,15 +6,15 @@ use std::net::{Ipv6Addr, SocketAddr};
 use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, Summary, dissect};
 use kraft::bytes::tape::{Event, Place, Tape};
-use kraft::conversation::framing::Segment;
-use kraft::conversation::pairing::{ConnectionId, Sighting};
-use kraft::conversation::recognize::Side;
-use kraft::conversation::transport::{TcpFrame, seen};
-use kraft::diagnosis::state::broker::Address;
-use kraft::dissect::{Pass, Pdu, Summary, dissect};
-use kraft::memory::Memory;
-use kraft::tables::CountedPdu;
+use kraft::net::framing::Segment;
+use kraft::net::pairing::{ConnectionId, Sighting};
+use kraft::net::recognize::Side;
+use kraft::net::tcp::{TcpFrame, seen};
+use kraft::report::tables::CountedPdu;
+use kraft::state::broker::Address;
 
 use super::told::{Told, told};
 

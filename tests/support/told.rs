@@ -2,12 +2,12 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use kraft::analysis::memory::Memory;
 use kraft::bytes::rule::{Evidence, Rule};
 use kraft::bytes::tape::Place;
-use kraft::conversation::pairing::PduId;
-use kraft::diagnosis::finding::Finding;
-use kraft::diagnosis::transport::ConnectionFinding;
-use kraft::memory::Memory;
+use kraft::findings::finding::Finding;
+use kraft::net::pairing::PduId;
+use kraft::rules::network::controllers::ConnectionFinding;
 
 /// One remark on a PDU.
 pub struct Told {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::{env, process};
 
-use kraft::tables::ALL;
+use kraft::report::tables::ALL;
 use serde_json::{Value, json};
 
 use super::started::{Cost, Started};

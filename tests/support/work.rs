@@ -1,14 +1,14 @@
 //! The work that benchmarks measure: decoding messages, and processing whole conversations like the plugin in its first pass.
 //! Uses only the decoder, so that it can run without Wireshark.
 
+use kraft::analysis::memory::Memory;
+use kraft::analysis::{Pass, Pdu, Summary, dissect};
 use kraft::bytes::reader::Reader;
 use kraft::bytes::tape::Tape;
-use kraft::conversation::framing::Segment;
-use kraft::conversation::pairing::{ConnectionId, Sighting};
-use kraft::conversation::recognize::Side;
 use kraft::decode::message::{Context, Wanted, decode, decode_in};
-use kraft::dissect::{Pass, Pdu, Summary, dissect};
-use kraft::memory::Memory;
+use kraft::net::framing::Segment;
+use kraft::net::pairing::{ConnectionId, Sighting};
+use kraft::net::recognize::Side;
 use kraft::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::schema::{self, Direction};
 

@@ -1,5 +1,5 @@
 /*
- * Finds the connection of a packet, and collects what TCP knows about it. src/diagnosis/transport.rs explains why it is done
+ * Finds the connection of a packet, and collects what TCP knows about it. src/rules/network/controllers.rs explains why it is done
  * like this.
  */
 #include "parts.h"

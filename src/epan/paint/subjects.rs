@@ -5,8 +5,8 @@ use std::ffi::c_int;
 use std::ptr;
 
 use super::{Painter, generated, payload, set_text};
+use crate::analysis::Summary;
 use crate::bytes::tape::{Event, FieldId, Value};
-use crate::dissect::Summary;
 use crate::epan::kafka::{Kafka, KafkaField, kafka};
 use crate::epan::register::Hf;
 use crate::epan::sys;

@@ -1,7 +1,7 @@
 //! Test cases for the rules about heartbeats and ApiVersions.
 
 use kafka_protocol::messages::{ApiVersionsResponse, BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use kraft::diagnosis::state::broker::Address;
+use kraft::state::broker::Address;
 
 use super::messages::{alive, directory, finalized, heartbeat, registration};
 use super::pair::Pair;

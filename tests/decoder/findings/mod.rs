@@ -24,10 +24,10 @@ use std::iter;
 use edit::up_to;
 use kraft::bytes::fault::RULES;
 use kraft::bytes::tape::{Event, Place};
-use kraft::diagnosis::case::Check;
-use kraft::diagnosis::finding::Finding;
-use kraft::diagnosis::state::State;
-use kraft::diagnosis::state::broker::Address;
+use kraft::findings::case::Check;
+use kraft::findings::finding::Finding;
+use kraft::state::State;
+use kraft::state::broker::Address;
 use messages::{
     CLUSTER, OTHER_CLUSTER, alive, directory, feature, finalized, heartbeat, incarnation, refused, registration,
 };
@@ -350,7 +350,7 @@ pub fn pairs() -> impl Iterator<Item = &'static Pair> {
 }
 
 fn checks() -> impl Iterator<Item = &'static Check> {
-    kraft::diagnosis::RULES.iter().flat_map(|rules| rules.checks)
+    kraft::rules::RULES.iter().flat_map(|rules| rules.checks)
 }
 
 fn rule_name(finding: &Finding) -> &'static str {

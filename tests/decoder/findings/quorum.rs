@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
     vote_request, vote_response,
 };
 use kafka_protocol::protocol::StrBytes;
-use kraft::diagnosis::state::broker::Address;
+use kraft::state::broker::Address;
 
 use super::messages::CLUSTER;
 use super::pair::Pair;

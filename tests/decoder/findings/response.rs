@@ -1,7 +1,7 @@
 //! Test cases for the rules about BrokerRegistration responses: each error with each known cause.
 
 use kafka_protocol::messages::BrokerRegistrationRequest;
-use kraft::diagnosis::state::broker::Address;
+use kraft::state::broker::Address;
 use uuid::Uuid;
 
 use super::edit::up_to;

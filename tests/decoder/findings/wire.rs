@@ -1,6 +1,6 @@
 //! Test cases for the rules about the bytes of a message.
 
-use kraft::diagnosis::state::broker::Address;
+use kraft::state::broker::Address;
 
 use super::edit::{replaced, shortened, with_length};
 use super::messages::{heartbeat, listener, registration};

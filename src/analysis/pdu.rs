@@ -1,0 +1,107 @@
+//! The input of dissection, and its result.
+
+use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
+use crate::bytes::tape::FieldId;
+use crate::decode::message::{Inner, Wanted};
+use crate::net::pairing::PduKind;
+use crate::net::recognize::Side;
+use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
+use crate::schema::{self, Direction, Message, header};
+use crate::state::broker::Address;
+
+/// A PDU and its position in the capture.
+#[derive(Clone, Copy, Debug)]
+pub struct Pdu<'a> {
+    /// Its captured bytes, starting with the size prefix.
+    pub captured: &'a [u8],
+    /// Its length on the wire: 4 plus the size prefix. If the size prefix is implausible, the length up to the end of the
+    /// segment.
+    pub length: u32,
+    /// The frame that completes it.
+    pub sighting: Sighting,
+    /// The connection it belongs to.
+    pub connection: ConnectionId,
+    /// The side that sent it.
+    pub sender: Side,
+    /// The side that is the server according to its port, if known.
+    pub server: Option<Side>,
+    /// The address of the sender. It is used only to distinguish addresses.
+    pub source: Address,
+    /// The address of the receiver.
+    pub destination: Address,
+    /// The ports of the sender and of the receiver.
+    pub ports: [u16; 2],
+    /// Whether both addresses are loopback addresses.
+    pub is_local: bool,
+    /// On the first look: whether framing is lost, so that the bytes cannot be assigned to a message.
+    pub stray: bool,
+    /// Returns which records are needed. It is called only for PDUs with records or undecoded bytes.
+    pub records: fn() -> Wanted,
+}
+
+impl Pdu<'_> {
+    /// The correlation id, if the PDU is a request.
+    pub(super) fn correlation_id(&self) -> Option<i32> {
+        Some(i32::from_be_bytes(*self.captured.get(8..)?.first_chunk()?))
+    }
+}
+
+/// Whether the PDU is seen for the first time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pass {
+    /// The first pass over the capture. Each PDU is seen once, in order, and recorded.
+    First,
+    /// A later look, in any order. Contains the id from the first pass, if it is known.
+    Again(Option<PduId>),
+}
+
+/// The result of dissection, in addition to the events on the tape.
+#[derive(Clone, Copy, Debug)]
+pub struct Summary {
+    /// The id of the PDU for later looks; `None` if a later look does not know it.
+    pub id: Option<PduId>,
+    /// The direction.
+    pub direction: Direction,
+    /// The kind of data.
+    pub nature: PduKind,
+    /// API key and version. For a response, they come from its request.
+    pub api: Option<(i16, i16)>,
+    /// The decoded message; `None` if the body was not decoded.
+    pub body: Option<&'static Message>,
+    /// The version that the body was decoded with.
+    pub body_version: i16,
+    /// The message inside an Envelope.
+    pub inner: Option<Inner>,
+    /// The request of a response.
+    pub request: Option<PduId>,
+    /// The frame and time of the request or response that belongs to the PDU. In the first pass, the response to a request is
+    /// not known yet.
+    pub partner: Option<Sighting>,
+    /// For a response, the time since its request in nanoseconds.
+    pub time_ns: Option<i64>,
+}
+
+impl Summary {
+    /// Kafka's name of the API, if the key is known.
+    pub fn api_name(&self) -> Option<&'static str> {
+        schema::api(self.api?.0).map(|api| api.name)
+    }
+
+    /// The field that contains a SASL token, if there is one.
+    pub fn token(&self) -> Option<FieldId> {
+        const ASKED: FieldId = SASL_AUTHENTICATE_REQUEST.id_of("AuthBytes");
+        const ANSWERED: FieldId = SASL_AUTHENTICATE_RESPONSE.id_of("AuthBytes");
+        match self.body {
+            _ if self.nature == PduKind::SaslToken => Some(header::UNDECODED),
+            Some(body) => [ASKED, ANSWERED].into_iter().find(|field| field.message == body.id),
+            None => None,
+        }
+    }
+
+    /// Whether bytes that cannot be decoded may be secret: those of an unknown API, of no known message, and of a message that
+    /// has secrets in its known versions.
+    pub fn may_hide_secrets(&self) -> bool {
+        let api = self.api.filter(|_| self.nature == PduKind::Message).and_then(|(key, _)| schema::api(key));
+        api.is_none_or(|api| api.message(self.direction).secret)
+    }
+}

@@ -1,0 +1,203 @@
+//! Reads the messages between a group and its members. Only this file knows their fields.
+
+use foldhash::HashSet;
+
+use crate::bytes::tape::{Place, View};
+use crate::schema::messages::*;
+use crate::schema::values::{self, status};
+use crate::schema::{self, Message};
+use crate::state::group::{Groups, Limits, MemberId};
+
+/// The requests of members.
+pub const REQUESTS: &[u16] = &[
+    JOIN_GROUP_REQUEST.id,
+    SYNC_GROUP_REQUEST.id,
+    HEARTBEAT_REQUEST.id,
+    LEAVE_GROUP_REQUEST.id,
+    OFFSET_COMMIT_REQUEST.id,
+    CONSUMER_GROUP_HEARTBEAT_REQUEST.id,
+    STREAMS_GROUP_HEARTBEAT_REQUEST.id,
+    SHARE_GROUP_HEARTBEAT_REQUEST.id,
+];
+/// The responses to them.
+pub const RESPONSES: &[u16] = &[
+    JOIN_GROUP_RESPONSE.id,
+    SYNC_GROUP_RESPONSE.id,
+    HEARTBEAT_RESPONSE.id,
+    LEAVE_GROUP_RESPONSE.id,
+    OFFSET_COMMIT_RESPONSE.id,
+    CONSUMER_GROUP_HEARTBEAT_RESPONSE.id,
+    STREAMS_GROUP_HEARTBEAT_RESPONSE.id,
+    SHARE_GROUP_HEARTBEAT_RESPONSE.id,
+];
+
+/// Whether the requests of an API are those of members.
+pub fn is_of_member(key: i16) -> bool {
+    schema::api(key).is_some_and(|api| REQUESTS.contains(&api.request.id))
+}
+
+/// The maximum number of members that are read per message.
+const MOST_MEMBERS: usize = 10_000;
+
+/// What a member wants of its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberRequest {
+    /// To join it, or to join it again because partitions are distributed anew.
+    Join,
+    /// To stay.
+    Stay,
+    /// To leave.
+    Leave,
+}
+
+/// A request of a member.
+#[derive(Clone, Copy, Debug)]
+pub struct Request<'a> {
+    /// The name of the group.
+    pub group: &'a [u8],
+    /// The id of the member; empty if it has none yet.
+    pub member: &'a [u8],
+    /// Its `group.instance.id`.
+    pub instance: Option<&'a [u8]>,
+    /// What it wants.
+    pub wish: MemberRequest,
+    /// Its limits, if it joins.
+    pub limits: Limits,
+    message: u16,
+    view: View<'a>,
+}
+
+/// A member that leaves.
+#[derive(Clone, Copy, Debug)]
+pub struct Leaving<'a> {
+    /// Its id.
+    pub member: &'a [u8],
+    /// Why it leaves, and the place of this text.
+    pub reason: Option<(&'a [u8], Place)>,
+}
+
+impl<'a> Request<'a> {
+    /// Reads a request. A consumer without a group has none.
+    pub fn read(message: &Message, view: &View<'a>) -> Option<Request<'a>> {
+        let text = |name| view.text(message.top_level(name)?).filter(|text| !text.is_empty());
+        let limit = |name| view.int(message.top_level(name)?).filter(|ms| *ms >= 0);
+        // In the new protocol (KIP-848), the epoch says it.
+        let epoch = message.top_level("MemberEpoch").and_then(|epoch| view.int(epoch));
+        let wish = match epoch {
+            Some(0) => MemberRequest::Join,
+            Some(..0) => MemberRequest::Leave,
+            Some(_) => MemberRequest::Stay,
+            None if message.id == JOIN_GROUP_REQUEST.id => MemberRequest::Join,
+            None if message.id == LEAVE_GROUP_REQUEST.id => MemberRequest::Leave,
+            None => MemberRequest::Stay,
+        };
+        Some(Request {
+            group: text("GroupId")?,
+            member: text("MemberId").unwrap_or_default(),
+            instance: text("GroupInstanceId").or_else(|| text("InstanceId")),
+            wish,
+            limits: Limits { session_ms: limit("SessionTimeoutMs"), poll_ms: limit("RebalanceTimeoutMs") },
+            message: message.id,
+            view: *view,
+        })
+    }
+
+    /// The message, if it is of this type.
+    fn as_a(&self, message: u16) -> impl Iterator<Item = View<'a>> {
+        (self.message == message).then_some(self.view).into_iter()
+    }
+
+    /// The members that leave. An administrator may remove several at once.
+    pub fn leaving(&self) -> impl Iterator<Item = Leaving<'a>> {
+        const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
+        const ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.MemberId");
+        const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
+        let itself = (self.wish == MemberRequest::Leave && !self.member.is_empty()).then_some(self.member);
+        let itself = itself.map(|member| Leaving { member, reason: None });
+        let listed = self.as_a(LEAVE_GROUP_REQUEST.id).flat_map(|view| view.structs(MEMBERS)).take(MOST_MEMBERS);
+        itself.into_iter().chain(listed.map(|member| {
+            let reason = member.find(REASON).and_then(|reason| Some((reason.text()?, reason.place())));
+            Leaving { member: member.text(ID).unwrap_or_default(), reason }
+        }))
+    }
+
+    /// The assignors that the member supports, if it joins: `range, cooperative-sticky`.
+    pub fn assignors(&self) -> Vec<u8> {
+        const PROTOCOLS: u16 = JOIN_GROUP_REQUEST.ord("Protocols");
+        const NAME: u16 = JOIN_GROUP_REQUEST.ord("Protocols.Protocol.Name");
+        const MOST: usize = 3;
+        let protocols = self.as_a(JOIN_GROUP_REQUEST.id).flat_map(|view| view.structs(PROTOCOLS));
+        let names = protocols.take(MOST).filter_map(|protocol| protocol.text(NAME));
+        names.collect::<Vec<_>>().join(&b", "[..])
+    }
+}
+
+impl Leaving<'_> {
+    /// Whether it leaves because `poll()` was not called in time. These are the words of Kafka's own consumer.
+    pub fn is_late(&self) -> Option<Place> {
+        const WORDS: &[u8] = b"poll timeout";
+        let (reason, place) = self.reason?;
+        reason.windows(WORDS.len()).any(|words| words == WORDS).then_some(place)
+    }
+}
+
+/// The response to a member.
+#[derive(Clone, Copy, Debug)]
+pub struct Response<'a> {
+    /// The error code and its place.
+    pub error: (i64, Place),
+    /// The id of the member, if the response says it.
+    pub member: &'a [u8],
+    /// The generation of the group, or the epoch of the member.
+    pub generation: Option<i64>,
+    view: View<'a>,
+}
+
+impl<'a> Response<'a> {
+    /// Reads a response; `None` if it has no error code.
+    pub fn read(message: &Message, view: &View<'a>) -> Option<Response<'a>> {
+        const TOPICS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics");
+        const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
+        const ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
+        let error = match message.top_level("ErrorCode") {
+            Some(error) => view.find(error),
+            // If the group refuses a commit, each partition has the same error.
+            None => view.structs(TOPICS).next().and_then(|topic| topic.structs(PARTITIONS).next()?.find(ERROR)),
+        };
+        let generation = message.top_level("GenerationId").or_else(|| message.top_level("MemberEpoch"));
+        Some(Response {
+            error: error.and_then(|error| Some((error.int()?, error.place())))?,
+            member: message.top_level("MemberId").and_then(|member| view.text(member)).unwrap_or_default(),
+            generation: generation.and_then(|generation| view.int(generation)).filter(|generation| *generation > 0),
+            view: *view,
+        })
+    }
+
+    /// The ids of all members. Only the leader of a group gets this list.
+    pub fn listed(&self, message: &Message, groups: &Groups) -> HashSet<MemberId> {
+        const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
+        const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
+        let view = Some(self.view).filter(|_| message.id == JOIN_GROUP_RESPONSE.id);
+        let members = view.into_iter().flat_map(|view| view.structs(MEMBERS)).take(MOST_MEMBERS);
+        members.filter_map(|member| groups.id(member.text(ID)?)).collect()
+    }
+
+    /// The server's words about source topics that a streams application lacks, and their place.
+    pub fn missing_topics(&self, message: &Message) -> Option<(&'a [u8], Place)> {
+        const STATUS: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status");
+        const CODE: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusCode");
+        const DETAIL: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusDetail");
+        const MISSING: i64 = status("MISSING_SOURCE_TOPICS");
+        let view = Some(self.view).filter(|_| message.id == STREAMS_GROUP_HEARTBEAT_RESPONSE.id)?;
+        let status = view.structs(STATUS).find(|status| status.int(CODE) == Some(MISSING))?;
+        let detail = status.find(DETAIL)?;
+        Some((detail.text()?, detail.place()))
+    }
+}
+
+/// The group distributes its partitions anew, and the member has to join again.
+pub const REBALANCES: i64 = values::code("REBALANCE_IN_PROGRESS");
+/// The group does not know the member, or no longer.
+pub const UNKNOWN: [i64; 2] = [values::code("UNKNOWN_MEMBER_ID"), values::code("FENCED_MEMBER_EPOCH")];
+/// Another member has the same `group.instance.id`.
+pub const TWICE: [i64; 2] = [values::code("FENCED_INSTANCE_ID"), values::code("UNRELEASED_INSTANCE_ID")];

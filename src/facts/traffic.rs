@@ -1,0 +1,141 @@
+//! What a message carries: the records of each topic, and errors.
+
+use smallvec::SmallVec;
+
+use super::group::Request;
+use crate::bytes::tape::View;
+use crate::decode::records::{checksums, count_records};
+use crate::schema::Message;
+use crate::schema::errors::error_codes;
+use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
+use crate::schema::values::is_ordinary;
+use crate::state::State;
+use crate::state::text::Text;
+
+/// Whether a client writes a topic or reads it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TopicUse {
+    /// It writes.
+    Write,
+    /// It reads.
+    Read,
+}
+
+/// What a message carries for a topic.
+#[derive(Clone, Debug)]
+pub struct TopicData {
+    /// The name of the topic.
+    pub topic: Text,
+    /// What the client does with it.
+    pub does: TopicUse,
+    /// The number of records.
+    pub records: u32,
+    /// Their size in bytes, as it is sent.
+    pub bytes: u32,
+    /// The number of partitions with an error.
+    pub errors: u32,
+    /// The checksums of its batches.
+    pub batches: SmallVec<[u32; 4]>,
+}
+
+/// What the tables count of a message.
+#[derive(Clone, Debug, Default)]
+pub struct Cargo {
+    /// The group of the client, if the message names it.
+    pub group: Option<Text>,
+    /// The topics with records or errors.
+    pub topics: SmallVec<[TopicData; 1]>,
+    /// Whether a response has an error at any depth. Those that belong to the normal course do not count.
+    pub has_error: bool,
+}
+
+/// Where a message has its topics.
+struct CargoFields {
+    message: u16,
+    does: TopicUse,
+    topics: u16,
+    name: Option<u16>,
+    id: u16,
+    partitions: u16,
+    records: Option<u16>,
+    error: Option<u16>,
+}
+
+const LAYOUTS: [CargoFields; 4] = [
+    CargoFields {
+        message: PRODUCE_REQUEST.id,
+        does: TopicUse::Write,
+        topics: PRODUCE_REQUEST.ord("TopicData"),
+        name: Some(PRODUCE_REQUEST.ord("TopicData.TopicProduceData.Name")),
+        id: PRODUCE_REQUEST.ord("TopicData.TopicProduceData.TopicId"),
+        partitions: PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData"),
+        records: Some(PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records")),
+        error: None,
+    },
+    CargoFields {
+        message: PRODUCE_RESPONSE.id,
+        does: TopicUse::Write,
+        topics: PRODUCE_RESPONSE.ord("Responses"),
+        name: Some(PRODUCE_RESPONSE.ord("Responses.Response.Name")),
+        id: PRODUCE_RESPONSE.ord("Responses.Response.TopicId"),
+        partitions: PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses"),
+        records: None,
+        error: Some(PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode")),
+    },
+    CargoFields {
+        message: FETCH_RESPONSE.id,
+        does: TopicUse::Read,
+        topics: FETCH_RESPONSE.ord("Responses"),
+        name: Some(FETCH_RESPONSE.ord("Responses.Response.Topic")),
+        id: FETCH_RESPONSE.ord("Responses.Response.TopicId"),
+        partitions: FETCH_RESPONSE.ord("Responses.Response.Partitions"),
+        records: Some(FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records")),
+        error: Some(FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode")),
+    },
+    CargoFields {
+        message: SHARE_FETCH_RESPONSE.id,
+        does: TopicUse::Read,
+        topics: SHARE_FETCH_RESPONSE.ord("Responses"),
+        name: None,
+        id: SHARE_FETCH_RESPONSE.ord("Responses.Response.TopicId"),
+        partitions: SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions"),
+        records: Some(SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records")),
+        error: Some(SHARE_FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode")),
+    },
+];
+
+impl Cargo {
+    /// Reads a message.
+    pub fn of(message: &'static Message, view: &View, state: &State) -> Cargo {
+        let layout = LAYOUTS.iter().find(|layout| layout.message == message.id);
+        Cargo {
+            group: Request::read(message, view).map(|request| state.text(request.group)),
+            topics: layout.map(|layout| layout.read(view, state)).unwrap_or_default(),
+            has_error: error_codes(message, view).any(|error| error.code != 0 && !is_ordinary(message.key, error.code)),
+        }
+    }
+}
+
+impl CargoFields {
+    fn read(&self, view: &View, state: &State) -> SmallVec<[TopicData; 1]> {
+        let loads = view.structs(self.topics).filter_map(|topic| self.load(&topic, state));
+        loads.filter(|load| load.bytes > 0 || load.errors > 0).collect()
+    }
+
+    fn load(&self, topic: &View, state: &State) -> Option<TopicData> {
+        let named = self.name.and_then(|name| topic.text(name)).map(|name| state.text(name));
+        let name = named.or_else(|| Some(state.topics.name(topic.uuid(self.id)?)?.0))?;
+        let mut load =
+            TopicData { topic: name, does: self.does, records: 0, bytes: 0, errors: 0, batches: SmallVec::new() };
+        for partition in topic.structs(self.partitions) {
+            if let Some(records) = self.records {
+                load.bytes = load.bytes.saturating_add(partition.length(records));
+                load.records = load.records.saturating_add(count_records(partition.content(records)));
+                load.batches.extend(checksums(partition.content(records)));
+            }
+            let error = self.error.and_then(|error| partition.int(error)).unwrap_or(0);
+            load.errors += u32::from(error != 0);
+        }
+        Some(load)
+    }
+}

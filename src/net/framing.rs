@@ -1,0 +1,348 @@
+//! Finds the start of PDUs in one direction of a connection.
+//!
+//! Kafka has no marker for the start of a message. A reader has to follow the size prefixes from the first byte on. This fails
+//! if the capture starts in the middle, if segments are missing, or if a size prefix is wrong. Therefore, the first bytes of a
+//! direction, and those after a gap, must be plausible. Once framing is lost, decoding resumes only at bytes that are certainly
+//! the start of a PDU. Until then, the bytes are shown undecoded, so that the plugin never waits for the end of a message that
+//! does not exist.
+
+use super::recognize::{HEADER_TO_CLIENT_ID, Likeness, client_id_likeness, request_likeness};
+
+/// The length of a correlation id, which is at the start of every response.
+const CORRELATION_ID: u32 = 4;
+
+/// The state of framing in one direction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Framing {
+    /// No bytes were captured yet.
+    #[default]
+    New,
+    /// The start of the next PDU is known.
+    Held,
+    /// The start of the next PDU is unknown.
+    Lost,
+}
+
+/// One direction of a connection: the state of framing, the first TCP sequence number and the next expected one, and the PDU that
+/// continues after the last segment. For that PDU, `open` has the sequence number of its first byte, and of the byte after its end if that is
+/// known.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Flow {
+    framing: Framing,
+    first_seq: Option<u32>,
+    next_seq: Option<u32>,
+    open: Option<(u32, Option<u32>)>,
+}
+
+/// The bytes that TCP or TLS passes on. Usually, this is one segment, starting where a PDU should start.
+#[derive(Clone, Copy, Debug)]
+pub struct Segment<'a> {
+    /// The captured bytes.
+    pub captured: &'a [u8],
+    /// The length on the wire.
+    pub length: u32,
+    /// The TCP sequence numbers of the first byte and of the byte after the last one. TLS has none.
+    pub sequence: Option<(u32, u32)>,
+    /// The maximum plausible size prefix.
+    pub max_size: u32,
+}
+
+/// How certain it is that a PDU starts here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Certainty {
+    /// Certain: a typical request, an expected response, or size prefixes that lead exactly to the end of the segment.
+    Sure,
+    /// There are too few bytes to decide, or nothing contradicts it.
+    Possible,
+    /// These bytes are not the start of a PDU.
+    No,
+}
+
+/// The largest API key and version that a client's first request can have, with room for newer releases. Many protocols start with a
+/// length like Kafka, but the bytes after it differ.
+const MAX_KEY: i16 = 127;
+const MAX_VERSION: i16 = 63;
+
+/// Whether the API key and the version at the start of a request are possible. Before a client id, a wrong version is a client's mistake.
+fn may_name_api(bytes: &[u8]) -> bool {
+    let number = |at| Some(i16::from_be_bytes(*bytes.get(at..)?.first_chunk()?));
+    let names_client = || client_id_likeness(bytes.get(12..).unwrap_or_default(), bytes.len()) == Likeness::Strong;
+    number(4).is_none_or(|key| (0..=MAX_KEY).contains(&key))
+        && number(6).is_none_or(|version| version <= MAX_VERSION || names_client())
+}
+
+/// A protocol other than Kafka.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ForeignProtocol {
+    /// A TLS record of any type.
+    Tls,
+    /// An HTTP response, or the page that a web server sends without a header if it does not understand the request.
+    Http,
+}
+
+/// How the first tag of a web page starts.
+const PAGES: [&[u8]; 2] = [b"html", b"!doctype"];
+
+/// Recognizes protocols that Kafka clients meet because of a wrong configuration. They cannot be confused with a plausible size
+/// prefix.
+pub fn foreign(bytes: &[u8]) -> Option<ForeignProtocol> {
+    match *bytes {
+        // Content type 20 to 23, major version 3 (RFC 8446, 5.1).
+        [20..=23, 3, ..] => Some(ForeignProtocol::Tls),
+        [b'H', b'T', b'T', b'P', b'/', ..] => Some(ForeignProtocol::Http),
+        [b'<', ..]
+            if PAGES
+                .iter()
+                .any(|page| bytes.get(1..=page.len()).is_some_and(|word| word.eq_ignore_ascii_case(page))) =>
+        {
+            Some(ForeignProtocol::Http)
+        }
+        _ => None,
+    }
+}
+
+impl Flow {
+    /// Whether the first bytes of a direction cannot be Kafka.
+    pub fn opens_otherwise(&self, segment: &Segment, from_client: bool) -> bool {
+        self.framing == Framing::New
+            && (has_implausible_size(segment) || (from_client && !may_name_api(segment.captured)))
+    }
+
+    /// The size of the last PDU if it does not end, and how much of it has come. `sent` is the number of bytes since the first one.
+    pub fn unfinished(&self, sent: u32) -> Option<(u32, u32)> {
+        let (begin, end) = self.open?;
+        Some((end?.wrapping_sub(begin), sent.saturating_sub(begin.wrapping_sub(self.first_seq?))))
+    }
+
+    /// Marks framing as lost.
+    pub fn lose(&mut self) {
+        self.framing = Framing::Lost;
+    }
+
+    /// Whether a PDU starts at the start of the segment. Updates the state, so call it only in the first pass. `from_client`
+    /// tells whether the client sent the segment, if known; `awaited` whether a request with this correlation id waits for its
+    /// response.
+    pub fn advance(&mut self, segment: &Segment, from_client: Option<bool>, awaited: impl Fn(i32) -> bool) -> bool {
+        // Retransmitted and reassembled segments start before the expected byte. After a gap, a segment starts behind it.
+        let gap = match (self.next_seq, segment.sequence) {
+            (Some(expected), Some((first, _))) => (first.wrapping_sub(expected) as i32) > 0,
+            _ => false,
+        };
+        // TCP does not reassemble PDUs from segments that were captured only in part. Such segments continue a PDU and do not
+        // start one.
+        let inside = match (self.open, segment.sequence) {
+            (Some((begin, end)), Some((first, _))) => {
+                first.wrapping_sub(begin) as i32 > 0 && end.is_none_or(|end| (end.wrapping_sub(first) as i32) > 0)
+            }
+            _ => false,
+        };
+        if let Some((first, next)) = segment.sequence {
+            self.first_seq.get_or_insert(first);
+            self.next_seq = Some(next);
+        }
+        let begins = match self.framing {
+            // Other protocols are shown undecoded, not as an invalid size prefix.
+            _ if from_client == Some(false) && !inside && foreign(segment.captured).is_some() => false,
+            Framing::Held if inside => start(segment, from_client, awaited) == Certainty::Sure,
+            Framing::Held if !gap => true,
+            // The first size prefix is always shown, even if it is invalid, because it may be an error of the sender.
+            Framing::New if has_implausible_size(segment) => true,
+            Framing::Held | Framing::New => start(segment, from_client, awaited) != Certainty::No,
+            Framing::Lost => start(segment, from_client, awaited) == Certainty::Sure,
+        };
+        let went_on = if begins { None } else { self.open.and_then(|(_, end)| end).filter(|_| inside) };
+        self.framing = Framing::Held;
+        match (segment.sequence, went_on) {
+            (Some((first, _)), Some(end)) => match segment.from(end.wrapping_sub(first)) {
+                Some(rest) => self.open = unfinished_pdu(&rest, end),
+                None if end.wrapping_sub(first) < segment.length => self.framing = Framing::Lost,
+                None => {}
+            },
+            (sequence, None) if begins => self.open = sequence.and_then(|(first, _)| unfinished_pdu(segment, first)),
+            _ => self.framing = Framing::Lost,
+        }
+        begins
+    }
+}
+
+impl<'a> Segment<'a> {
+    /// The part of the segment from an offset on, if the byte there was captured or if it is the end.
+    fn from(&self, at: u32) -> Option<Segment<'a>> {
+        let captured = self.captured.get(at as usize..).filter(|rest| !rest.is_empty() || at == self.length)?;
+        Some(Segment { captured, length: self.length - at, ..*self })
+    }
+}
+
+/// The PDU that continues after the segment, if there is one.
+fn unfinished_pdu(segment: &Segment, first: u32) -> Option<(u32, Option<u32>)> {
+    let mut at = 0u64;
+    while at < u64::from(segment.length) {
+        let begin = first.wrapping_add(at as u32);
+        match segment.captured.get(at as usize..).and_then(size_prefix) {
+            Some(size) if size <= segment.max_size => {
+                at += 4 + u64::from(size);
+                if at > u64::from(segment.length) {
+                    return Some((begin, Some(first.wrapping_add(at as u32))));
+                }
+            }
+            // With an invalid size prefix, the rest of the segment counts as one PDU.
+            Some(_) => return None,
+            None => return Some((begin, None)),
+        }
+    }
+    None
+}
+
+/// How certain it is that a PDU starts with the segment. For the arguments, see [`Flow::advance`].
+fn start(segment: &Segment, from_client: Option<bool>, awaited: impl Fn(i32) -> bool) -> Certainty {
+    let Some(size) = size_prefix(segment.captured) else { return Certainty::Possible };
+    if has_implausible_size(segment) {
+        return Certainty::No;
+    }
+    let likeness = match from_client {
+        Some(false) => Likeness::None,
+        _ => request_likeness(segment.captured, size.saturating_add(4)),
+    };
+    let is_answer = from_client != Some(true)
+        && size >= CORRELATION_ID
+        && size_prefix(&segment.captured[4..]).is_some_and(|id| awaited(id as i32));
+    if is_answer || likeness == Likeness::Strong || ends_with_segment(segment) {
+        Certainty::Sure
+    } else if likeness == Likeness::Weak || segment.captured.len() < HEADER_TO_CLIENT_ID as usize {
+        Certainty::Possible
+    } else {
+        Certainty::No
+    }
+}
+
+/// Whether following the size prefixes leads exactly to the end of the segment.
+fn ends_with_segment(segment: &Segment) -> bool {
+    let mut at = 0u64;
+    while at < u64::from(segment.length) {
+        match segment.captured.get(at as usize..).and_then(size_prefix) {
+            Some(size) if (4..=segment.max_size).contains(&size) => at += 4 + u64::from(size),
+            _ => return false,
+        }
+    }
+    at == u64::from(segment.length)
+}
+
+fn has_implausible_size(segment: &Segment) -> bool {
+    size_prefix(segment.captured).is_some_and(|size| size > segment.max_size)
+}
+
+fn size_prefix(bytes: &[u8]) -> Option<u32> {
+    Some(u32::from_be_bytes(*bytes.first_chunk()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A 24-byte response with correlation id `id`, of which only the last `bytes` exist.
+    fn response(id: u8, bytes: usize) -> Vec<u8> {
+        let mut pdu = vec![0, 0, 0, 20, 0, 0, 0, id, 0, 0, 0, 9];
+        pdu.resize(24, 0);
+        pdu.split_off(24 - bytes)
+    }
+
+    /// Passes bytes from the server, while request 7 waits for its response.
+    fn server_sends(flow: &mut Flow, captured: &[u8], sequence: Option<(u32, u32)>) -> bool {
+        let segment = Segment { captured, length: captured.len() as u32, sequence, max_size: 100 << 20 };
+        flow.advance(&segment, Some(false), |id| id == 7)
+    }
+
+    #[test]
+    fn a_gap_in_a_size_prefix_is_not_read_as_a_length() {
+        let mut flow = Flow::default();
+        assert!(!server_sends(&mut flow, &response(6, 18), Some((106, 124))));
+        assert!(!server_sends(&mut flow, &response(6, 19), Some((124, 143))));
+        assert!(server_sends(&mut flow, &[&response(7, 24)[..], &[0, 0]].concat(), Some((143, 169))));
+    }
+
+    #[test]
+    fn a_response_without_request_is_found_by_its_size() {
+        assert!(server_sends(&mut Flow::default(), &response(3, 24), None));
+    }
+
+    #[test]
+    fn without_a_gap_odd_bytes_are_still_framed() {
+        let mut flow = Flow::default();
+        assert!(server_sends(&mut flow, &response(7, 24), Some((0, 24))));
+        let odd = [0, 0, 1, 0, 0x7f, 0xff, 0, 9, 9, 9, 9, 9, 9, 9, 9, 9];
+        assert!(server_sends(&mut flow, &odd, Some((24, 40))));
+        assert!(!server_sends(&mut flow, &odd, Some((41, 57))));
+    }
+
+    #[test]
+    fn an_impossible_first_size_is_shown() {
+        let mut flow = Flow::default();
+        assert!(server_sends(&mut flow, &[0xff; 16], Some((0, 16))));
+        assert!(!server_sends(&mut flow, &[0xff; 16], Some((17, 33))));
+    }
+
+    /// A PDU of 100 bytes that was captured only in part and continues for 36 bytes after its segment.
+    #[test]
+    fn a_snapped_message_is_not_taken_for_two() {
+        let mut flow = Flow::default();
+        assert!(server_sends(&mut flow, &response(7, 24), Some((0, 24))));
+        let long = [&[0, 0, 0, 96, 0, 0, 0, 9][..], &[0; 56]].concat();
+        assert!(server_sends(&mut flow, &long, Some((24, 88))));
+        // The whole PDU, reassembled by TCP.
+        assert!(server_sends(&mut flow.clone(), &[&long[..], &[0; 36]].concat(), Some((24, 124))));
+        // The correlation id matches, but the size prefix is too small for it.
+        assert!(!server_sends(&mut flow, &[&[0, 0, 0, 0, 0, 0, 0, 7][..], &[0; 8]].concat(), Some((88, 104))));
+        let rest = [&[0; 20][..], &response(3, 24)].concat();
+        let mut apart = flow;
+        assert!(!server_sends(&mut apart, &rest[..20], Some((104, 124))));
+        assert!(server_sends(&mut apart, &response(3, 24), Some((124, 148))));
+        assert!(!server_sends(&mut flow, &rest[..30], Some((104, 134))));
+        assert!(!server_sends(&mut flow, &rest[30..], Some((134, 148))));
+        assert!(server_sends(&mut flow, &response(3, 24), Some((148, 172))));
+    }
+
+    #[test]
+    fn messages_without_a_known_api_are_left_alone() {
+        let opens_otherwise = |captured: &[u8], from_client| {
+            let segment = Segment { captured, length: captured.len() as u32, sequence: None, max_size: 100 << 20 };
+            Flow::default().opens_otherwise(&segment, from_client)
+        };
+        // PostgreSQL's SSLRequest, DNS, SMB, framed Thrift, Cassandra, Beckhoff's ADS, DB2, Modbus.
+        for bytes in [
+            &[0, 0, 0, 8, 4, 210, 22, 47][..],
+            &[0, 34, 18, 52, 1, 0, 0, 1, 0, 0],
+            &[0, 0, 0, 84, 0xff, b'S', b'M', b'B', 0x72],
+            &[0, 0, 0, 24, 0x80, 1, 0, 1, 0, 0, 0, 4],
+            &[4, 0, 0, 0, 5, 0, 0, 0, 0],
+            &[0, 0, 32, 0, 0, 0, 5, 13],
+            &[0, 208, 208, 65, 0, 1, 0, 202],
+            &[0, 0, 0, 0, 0, 6, 1, 1],
+        ] {
+            assert!(opens_otherwise(bytes, true), "{bytes:?}");
+            assert!(!opens_otherwise(bytes, false), "a correlation id may be any number: {bytes:?}");
+        }
+        assert!(!opens_otherwise(&[0, 0, 0, 37, 0, 99, 0, 9, 0, 0, 0, 0], true), "an API of a newer Kafka");
+        assert!(
+            !opens_otherwise(&[0, 0, 0, 37, 0, 62, 0xff, 0xff, 0, 0, 0, 0], true),
+            "a version that cannot be right"
+        );
+        assert!(!opens_otherwise(&[0, 0, 0, 37, 0xff], true), "too few bytes to tell");
+    }
+
+    #[test]
+    fn a_web_page_without_a_header_is_that_of_a_web_server() {
+        let pages =
+            [&b"HTTP/1.1 400"[..], b"<html>\r\n<head>", b"<!DOCTYPE HTML PUBLIC", b"<HTML><BODY>", b"<h", b"<xml>"];
+        assert_eq!(
+            pages.map(|page| foreign(page) == Some(ForeignProtocol::Http)),
+            [true, true, true, true, false, false]
+        );
+    }
+
+    #[test]
+    fn few_bytes_at_the_beginning_are_waited_for() {
+        let mut flow = Flow::default();
+        assert!(server_sends(&mut flow, &[0], None));
+        assert!(server_sends(&mut flow, &[0, 0, 1, 0, 0, 62], None));
+    }
+}

@@ -1,0 +1,774 @@
+//! Tells whether a TLS handshake works, and if not, who refuses what. This needs no secrets.
+//!
+//! Up to TLS 1.2, the handshake and its alerts are readable. In TLS 1.3, everything after the server's choice is encrypted, but the
+//! lengths of the records give it away: an alert has two bytes, and an empty list of certificates has eight.
+//!
+//! A server that refuses a client in TLS 1.3 sends an alert and closes the connection. Only both together count, because a short
+//! answer has the same length. Sources: RFC 5246 and RFC 8446.
+
+use std::net::{IpAddr, SocketAddr};
+
+use foldhash::HashMap;
+
+use super::certificate::{Certificate, host_name};
+use super::framing::Segment;
+use super::recognize::Side;
+use crate::bytes::pdu::{ConnectionId, Sighting};
+
+/// A segment of TLS.
+#[derive(Clone, Copy, Debug)]
+pub struct TlsSegment {
+    /// Its connection.
+    pub connection: ConnectionId,
+    /// Its frame.
+    pub sighting: Sighting,
+    /// The side that has sent it.
+    pub sender: Side,
+    /// The side that opened the connection, if known.
+    pub client: Option<Side>,
+    /// The addresses of both sides.
+    pub ends: [SocketAddr; 2],
+    /// Whether messages were decoded on the connection.
+    pub is_readable: bool,
+}
+
+/// What becomes clear on a connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TlsEvent {
+    /// The handshake works.
+    Works,
+    /// The handshake fails.
+    Fails(TlsFailure),
+    /// Requests were sent and answered, but nobody could read them.
+    Unreadable {
+        /// Whether the handshake was captured. Without it, secrets do not help.
+        has_start: bool,
+    },
+}
+
+/// Why a handshake fails.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TlsFailure {
+    /// The cause.
+    pub cause: TlsCause,
+    /// The number of the alert, if it was readable.
+    pub alert: Option<u8>,
+    /// The refused certificate, if it was readable.
+    pub certificate: Option<Certificate>,
+    /// The name of the server that the client looks for.
+    pub host: Option<Box<str>>,
+}
+
+/// The cause of a failed handshake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum TlsCause {
+    /// The client refuses the server's certificate.
+    ServerCertificate,
+    /// The server refuses the client's certificate.
+    ClientCertificate,
+    /// The server requires a certificate, and the client sends none.
+    NoClientCertificate,
+    /// There is no common version or cipher.
+    NothingInCommon,
+}
+
+impl TlsCause {
+    const ALL: [TlsCause; 4] = [
+        TlsCause::ServerCertificate,
+        TlsCause::ClientCertificate,
+        TlsCause::NoClientCertificate,
+        TlsCause::NothingInCommon,
+    ];
+}
+
+/// Alerts that are used here (RFC 8446, 6).
+pub mod alert {
+    /// The sides have no cipher in common. Some servers also refuse a certificate like this.
+    pub const HANDSHAKE_FAILURE: u8 = 40;
+    /// The authority is unknown.
+    pub const UNKNOWN_CA: u8 = 48;
+    /// The sides have no version in common.
+    pub const PROTOCOL_VERSION: u8 = 70;
+    pub(super) const INSUFFICIENT_SECURITY: u8 = 71;
+
+    /// Whether an alert is about a certificate: bad, unsupported, revoked, expired, unknown, or of an unknown authority.
+    pub(super) const fn is_of_certificate(alert: u8) -> bool {
+        matches!(alert, 42..=46 | UNKNOWN_CA)
+    }
+}
+
+/// The types of records.
+mod kind {
+    pub const CHANGE_CIPHER: u8 = 20;
+    pub const ALERT: u8 = 21;
+    pub const HANDSHAKE: u8 = 22;
+    pub const DATA: u8 = 23;
+}
+
+/// The types of handshake messages.
+mod message {
+    pub const CLIENT_HELLO: u8 = 1;
+    pub const SERVER_HELLO: u8 = 2;
+    pub const CERTIFICATE: u8 = 11;
+}
+
+/// A record. The body may be cut off in the capture.
+#[derive(Clone, Copy, Debug)]
+struct TlsRecord<'a> {
+    kind: u8,
+    length: usize,
+    body: &'a [u8],
+}
+
+impl<'a> TlsRecord<'a> {
+    const HEADER: usize = 5;
+    /// The maximum length: 16 KiB of data and 2 KiB for the encryption.
+    const MAX_LENGTH: usize = (16 + 2) * 1024;
+
+    /// The complete records of a segment. One that continues in the next segment comes again as a whole.
+    fn all(segment: &Segment<'a>) -> impl Iterator<Item = TlsRecord<'a>> + use<'a> {
+        let (captured, mut left, mut at) = (segment.captured, segment.length as usize, 0);
+        std::iter::from_fn(move || {
+            let &[kind, 3, _, high, low] = captured.get(at..at + TlsRecord::HEADER)?.first_chunk()? else {
+                return None;
+            };
+            let length = usize::from(u16::from_be_bytes([high, low]));
+            left = left.checked_sub(TlsRecord::HEADER + length)?;
+            let start = at + TlsRecord::HEADER;
+            at = start + length;
+            let body = &captured[start..at.min(captured.len())];
+            let is_one = (kind::CHANGE_CIPHER..=kind::DATA).contains(&kind) && length <= TlsRecord::MAX_LENGTH;
+            is_one.then_some(TlsRecord { kind, length, body })
+        })
+    }
+
+    /// Whether an encrypted record of TLS 1.3 has content of this length. Before the encryption, the type is added, and behind
+    /// it a tag. Java also adds 16 zeros.
+    fn has(&self, content: usize) -> bool {
+        const ADDED: usize = 1 + 16;
+        const PADDING: usize = 16;
+        self.kind == kind::DATA && [content + ADDED, content + ADDED + PADDING].contains(&self.length)
+    }
+
+    /// Whether it is an encrypted alert of TLS 1.3.
+    fn is_alert(&self) -> bool {
+        self.has(2)
+    }
+
+    /// Whether it is the end of the client's handshake in TLS 1.3, without any certificate.
+    fn is_finished(&self) -> bool {
+        FINISHED.iter().any(|finished| self.has(*finished))
+    }
+
+    /// Whether it is an empty list of certificates in TLS 1.3, alone or with the end of the handshake.
+    fn is_empty_list(&self) -> bool {
+        const EMPTY_LIST: usize = 8;
+        self.has(EMPTY_LIST) || FINISHED.iter().any(|finished| self.has(EMPTY_LIST + finished))
+    }
+}
+
+/// The length of the message *Finished* in TLS 1.3: a header and a hash, SHA-256 or SHA-384.
+const FINISHED: [usize; 2] = [4 + 32, 4 + 48];
+
+/// The state of a connection.
+#[derive(Debug)]
+enum TlsState {
+    New,
+    Begun(Box<Handshake>),
+    /// Data is exchanged.
+    Open {
+        client: Side,
+        has_start: bool,
+        has_asked: bool,
+    },
+    /// Nothing more can become clear.
+    Done,
+}
+
+/// What a client has answered to the server in TLS 1.3, or sent as its certificate before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SentByClient {
+    Nothing,
+    EmptyList,
+    Certificate,
+}
+
+#[derive(Debug)]
+struct Handshake {
+    client: Side,
+    host: Option<Box<str>>,
+    /// Whether the server has chosen TLS 1.3, if it has chosen.
+    is_1_3: Option<bool>,
+    /// Whether a side has begun to encrypt, before TLS 1.3.
+    is_sealed: [bool; 2],
+    has_finished: [bool; 2],
+    /// The readable certificates.
+    certificates: [Option<Certificate>; 2],
+    shown: SentByClient,
+    /// Whether the last record of the server can be an alert.
+    is_alerted: bool,
+    /// How much of a message continues in the next record.
+    continues: [usize; 2],
+}
+
+impl Handshake {
+    fn new(client: Side) -> Handshake {
+        Handshake {
+            client,
+            host: None,
+            is_1_3: None,
+            is_sealed: [false; 2],
+            has_finished: [false; 2],
+            certificates: [None, None],
+            shown: SentByClient::Nothing,
+            is_alerted: false,
+            continues: [0; 2],
+        }
+    }
+
+    fn hear(&mut self, sender: Side, record: &TlsRecord) -> Option<TlsEvent> {
+        let by_client = sender == self.client;
+        let side = sender as usize;
+        match record.kind {
+            kind::DATA if self.is_1_3 == Some(true) && by_client => self.hear_client(record),
+            kind::DATA if self.is_1_3 == Some(true) => self.hear_server(record),
+            kind::DATA => Some(TlsEvent::Works),
+            kind::CHANGE_CIPHER => {
+                self.is_sealed[side] = self.is_1_3 != Some(true);
+                None
+            }
+            kind::ALERT if !self.is_sealed[side] => self.alerted(by_client, record),
+            kind::HANDSHAKE if self.is_sealed[side] => {
+                self.has_finished[side] = true;
+                (self.has_finished == [true; 2]).then_some(TlsEvent::Works)
+            }
+            kind::HANDSHAKE => {
+                self.read(sender, record.body, record.length);
+                None
+            }
+            _ => None,
+        }
+    }
+
+    /// An encrypted record of the client in TLS 1.3.
+    fn hear_client(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
+        match self.shown {
+            SentByClient::Nothing if record.is_alert() => Some(self.fails(TlsCause::ServerCertificate, None)),
+            SentByClient::Nothing if record.is_finished() => Some(TlsEvent::Works),
+            SentByClient::Nothing => {
+                self.shown = if record.is_empty_list() { SentByClient::EmptyList } else { SentByClient::Certificate };
+                None
+            }
+            // The client says goodbye, so nothing has failed.
+            _ => record.is_alert().then_some(TlsEvent::Works),
+        }
+    }
+
+    /// An encrypted record of the server in TLS 1.3.
+    fn hear_server(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
+        let goes_on = self.shown != SentByClient::Nothing && (self.is_alerted || !record.is_alert());
+        self.is_alerted = self.shown != SentByClient::Nothing;
+        goes_on.then_some(TlsEvent::Works)
+    }
+
+    /// The connection ends.
+    fn end(&mut self) -> Option<TlsEvent> {
+        let cause = self.refused_client()?;
+        self.is_alerted.then(|| self.fails(cause, None))
+    }
+
+    /// Why the server refuses the client, if it has asked for a certificate.
+    const fn refused_client(&self) -> Option<TlsCause> {
+        match self.shown {
+            SentByClient::Nothing => None,
+            SentByClient::EmptyList => Some(TlsCause::NoClientCertificate),
+            SentByClient::Certificate => Some(TlsCause::ClientCertificate),
+        }
+    }
+
+    /// A readable alert.
+    fn alerted(&mut self, by_client: bool, record: &TlsRecord) -> Option<TlsEvent> {
+        const FATAL: u8 = 2;
+        let &[FATAL, alert] = record.body else { return None };
+        let is_of_choice =
+            matches!(alert, alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY);
+        let is_of_certificate = alert::is_of_certificate(alert);
+        let cause = match (by_client, self.refused_client()) {
+            (true, _) if is_of_certificate => TlsCause::ServerCertificate,
+            (false, Some(cause)) if is_of_certificate || alert == alert::HANDSHAKE_FAILURE => cause,
+            _ if is_of_choice => TlsCause::NothingInCommon,
+            _ => return None,
+        };
+        Some(self.fails(cause, Some(alert)))
+    }
+
+    fn fails(&mut self, cause: TlsCause, alert: Option<u8>) -> TlsEvent {
+        let owner = match cause {
+            TlsCause::ServerCertificate => Some(self.client.other()),
+            TlsCause::ClientCertificate => Some(self.client),
+            TlsCause::NoClientCertificate | TlsCause::NothingInCommon => None,
+        };
+        let certificate = owner.and_then(|owner| self.certificates[owner as usize].take());
+        TlsEvent::Fails(TlsFailure { cause, alert, certificate, host: self.host.take() })
+    }
+
+    /// Reads the handshake messages in a record of this length.
+    fn read(&mut self, sender: Side, body: &[u8], length: usize) {
+        let continues = &mut self.continues[sender as usize];
+        let skipped = (*continues).min(length);
+        *continues -= skipped;
+        let (mut rest, mut left) = (Rest(body.get(skipped..).unwrap_or_default()), length - skipped);
+        while let (Some(kind), Some(size)) = (rest.number(1), rest.number(3)) {
+            left = left.saturating_sub(4);
+            let message = rest.take(size.min(rest.0.len())).unwrap_or_default();
+            self.note(sender, kind, Rest(message));
+            if size > left {
+                self.continues[sender as usize] = size - left;
+                return;
+            }
+            left -= size;
+        }
+    }
+
+    /// Remembers what a message says. If a part is missing, nothing is known of it.
+    fn note(&mut self, sender: Side, kind: usize, mut message: Rest) {
+        let by_client = sender == self.client;
+        match u8::try_from(kind) {
+            Ok(message::CLIENT_HELLO) if by_client => self.host = message.host_of_hello().or(self.host.take()),
+            Ok(message::SERVER_HELLO) if !by_client => self.is_1_3 = Some(message.chooses_1_3() == Some(true)),
+            Ok(message::CERTIFICATE) => {
+                let is_empty = message.number(3) == Some(0);
+                if by_client {
+                    self.shown = if is_empty { SentByClient::EmptyList } else { SentByClient::Certificate };
+                }
+                self.certificates[sender as usize] = message.list(3).and_then(Certificate::read);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The rest of a message. Lists begin with their length.
+struct Rest<'a>(&'a [u8]);
+
+impl<'a> Rest<'a> {
+    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
+        let (taken, rest) = self.0.split_at_checked(length)?;
+        self.0 = rest;
+        Some(taken)
+    }
+
+    fn number(&mut self, bytes: usize) -> Option<usize> {
+        Some(self.take(bytes)?.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
+    }
+
+    fn list(&mut self, bytes: usize) -> Option<&'a [u8]> {
+        let length = self.number(bytes)?;
+        self.take(length)
+    }
+
+    /// The version and the random bytes, with which both hellos begin, and the id of the session.
+    fn skip_beginning(&mut self) -> Option<()> {
+        self.take(2 + 32)?;
+        self.list(1).map(|_| ())
+    }
+
+    /// The content of an extension. Extensions are the last part of both hellos.
+    fn extension(&mut self, wanted: usize) -> Option<Rest<'a>> {
+        let mut all = Rest(self.list(2)?);
+        loop {
+            let (kind, content) = (all.number(2)?, all.list(2)?);
+            if kind == wanted {
+                return Some(Rest(content));
+            }
+        }
+    }
+
+    /// The name of the server that a client looks for (RFC 6066, 3).
+    fn host_of_hello(&mut self) -> Option<Box<str>> {
+        const SERVER_NAME: usize = 0;
+        const HOST: usize = 0;
+        self.skip_beginning()?;
+        let _ciphers = self.list(2)?;
+        let _compressions = self.list(1)?;
+        let mut names = Rest(self.extension(SERVER_NAME)?.list(2)?);
+        (names.number(1)? == HOST).then(|| host_name(names.list(2)?))?
+    }
+
+    /// Whether a server chooses TLS 1.3.
+    fn chooses_1_3(&mut self) -> Option<bool> {
+        const SUPPORTED_VERSIONS: usize = 43;
+        const TLS_1_3: usize = 0x0304;
+        self.skip_beginning()?;
+        let _cipher_and_compression = self.take(3)?;
+        Some(self.extension(SUPPORTED_VERSIONS)?.number(2)? >= TLS_1_3)
+    }
+}
+
+impl TlsState {
+    fn hear(&mut self, sight: &TlsSegment, record: &TlsRecord) -> Option<(Side, TlsEvent)> {
+        let TlsSegment { sender, is_readable, .. } = *sight;
+        if matches!(self, TlsState::New) {
+            let is_hello = record.kind == kind::HANDSHAKE && record.body.first() == Some(&message::CLIENT_HELLO);
+            *self = match sight.client {
+                _ if is_hello => TlsState::Begun(Box::new(Handshake::new(sender))),
+                Some(client) => TlsState::Open { client, has_start: false, has_asked: false },
+                None => TlsState::Done,
+            };
+        }
+        match self {
+            TlsState::Begun(handshake) => {
+                let (client, event) = (handshake.client, handshake.hear(sender, record)?);
+                *self = match event {
+                    TlsEvent::Works => TlsState::Open { client, has_start: true, has_asked: false },
+                    _ => TlsState::Done,
+                };
+                Some((client, event))
+            }
+            // Sides that only say goodbye have no messages that could be read.
+            TlsState::Open { client, has_start, has_asked } if record.kind == kind::DATA && !record.is_alert() => {
+                let (client, has_start, is_answered) = (*client, *has_start, *has_asked && sender != *client);
+                *has_asked |= sender == client;
+                if is_readable || is_answered {
+                    *self = TlsState::Done;
+                }
+                (is_answered && !is_readable).then_some((client, TlsEvent::Unreadable { has_start }))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The same event, again and again.
+#[derive(Clone, Copy, Debug)]
+pub struct Repetition {
+    /// The server.
+    pub server: SocketAddr,
+    /// The client, unless there are several.
+    pub client: Option<IpAddr>,
+    /// The first time.
+    pub first: Sighting,
+    /// The last time.
+    pub last: Sighting,
+    /// How often it has happened.
+    pub count: u32,
+    /// Whether a handshake of the last client has worked since.
+    pub is_over: bool,
+    /// Who failed last.
+    last_client: IpAddr,
+    /// Whether it was reported, as a note and as a warning.
+    told: [bool; 2],
+}
+
+/// The index of a [`Repetition`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct RepetitionId(u32);
+
+/// What a [`Repetition`] is about: a cause, or encrypted connections without secrets (`None`). The causes that only a client can
+/// remove are counted for each client.
+type RepetitionKey = (SocketAddr, Option<TlsCause>, Option<IpAddr>);
+
+fn subject(server: SocketAddr, client: IpAddr, cause: Option<TlsCause>) -> RepetitionKey {
+    let is_of_client = matches!(cause, Some(TlsCause::ClientCertificate | TlsCause::NoClientCertificate));
+    (server, cause, is_of_client.then_some(client))
+}
+
+/// The maximum number of connections, of repetitions, and of clients whose handshakes fail.
+const MAX: usize = 100_000;
+
+/// All TLS connections of a capture to the ports of Kafka.
+#[derive(Debug, Default)]
+pub struct Handshakes {
+    connections: HashMap<ConnectionId, TlsState>,
+    repetitions: Vec<Repetition>,
+    numbers: HashMap<RepetitionKey, RepetitionId>,
+    has_unreadable: bool,
+    /// How many handshakes of a client with a server have failed in a row.
+    in_a_row: HashMap<(SocketAddr, IpAddr), u32>,
+}
+
+impl Handshakes {
+    /// Reads the records of a segment that begins with one. Returns what becomes clear, and the client.
+    pub fn read(&mut self, sight: &TlsSegment, segment: &Segment) -> Option<(Side, TlsEvent)> {
+        if self.connections.len() >= MAX && !self.connections.contains_key(&sight.connection) {
+            return None;
+        }
+        let state = self.connections.entry(sight.connection).or_insert(TlsState::New);
+        // A segment never has two events: after a handshake, both sides have to send something.
+        TlsRecord::all(segment).filter_map(|record| state.hear(sight, &record)).last()
+    }
+
+    /// Whether more records of a connection could tell something.
+    pub fn needs(&self, connection: ConnectionId) -> bool {
+        !matches!(self.connections.get(&connection), None | Some(TlsState::Done))
+    }
+
+    /// A connection ends. Returns what becomes clear, and the client.
+    pub fn end(&mut self, connection: ConnectionId) -> Option<(Side, TlsEvent)> {
+        let state = self.connections.get_mut(&connection)?;
+        match std::mem::replace(state, TlsState::Done) {
+            TlsState::Begun(mut handshake) => handshake.end().map(|event| (handshake.client, event)),
+            _ => None,
+        }
+    }
+
+    /// A handshake works.
+    pub fn record_success(&mut self, server: SocketAddr, client: IpAddr) {
+        if self.in_a_row.remove(&(server, client)).is_none() {
+            return;
+        }
+        for cause in TlsCause::ALL {
+            let id = self.numbers.get(&subject(server, client, Some(cause)));
+            let repetition = id.and_then(|id| self.repetitions.get_mut(id.0 as usize));
+            if let Some(repetition) = repetition.filter(|repetition| repetition.last_client == client) {
+                repetition.is_over = true;
+            }
+        }
+    }
+
+    /// Counts a handshake that fails, or a connection that cannot be read if there is no cause. Also returns how many handshakes of
+    /// this client have failed in a row.
+    pub fn count(
+        &mut self,
+        server: SocketAddr,
+        client: IpAddr,
+        cause: Option<TlsCause>,
+        at: Sighting,
+    ) -> Option<(RepetitionId, u32)> {
+        self.has_unreadable |= cause.is_none();
+        let subject = subject(server, client, cause);
+        if self.repetitions.len() >= MAX && !self.numbers.contains_key(&subject) || self.in_a_row.len() >= MAX {
+            return None;
+        }
+        let id = *self.numbers.entry(subject).or_insert_with(|| {
+            self.repetitions.push(Repetition {
+                server,
+                client: Some(client),
+                first: at,
+                last: at,
+                count: 0,
+                is_over: false,
+                last_client: client,
+                told: [false; 2],
+            });
+            RepetitionId(self.repetitions.len() as u32 - 1)
+        });
+        let repetition = &mut self.repetitions[id.0 as usize];
+        (repetition.last, repetition.count, repetition.is_over, repetition.last_client) =
+            (at, repetition.count + 1, false, client);
+        repetition.client = repetition.client.filter(|known| *known == client);
+        let in_a_row = match cause {
+            Some(_) => self.in_a_row.entry((server, client)).or_default(),
+            None => return Some((id, 0)),
+        };
+        *in_a_row += 1;
+        Some((id, *in_a_row))
+    }
+
+    /// Whether there are connections that nobody could read.
+    pub fn has_unreadable(&self) -> bool {
+        self.has_unreadable
+    }
+
+    /// An event, with how often it has happened.
+    pub fn repetition(&self, id: RepetitionId) -> Option<&Repetition> {
+        self.repetitions.get(id.0 as usize)
+    }
+
+    /// Marks a repetition as reported, as a note or as a warning. Returns false if it already was.
+    pub fn mark_reported(&mut self, id: RepetitionId, is_grave: bool) -> bool {
+        let told =
+            self.repetitions.get_mut(id.0 as usize).map(|repetition| &mut repetition.told[usize::from(is_grave)]);
+        told.is_some_and(|told| !std::mem::replace(told, true))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLIENT: Side = Side::B;
+    const SERVER: Side = Side::A;
+
+    /// A record of this type.
+    fn record(kind: u8, body: &[u8]) -> Vec<u8> {
+        [&[kind, 3, 3], &(body.len() as u16).to_be_bytes()[..], body].concat()
+    }
+
+    /// An encrypted record of this length in TLS 1.3.
+    fn sealed(length: usize) -> Vec<u8> {
+        record(kind::DATA, &vec![0; length])
+    }
+
+    fn fatal(alert: u8) -> Vec<u8> {
+        record(kind::ALERT, &[2, alert])
+    }
+
+    /// A handshake message in a record of its own.
+    fn message(kind: u8, body: &[u8]) -> Vec<u8> {
+        record(kind::HANDSHAKE, &[&[kind], &(body.len() as u32).to_be_bytes()[1..], body].concat())
+    }
+
+    /// A hello with one extension. `choice` is what is between the id of the session and the extensions.
+    fn hello(kind: u8, choice: &[u8], (extension, content): (u8, &[u8])) -> Vec<u8> {
+        let extension = [&[0, extension, 0, content.len() as u8], content].concat();
+        message(kind, &[&[3; 34][..], &[0], choice, &[0, extension.len() as u8], &extension].concat())
+    }
+
+    fn client_hello() -> Vec<u8> {
+        hello(message::CLIENT_HELLO, &[0, 2, 0x13, 1, 1, 0], (0, b"\0\x07\0\0\x04host"))
+    }
+
+    fn server_hello(is_1_3: bool) -> Vec<u8> {
+        hello(message::SERVER_HELLO, &[0x13, 1, 0], if is_1_3 { (43, &[3, 4]) } else { (23, &[]) })
+    }
+
+    fn segment(bytes: &[u8]) -> Segment<'_> {
+        Segment { captured: bytes, length: bytes.len() as u32, sequence: None, max_size: 0 }
+    }
+
+    fn sight(sender: Side, is_readable: bool) -> TlsSegment {
+        TlsSegment {
+            connection: ConnectionId(0),
+            sighting: Sighting { frame: 1, time_ns: 0 },
+            sender,
+            client: Some(CLIENT),
+            ends: ["10.0.0.1:9093", "10.0.0.9:40000"].map(|end| end.parse().expect("an address")),
+            is_readable,
+        }
+    }
+
+    /// What becomes clear after the hellos: with these segments, and at the end of the connection.
+    fn after_hellos(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<TlsEvent> {
+        let mut all = Handshakes::default();
+        let hellos = [(CLIENT, client_hello()), (SERVER, server_hello(is_1_3))];
+        let read = |(sender, bytes): &(Side, Vec<u8>)| all.read(&sight(*sender, false), &segment(bytes));
+        let mut news: Vec<_> = hellos.iter().chain(segments).filter_map(read).collect();
+        news.extend(all.end(ConnectionId(0)));
+        assert!(news.iter().all(|(client, _)| *client == CLIENT));
+        news.into_iter().map(|(_, event)| event).collect()
+    }
+
+    fn causes(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<Option<TlsCause>> {
+        let cause = |event| match event {
+            TlsEvent::Fails(failure) => Some(failure.cause),
+            _ => None,
+        };
+        after_hellos(is_1_3, segments).into_iter().map(cause).collect()
+    }
+
+    #[test]
+    fn a_client_that_refuses_the_certificate_sends_an_alert_first() {
+        let flight = (SERVER, sealed(1327));
+        for alert in [19, 35] {
+            let failure = TlsFailure {
+                cause: TlsCause::ServerCertificate,
+                alert: None,
+                certificate: None,
+                host: Some("host".into()),
+            };
+            assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]), [TlsEvent::Fails(failure)]);
+        }
+        assert_eq!(causes(true, &[flight.clone(), (CLIENT, fatal(45))]), [Some(TlsCause::ServerCertificate)]);
+        assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]), [TlsEvent::Works]);
+        assert_eq!(after_hellos(true, &[flight]), [], "a probe that leaves");
+    }
+
+    #[test]
+    fn a_server_refuses_a_client_only_if_it_closes_the_connection() {
+        let flight = (SERVER, sealed(1327));
+        let after = |shown, rest: &[(Side, Vec<u8>)]| {
+            causes(true, &[&[flight.clone(), (CLIENT, sealed(shown))], rest].concat())
+        };
+        let alert = (SERVER, sealed(35));
+        for empty in [25, 41, 61, 93] {
+            assert_eq!(after(empty, std::slice::from_ref(&alert)), [Some(TlsCause::NoClientCertificate)]);
+        }
+        assert_eq!(after(900, &[(CLIENT, sealed(86)), alert.clone()]), [Some(TlsCause::ClientCertificate)]);
+        assert_eq!(after(900, &[alert.clone(), (SERVER, sealed(200))]), [None], "a short answer");
+        assert_eq!(after(900, &[(SERVER, sealed(200)), alert.clone()]), [None], "it ends later");
+        assert_eq!(after(93, &[(CLIENT, sealed(35)), alert]), [None], "the client ends it");
+    }
+
+    #[test]
+    fn alerts_before_tls_1_3_tell_who_refuses_what() {
+        let certificate = |list: &[u8]| message(message::CERTIFICATE, list);
+        let (empty, full) = (certificate(&[0, 0, 0]), certificate(&[0, 0, 4, 0, 0, 1, 9]));
+        let finished =
+            |sender| (sender, [record(kind::CHANGE_CIPHER, &[1]), record(kind::HANDSHAKE, &[7; 40])].concat());
+        let refused = |shown: &[u8], alert| causes(false, &[(CLIENT, shown.to_vec()), (SERVER, fatal(alert))]);
+        assert_eq!(refused(&empty, 42), [Some(TlsCause::NoClientCertificate)]);
+        assert_eq!(refused(&full, 48), [Some(TlsCause::ClientCertificate)]);
+        assert_eq!(causes(false, &[(SERVER, full), (CLIENT, fatal(46))]), [Some(TlsCause::ServerCertificate)]);
+        assert_eq!(causes(false, &[(SERVER, fatal(40))]), [Some(TlsCause::NothingInCommon)]);
+        assert_eq!(after_hellos(false, &[finished(CLIENT), finished(SERVER)]), [TlsEvent::Works]);
+        assert_eq!(after_hellos(false, &[(CLIENT, record(kind::ALERT, &[1, 0]))]), [], "it says goodbye");
+    }
+
+    #[test]
+    fn answers_that_nobody_can_read_are_noticed() {
+        let (request, answer, bye) = ((CLIENT, sealed(200)), (SERVER, sealed(300)), sealed(19));
+        let last = |segments: &[(Side, Vec<u8>)], is_readable| {
+            let mut all = Handshakes::default();
+            let read = |(sender, bytes): &(Side, Vec<u8>)| all.read(&sight(*sender, is_readable), &segment(bytes));
+            segments.iter().filter_map(read).map(|(_, event)| event).next()
+        };
+        let unreadable = |has_start| Some(TlsEvent::Unreadable { has_start });
+        assert_eq!(last(&[request.clone(), answer.clone()], false), unreadable(false));
+        assert_eq!(last(&[request, answer.clone()], true), None);
+        assert_eq!(last(&[(CLIENT, bye), answer], false), None);
+        let works = [(SERVER, sealed(1327)), (CLIENT, sealed(53)), (CLIENT, sealed(200)), (SERVER, sealed(300))];
+        assert_eq!(after_hellos(true, &works), [TlsEvent::Works, TlsEvent::Unreadable { has_start: true }]);
+    }
+
+    #[test]
+    fn a_message_may_continue_in_the_next_record() {
+        let hello = client_hello();
+        let (first, rest) = hello[5..].split_at(40);
+        let split = [record(kind::HANDSHAKE, first), record(kind::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat())];
+        let mut handshake = Handshake::new(CLIENT);
+        for record in TlsRecord::all(&segment(&split.concat())) {
+            assert_eq!(handshake.hear(CLIENT, &record), None);
+        }
+        assert_eq!(handshake.continues, [0; 2]);
+    }
+
+    #[test]
+    fn any_bytes_are_read() {
+        let whole = [client_hello(), server_hello(true), sealed(20), fatal(42)].concat();
+        for at in 0..whole.len() {
+            for value in [0, 1, 0x7f, 0xff] {
+                let mut damaged = whole.clone();
+                damaged[at] = value;
+                let mut all = Handshakes::default();
+                for (side, end) in [(CLIENT, at + 1), (SERVER, at + 1), (CLIENT, whole.len()), (SERVER, whole.len())] {
+                    all.read(&sight(side, false), &segment(&damaged[..end]));
+                }
+                all.end(ConnectionId(0));
+            }
+        }
+    }
+
+    #[test]
+    fn a_working_handshake_ends_a_row_of_failures() {
+        let (server, at) = ("10.0.0.1:9093".parse().expect("an address"), Sighting { frame: 1, time_ns: 0 });
+        let [one, other] = ["10.0.0.8", "10.0.0.9"].map(|ip| ip.parse().expect("an address"));
+        let mut all = Handshakes::default();
+        let mut fail = |client, works| {
+            if works {
+                all.record_success(server, client);
+            }
+            let (id, in_a_row) =
+                all.count(server, client, Some(TlsCause::ServerCertificate), at).expect("there is room");
+            (in_a_row, all.repetition(id).map(|repetition| (repetition.count, repetition.client)))
+        };
+        assert_eq!(fail(one, false), (1, Some((1, Some(one)))));
+        assert_eq!(fail(one, false), (2, Some((2, Some(one)))));
+        assert_eq!(fail(other, false), (1, Some((3, None))));
+        assert_eq!(fail(one, true), (1, Some((4, None))));
+        all.record_success(server, other);
+        assert!(!all.repetitions[0].is_over, "the other client has failed since");
+        all.record_success(server, one);
+        assert!(all.repetitions[0].is_over);
+    }
+}

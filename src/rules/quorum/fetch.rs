@@ -1,0 +1,408 @@
+//! Rules for refused requests to the quorum: Fetch, FetchSnapshot, votes and epochs. A broker that is refused here cannot
+//! register.
+//!
+//! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
+//! changes.
+
+use crate::bytes::pdu::PduId;
+use crate::bytes::rule::Group::{Response, Sequence};
+use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
+use crate::bytes::rule::{Rule, Until};
+use crate::bytes::tape::Place;
+use crate::findings::case::{Case, Check, Facts, Report, Rules};
+use crate::findings::wording::{KafkaError, KafkaUuid, words};
+use crate::schema::messages::{
+    BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
+    FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
+};
+use crate::schema::values;
+use crate::state::State;
+use crate::state::broker::{Address, Suspicions};
+use crate::state::quorum::PendingQuorumRequest;
+use crate::state::replication::UNKNOWN_SERVER_ERROR;
+
+/// Rules for the responses.
+pub static FETCHED: Rules = Rules::of(&FETCH).only_if(is_of_quorum).checks(CHECKS).learn(learn);
+/// See [`FETCHED`].
+pub static SNAPSHOT_FETCHED: Rules = Rules::of(&SNAPSHOT).only_if(is_of_quorum).checks(CHECKS).learn(learn);
+/// See [`FETCHED`].
+pub static VOTED: Rules = Rules::of(&VOTE).only_if(is_of_quorum).checks(CHECKS).learn(learn);
+/// See [`FETCHED`].
+pub static BEGUN: Rules = Rules::of(&BEGIN).only_if(is_of_quorum).checks(CHECKS).learn(learn);
+/// See [`FETCHED`].
+pub static ENDED: Rules = Rules::of(&END).only_if(is_of_quorum).checks(CHECKS).learn(learn);
+
+const CHECKS: &[Check] = &[
+    Check::new(
+        Rule::new("quorum_wrong_cluster", Error, Response, "Node and controller belong to different clusters"),
+        wrong_cluster,
+    ),
+    Check::new(
+        Rule::new("quorum_not_authorized", Error, Response, "Node is not authorized to read the metadata log"),
+        not_authorized,
+    ),
+    Check::new(
+        Rule::new("wrong_listener", Error, Response, "Node is connected to a broker, not a controller"),
+        wrong_listener,
+    ),
+    Check::new(Rule::new("quorum_voter_set", Error, Response, "Node is not a voter for this controller"), voter_set),
+    Check::new(Rule::new("quorum_voter_key", Warn, Response, "Request was meant for another voter"), voter_key),
+    Check::new(
+        Rule::new("quorum_out_of_range", Warn, Response, "Requested offset or position does not exist"),
+        out_of_range,
+    ),
+    Check::new(
+        Rule::new("authorizer_not_ready", Error, Response, "Controller cannot authorize requests yet")
+            .until(Until::Led),
+        authorizer_not_ready,
+    ),
+    Check::new(
+        Rule::new("quorum_refused", Error, Response, "Controller refused a quorum request").repeats_error(),
+        otherwise_refused,
+    ),
+    Check::new(
+        Rule::new("quorum_unknown_epoch", Note, Response, "Node is in a newer epoch than the controller it asks"),
+        unknown_epoch,
+    ),
+    Check::new(Rule::new("snapshot_gone", Note, Response, "Snapshot no longer exists"), snapshot_gone),
+    Check::new(Rule::new("quorum_shutting_down", Note, Response, "Controller is shutting down"), shutting_down),
+    Check::new(Rule::new("quorum_not_leader", Chat, Response, "Node is not the leader of the quorum"), not_leader),
+    Check::new(Rule::new("quorum_fenced_epoch", Chat, Response, "Request has an old epoch"), fenced_epoch),
+    Check::new(
+        Rule::new("never_registers", Note, Sequence, "Node reads the metadata log but does not register")
+            .until(Until::Registers),
+        never_registers,
+    ),
+];
+
+const NONE: i64 = values::code("NONE");
+const OFFSET_OUT_OF_RANGE: i64 = values::code("OFFSET_OUT_OF_RANGE");
+const UNKNOWN_TOPIC_OR_PARTITION: i64 = values::code("UNKNOWN_TOPIC_OR_PARTITION");
+const NOT_LEADER: i64 = values::code("NOT_LEADER_OR_FOLLOWER");
+const REQUEST_TIMED_OUT: i64 = values::code("REQUEST_TIMED_OUT");
+const BROKER_NOT_AVAILABLE: i64 = values::code("BROKER_NOT_AVAILABLE");
+const CLUSTER_AUTHORIZATION_FAILED: i64 = values::code("CLUSTER_AUTHORIZATION_FAILED");
+const FENCED_LEADER_EPOCH: i64 = values::code("FENCED_LEADER_EPOCH");
+const UNKNOWN_LEADER_EPOCH: i64 = values::code("UNKNOWN_LEADER_EPOCH");
+const INCONSISTENT_VOTER_SET: i64 = values::code("INCONSISTENT_VOTER_SET");
+const SNAPSHOT_NOT_FOUND: i64 = values::code("SNAPSHOT_NOT_FOUND");
+const POSITION_OUT_OF_RANGE: i64 = values::code("POSITION_OUT_OF_RANGE");
+const UNKNOWN_TOPIC_ID: i64 = values::code("UNKNOWN_TOPIC_ID");
+const INCONSISTENT_CLUSTER_ID: i64 = values::code("INCONSISTENT_CLUSTER_ID");
+const INVALID_VOTER_KEY: i64 = values::code("INVALID_VOTER_KEY");
+const INVALID_REQUEST: i64 = values::code("INVALID_REQUEST");
+
+/// Error codes with their own rule, and those that are not refusals.
+const EXPLAINED: [i64; 15] = [
+    NONE,
+    OFFSET_OUT_OF_RANGE,
+    UNKNOWN_TOPIC_OR_PARTITION,
+    NOT_LEADER,
+    REQUEST_TIMED_OUT,
+    BROKER_NOT_AVAILABLE,
+    CLUSTER_AUTHORIZATION_FAILED,
+    FENCED_LEADER_EPOCH,
+    UNKNOWN_LEADER_EPOCH,
+    INCONSISTENT_VOTER_SET,
+    SNAPSHOT_NOT_FOUND,
+    POSITION_OUT_OF_RANGE,
+    UNKNOWN_TOPIC_ID,
+    INCONSISTENT_CLUSTER_ID,
+    INVALID_VOTER_KEY,
+];
+
+/// A server checks the cluster id first. These errors therefore prove that the node belongs to the same cluster.
+const AFTER_THE_CLUSTER: [i64; 4] = [NONE, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH];
+
+/// A node that reads the log this long without registering is reported.
+const LONG_NS: i64 = 30_000_000_000;
+
+/// A response from the quorum.
+#[derive(Clone, Copy, Debug)]
+struct Answer {
+    code: i64,
+    place: Place,
+    /// The leader and its epoch.
+    leader: Option<i64>,
+    epoch: Option<i64>,
+    /// The request, if it was captured.
+    question: PendingQuorumRequest,
+}
+
+/// Reads a response from the quorum. Returns `None` for a Fetch response about other topics.
+fn answer(facts: &Facts, state: &State) -> Option<Answer> {
+    let (quorum_message, _) = facts.quorum_message?;
+    let question = facts.request.and_then(|request| state.asked(request)).unwrap_or_default();
+    Some(Answer {
+        code: quorum_message.error,
+        place: quorum_message.place,
+        leader: quorum_message.claim.and_then(|claim| claim.node).map(i64::from),
+        epoch: quorum_message.claim.map(|claim| claim.epoch.into()),
+        question,
+    })
+}
+
+/// A quick test, because most Fetch responses are about other topics.
+fn is_of_quorum(facts: &Facts, _: &State) -> bool {
+    facts.quorum_message.is_some()
+}
+
+/// The response, if it has one of these errors.
+fn refused(case: &Case, codes: &[i64]) -> Option<Answer> {
+    answer(case.facts, case.state).filter(|answer| codes.contains(&answer.code))
+}
+
+/// Distinguishes causes by server and node.
+fn server_and_node(case: &Case, answer: &Answer) -> (Address, Option<i32>) {
+    (case.server, answer.question.node)
+}
+
+fn wrong_cluster(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else { return };
+    let (place, PendingQuorumRequest { node, cluster, .. }, server) =
+        (answer.place, answer.question, case.server_address());
+    let key = (server_and_node(case, &answer), cluster);
+    let compare = "Compare cluster.id in meta.properties";
+    let Some((node, cluster)) = node.zip(cluster) else {
+        let cause = format!("The client and controller {server} belong to different clusters");
+        return report.find_once(key, place, None, cause, compare);
+    };
+    let sent = case.name(cluster);
+    let differ = format!("Node {node} and controller {server} belong to different clusters");
+    match case.state.cluster_at(case.server) {
+        Some((known, seen)) if known != cluster => {
+            let remedy = format!("{compare}: the controller has {}", case.name(known));
+            report.find_once((key, "other"), place, Some(seen), differ, remedy);
+        }
+        Some((_, seen)) => {
+            let cause = format!("Controller {server} refuses cluster id {sent}, which it accepted before");
+            report.find_once((key, "same"), place, Some(seen), cause, "Was its storage reformatted?");
+        }
+        None => report.find_once(key, place, None, differ, words!("{compare}: the node has {sent}", compare, sent)),
+    }
+}
+
+fn not_authorized(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else { return };
+    let (place, user) = (answer.place, case.user(case.state).map(|user| case.name(user)));
+    let key = (server_and_node(case, &answer), user.is_some());
+    let lacks = "lacks ClusterAction on the cluster";
+    let acls = "Check the controller's ACLs and super.users";
+    match (answer.question.node, user) {
+        (Some(node), Some(user)) => {
+            report.find_once(
+                key,
+                place,
+                None,
+                words!("SASL user {user} of node {node} {lacks}", user, node, lacks),
+                acls,
+            );
+        }
+        (Some(node), None) => {
+            let remedy = format!("{acls}, and the node's SASL or TLS identity");
+            report.find_once(key, place, None, words!("Node {node} {lacks}", node, lacks), remedy);
+        }
+        (None, _) => {
+            let remedy = format!("{acls}, and the client's SASL or TLS identity");
+            report.find_once(key, place, None, words!("The client {lacks}", lacks), remedy);
+        }
+    }
+}
+
+fn wrong_listener(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else { return };
+    let (place, server, proof) = (answer.place, case.server_address(), brokers_listener(case));
+    let key = (server_and_node(case, &answer), proof.is_some());
+    let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
+    match (answer.question.node, proof) {
+        (Some(node), Some(seen)) => {
+            let cause = format!("Node {node} is connected to a broker ({server}), not a controller");
+            report.find_once(key, place, Some(seen), cause, remedy);
+        }
+        (Some(node), None) => {
+            let cause = format!("Node {node} is likely connected to a broker ({server}), not a controller");
+            report.find_once(key, place, None, cause, remedy);
+        }
+        (None, _) => {
+            let cause = format!("The client is likely connected to a broker ({server}), not a controller");
+            report.find_once(key, place, None, cause, remedy);
+        }
+    }
+}
+
+/// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
+fn brokers_listener(case: &Case) -> Option<PduId> {
+    let offer = case.state.session(case.connection)?.offer?;
+    offer.has(PRODUCE_REQUEST.key).then_some(offer.seen)
+}
+
+fn voter_set(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[INCONSISTENT_VOTER_SET]) else { return };
+    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server_address());
+    let remedy = "controller.quorum.voters must be the same on all nodes";
+    match answer.question.node {
+        Some(node) => {
+            report.find_once(
+                key,
+                place,
+                None,
+                words!("Controller {server} does not know voter {node}", server, node),
+                remedy,
+            );
+        }
+        None => {
+            let cause = format!("Controller {server} does not know the sender as a voter");
+            report.find_once(key, place, None, cause, remedy);
+        }
+    }
+}
+
+const NO_DIRECTORY: [u8; 16] = [0; 16];
+
+fn voter_key(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else { return };
+    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server_address());
+    if let Some([one, other]) = case.state.peers.voters_at(case.server) {
+        let cause = format!("{server} is the address of several controllers: {one} and {other}");
+        let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
+        return report.find_once(key, place, None, cause, remedy);
+    }
+    let describe = "Run kafka-metadata-quorum.sh describe --replication";
+    match answer.question.voter {
+        // Without a directory id, only the node id can be wrong.
+        Some((voter, Some(NO_DIRECTORY) | None)) => {
+            let cause = format!("Controller {server} is not voter {voter}");
+            report.find_once(
+                key,
+                place,
+                None,
+                cause,
+                "Compare node.id and controller.quorum.voters of all controllers",
+            );
+        }
+        Some((voter, Some(directory))) => {
+            let directory = KafkaUuid(directory);
+            let cause = format!("This node is not voter {voter} with directory id {directory}");
+            report.find_once(key, place, None, cause, words!("Was its storage reformatted? {describe}", describe));
+        }
+        _ => report.find_once(key, place, None, "The request was meant for another voter", describe),
+    }
+}
+
+fn out_of_range(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[OFFSET_OUT_OF_RANGE, POSITION_OUT_OF_RANGE]) else { return };
+    let who = answer.question.node.map_or("The node".to_owned(), |node| format!("Node {node}"));
+    let cause = format!("{who} wants to read what the leader does not have, and starts over");
+    let remedy = "If this repeats, compare the logs of both";
+    report.find_once(server_and_node(case, &answer), answer.place, None, cause, remedy);
+}
+
+fn otherwise_refused(case: &Case, report: &mut Report) {
+    let Some(answer) = answer(case.facts, case.state) else { return };
+    // A controller that restarts may be a candidate for a moment, in an epoch that already has a leader. It follows that one soon.
+    let is_late_vote = case.kind.id == VOTE.id && answer.code == INVALID_REQUEST && answer.leader.is_some();
+    if !EXPLAINED.contains(&answer.code) && !is_late_vote && !is_before_leader(case, &answer) {
+        let (server, error) = (case.server_address(), KafkaError(answer.code));
+        let key = (server_and_node(case, &answer), answer.code, case.kind.key);
+        let cause = format!("Controller {server} refused the request with {error}");
+        report.find_once(key, answer.place, None, cause, "See its log for the reason");
+    }
+}
+
+/// Whether a controller fails on a request before there has been any leader.
+fn is_before_leader(case: &Case, answer: &Answer) -> bool {
+    let quorum = case.quorum_message.and_then(|(_, cluster)| case.state.quorums.of(cluster));
+    answer.code == UNKNOWN_SERVER_ERROR && quorum.is_none_or(|quorum| quorum.leader().is_none())
+}
+
+/// The authorizer reads its rules in the metadata log, which it cannot read before there is a leader. Until then, it only knows the
+/// super users (Kafka's `AuthorizerNotReadyException`).
+fn authorizer_not_ready(case: &Case, report: &mut Report) {
+    let answer = answer(case.facts, case.state).filter(|answer| is_before_leader(case, answer));
+    if let Some(answer) = answer {
+        let cause =
+            format!("Controller {} likely cannot authorize requests before there is a leader", case.server_address());
+        let remedy =
+            "Add the controllers to super.users on all of them: without SASL or mutual TLS, that is User:ANONYMOUS";
+        report.find_once(case.server, answer.place, None, cause, remedy);
+    }
+}
+
+fn unknown_epoch(case: &Case, report: &mut Report) {
+    if let Some(answer) = refused(case, &[UNKNOWN_LEADER_EPOCH]) {
+        let cause = format!("{} is still in an older epoch than the node that asks", case.server_address());
+        report.find_once(server_and_node(case, &answer), answer.place, None, cause, "That is normal for a moment");
+    }
+}
+
+fn snapshot_gone(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[SNAPSHOT_NOT_FOUND]) else { return };
+    let whose = answer.question.node.map(|node| format!(" that node {node} fetches")).unwrap_or_default();
+    let cause = format!("The snapshot{whose} no longer exists");
+    report.find_once(server_and_node(case, &answer), answer.place, None, cause, "The node will fetch a newer one");
+}
+
+fn shutting_down(case: &Case, report: &mut Report) {
+    if let Some(answer) = refused(case, &[BROKER_NOT_AVAILABLE]) {
+        let cause = format!("Controller {} is likely shutting down", case.server_address());
+        report.find_once(case.server, answer.place, None, cause, "The node will look for the new leader");
+    }
+}
+
+/// Normal during an election, when all nodes look for the leader.
+fn not_leader(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[NOT_LEADER]) else { return };
+    let server = case.server_address();
+    let who = match (answer.leader, answer.epoch) {
+        (Some(leader), Some(_)) => format!(": node {leader} is"),
+        (None, Some(_)) => ", and knows none".to_owned(),
+        (_, None) => String::new(),
+    };
+    let cause = format!("{server} is not the leader{who}");
+    report.find_once((case.server, &who), answer.place, None, cause, "");
+}
+
+fn fenced_epoch(case: &Case, report: &mut Report) {
+    let Some(answer) = refused(case, &[FENCED_LEADER_EPOCH]) else { return };
+    let then = match (answer.question.epoch.and(answer.epoch), answer.leader) {
+        (Some(_), Some(leader)) => format!(": node {leader} is the new leader"),
+        (Some(_), None) => ", and the next one has no leader yet".to_owned(),
+        (None, _) => String::new(),
+    };
+    let cause = format!("The epoch of the request is over{then}");
+    report.find_once((server_and_node(case, &answer), &then), answer.place, None, cause, "");
+}
+
+fn never_registers(case: &Case, report: &mut Report) {
+    let node = case.request.and_then(|request| case.state.asked(request)).and_then(|question| question.node);
+    let Some((node, reader)) = node.and_then(|node| Some((node, case.state.reader(node)?))) else { return };
+    if case.sighting.time_ns - reader.since_ns >= LONG_NS {
+        let cause = format!("Node {node} reads the metadata log but does not register");
+        let remedy = "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
+        report.find_once(node, Place::WHOLE, Some(reader.first), cause, remedy);
+    }
+}
+
+/// Records which cluster id a server accepts, which node may read its log, and that the leader is a controller.
+fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
+    let answer = answer(facts, state);
+    let Some(PendingQuorumRequest { node, cluster, .. }) = facts.request.and_then(|request| state.answered(request))
+    else {
+        return;
+    };
+    let Some(Answer { code, leader, .. }) = answer else { return };
+    state.quorum_heard_ns = Some(facts.sighting.time_ns);
+    if let Some(cluster) = cluster.filter(|_| AFTER_THE_CLUSTER.contains(&code)) {
+        state.accepts(facts.server, cluster, facts.id);
+    }
+    if let Some(leader) = leader.and_then(|id| id.try_into().ok()) {
+        state.shows(leader);
+    }
+    let Some(node) = node.filter(|_| code == NONE) else { return };
+    let known = facts.quorum_message.and_then(|(_, cluster)| state.quorums.node(cluster, node));
+    match known.is_some_and(|known| known.turns.began_before()) && !state.is_reader(node) {
+        // It has registered before the capture.
+        true => state.shows(node),
+        false => state.reads(node, facts.id, facts.sighting.time_ns),
+    }
+}

@@ -1,0 +1,217 @@
+//! Rules for nodes that are stuck in the metadata log, and for voters that have stopped reading it.
+
+use crate::bytes::rule::Group::{Response, Sequence};
+use crate::bytes::rule::Severity::{Error, Note, Warn};
+use crate::bytes::rule::{Rule, Until};
+use crate::bytes::tape::Place;
+use crate::facts::quorum::QuorumContent;
+use crate::findings::case::{Case, Check, Report, Rules};
+use crate::findings::wording::{List, Located, words};
+use crate::rules::broker::twins;
+use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
+use crate::state::quorum::{LONG_NS, Node, Quorum};
+use crate::state::replication::{QuorumCase, SLOW_NS, asks_itself, is_second, silent_voters, turn};
+
+/// Rules for Fetch requests.
+pub static FETCHES: Rules = Rules::of(&FETCH_REQUEST).checks(FETCH_CHECKS);
+
+/// Rules for Fetch responses.
+pub static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).checks(LEADER_CHECKS);
+
+/// Rules for requests for a snapshot.
+pub static LOADS: Rules = Rules::of(&FETCH_SNAPSHOT_REQUEST).checks(LOAD_CHECKS);
+
+/// Rules for chunks of a snapshot.
+pub static LOADED: Rules = Rules::of(&FETCH_SNAPSHOT_RESPONSE).checks(SNAPSHOT_CHECKS);
+
+const FETCH_CHECKS: &[Check] = &[
+    Check::new(
+        Rule::new("controller_id_twice", Error, Sequence, "Node has the id of a controller"),
+        controller_id_twice,
+    ),
+    Check::new(Rule::new("node_id_twice", Error, Sequence, "Node id is used by two processes"), node_id_twice),
+    Check::new(
+        Rule::new("replica_stalled", Warn, Sequence, "Node is stuck in the metadata log").until(Until::Reads),
+        replica_stalled,
+    ),
+    Check::new(
+        Rule::new("fetch_gap", Warn, Sequence, "Node paused its fetches of the metadata log").until(Until::Reads),
+        fetch_gap,
+    ),
+    Check::new(
+        Rule::new("removed_voter_goes_on", Note, Sequence, "Removed voter is still running"),
+        removed_voter_goes_on,
+    ),
+];
+
+const LEADER_CHECKS: &[Check] = &[
+    Check::new(
+        Rule::new("majority_silent", Warn, Sequence, "Most voters have stopped fetching").until(Until::Led),
+        majority_silent,
+    ),
+    Check::new(
+        Rule::new("stops_at_leader", Error, Sequence, "Node stops when it learns who the leader is"),
+        stops_at_leader,
+    ),
+];
+
+const LOAD_CHECKS: &[Check] = &[Check::new(
+    Rule::new("snapshot_again", Warn, Sequence, "Metadata snapshot never arrives").until(Until::Reads),
+    snapshot_again,
+)];
+
+const SNAPSHOT_CHECKS: &[Check] =
+    &[Check::new(Rule::new("snapshot_slow", Note, Response, "Snapshot transfer takes long"), snapshot_slow)];
+
+/// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
+fn asking<'a>(case: &Case<'a>) -> Option<(i32, i64, &'a Node, &'a Quorum)> {
+    let quorum_case = QuorumCase::of(case)?;
+    let QuorumContent::Fetches { replica: Some(replica), offset, .. } = quorum_case.quorum_message.what else {
+        return None;
+    };
+    Some((replica, offset, quorum_case.node(case, replica)?, quorum_case.quorum?))
+}
+
+/// Reported once per node.
+fn node_id_twice(case: &Case, report: &mut Report) {
+    let Some((replica, _, node, _)) = asking(case) else { return };
+    let Some(rival) = turn(case).and_then(|turn| node.turns.is_double(turn)) else { return };
+    let clients = [rival.connection, case.connection].map(|connection| case.client_of(connection));
+    let remedy = "Both read the metadata log";
+    match twins::pair(case, clients).or_else(|| registered(case, replica)) {
+        Some([one, other]) => {
+            let cause = format!("Two processes have node.id {replica}, change one: {one} and {other}");
+            report.find(Place::WHOLE, Some(rival.request), cause, remedy);
+        }
+        None => {
+            let cause = format!("Two processes have node.id {replica}: change one of them");
+            report.find(Place::WHOLE, Some(rival.request), cause, remedy);
+        }
+    }
+}
+
+/// Another process than the controller has its id. It asks that controller for the log.
+fn controller_id_twice(case: &Case, report: &mut Report) {
+    let Some(quorum_case) = QuorumCase::of(case) else { return };
+    let QuorumContent::Fetches { replica: Some(node), .. } = quorum_case.quorum_message.what else { return };
+    let id = (quorum_case.cluster, node);
+    if asks_itself(case.facts, id, case.state) && is_second(case.facts, quorum_case.quorum_message, id, case.state) {
+        let (server, client) = (case.server_address(), case.locate(case.client_of(case.connection)));
+        report.find_once(
+            (quorum_case.cluster, node),
+            Place::WHOLE,
+            None,
+            words!(
+                "Two nodes have node.id {node}, change one: controller {server} and a node at {client}",
+                node,
+                server,
+                client
+            ),
+            "The ids of controllers and brokers must differ",
+        );
+    }
+}
+
+/// Reported when the node learns the same leader again, after its process has ended right after the first time.
+fn stops_at_leader(case: &Case, report: &mut Report) {
+    let Some(quorum_case) = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error != 0) else {
+        return;
+    };
+    let replica = case.state.session(case.connection).and_then(|session| session.replica);
+    let leader = quorum_case.quorum_message.claim.and_then(|claim| claim.node);
+    let Some((node, leader)) = replica.zip(leader) else { return };
+    if quorum_case.node(case, node).and_then(|known| known.stopped_at) == Some(leader) {
+        let cause = format!("Node {node} stops each time it learns that node {leader} is the leader");
+        let remedy = format!("Is {leader} missing in its controller.quorum.voters? See the log of node {node}");
+        report.find_once((quorum_case.cluster, node, leader), Place::WHOLE, None, cause, remedy);
+    }
+}
+
+/// The number of attempts after which it is no coincidence.
+const MANY_BEGINNINGS: u32 = 3;
+
+/// Reported once per snapshot.
+fn snapshot_again(case: &Case, report: &mut Report) {
+    let Some(quorum_case) = QuorumCase::of(case) else { return };
+    let QuorumContent::Loads { replica: Some(node), end, position: 0 } = quorum_case.quorum_message.what else {
+        return;
+    };
+    let known = quorum_case.node(case, node).filter(|known| known.beginnings + 1 == MANY_BEGINNINGS);
+    // If TCP shows that large packets get lost, another rule says so.
+    let Some(known) = known.filter(|_| !case.carries_only_small()) else { return };
+    let Some((_, first, _)) = known.loading.filter(|(of, ..)| *of == end) else { return };
+    let cause = format!("Node {node} begins the metadata snapshot again and again: it never arrives in time");
+    let remedy = "Check the speed of the network, or raise controller.quorum.request.timeout.ms";
+    report.find(Place::WHOLE, Some(first), cause, remedy);
+}
+
+/// The addresses of two processes that have registered, or tried to, as the same broker.
+fn registered<'a>(case: &Case<'a>, id: i32) -> Option<[Located<'a>; 2]> {
+    let broker = case.state.broker(QuorumCase::of(case)?.cluster, id)?;
+    let (accepted, last) = (broker.accepted?, broker.last?);
+    (accepted.incarnation != last.incarnation).then(|| twins::locate(case, accepted.origin, last.origin))?
+}
+
+/// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
+fn replica_stalled(case: &Case, report: &mut Report) {
+    let Some((replica, offset, node, quorum)) = asking(case) else { return };
+    let Some(stalled) = node.stalled_ns(case.sighting.time_ns) else { return };
+    let Some(reading) = node.reading.filter(|reading| reading.offset == offset) else { return };
+    // A node that fetches a snapshot does not get on in the log.
+    if stalled >= LONG_NS && node.loading.is_none() && !node.stall_said && quorum.leaderless().is_none() {
+        let since = reading.behind.map_or(reading.since, |(since, _)| since);
+        let cause = format!("Node {replica} is stuck in the metadata log");
+        report.find(Place::WHOLE, Some(since), cause, "Check the node's log and its metadata directory");
+    }
+}
+
+/// Reported only if the previous request was answered and the connection is older. Otherwise, the node was restarted or
+/// disconnected.
+fn fetch_gap(case: &Case, report: &mut Report) {
+    let Some((replica, _, node, quorum)) = asking(case) else { return };
+    let is_known = case.state.session(case.connection).and_then(|session| session.replica) == Some(replica);
+    let Some(reading) = node.reading.filter(|_| is_known) else { return };
+    let (Some(answered), Some(_)) = (reading.answered_ns, reading.growth(quorum)) else { return };
+    let silent = case.sighting.time_ns - answered;
+    if silent >= LONG_NS {
+        let cause = format!("Node {replica} did not fetch while the metadata log grew");
+        let remedy = "Was its process paused (garbage collection, SIGSTOP, a frozen machine)?";
+        report.find(Place::WHOLE, Some(reading.last), cause, remedy);
+    }
+}
+
+/// Reported once, and not if the node is stopped soon after its removal.
+fn removed_voter_goes_on(case: &Case, report: &mut Report) {
+    let Some((replica, _, node, _)) = asking(case) else { return };
+    if let Some((removed, _)) = node.removed.filter(|_| node.still_runs(case.sighting.time_ns) && !node.removal_said) {
+        let cause = format!("Node {replica} was removed from the voters but is still running, as an observer");
+        report.find(Place::WHOLE, Some(removed), cause, "Stop it, or add it again");
+    }
+}
+
+/// Reported once, until one of the voters fetches again.
+fn majority_silent(case: &Case, report: &mut Report) {
+    let Some(quorum_case) = QuorumCase::of(case) else { return };
+    if quorum_case.quorum.is_none_or(|quorum| quorum.silence_said) {
+        return;
+    }
+    let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.sighting.time_ns, case.state);
+    let Some((silent, last)) = silent else { return };
+    let voters = List::of(silent.iter().copied());
+    let cause = format!("No majority, because voters {voters} have stopped fetching");
+    report.find(Place::WHOLE, Some(last.last), cause, "Check these controllers: nothing can be committed");
+}
+
+/// Reported once per snapshot.
+fn snapshot_slow(case: &Case, report: &mut Report) {
+    let Some(quorum_case) = QuorumCase::of(case) else { return };
+    let QuorumContent::Loaded { read, size } = quorum_case.quorum_message.what else { return };
+    let Some(replica) = case.state.session(case.connection).and_then(|session| session.replica) else { return };
+    let Some(node) = quorum_case.node(case, replica).filter(|node| !node.loading_said) else { return };
+    let Some((_, since, since_ns)) = node.loading else { return };
+    let lasted = case.sighting.time_ns - since_ns;
+    if lasted >= SLOW_NS && quorum_case.quorum_message.error == 0 && read < size {
+        let cause = format!("Node {replica} fetches the metadata snapshot slowly");
+        report.find(Place::WHOLE, Some(since), cause, "Until it has all of it, its metadata is out of date");
+    }
+}

@@ -1,0 +1,87 @@
+//! Rules for changes of the voters, and for controllers that cannot register.
+
+use crate::bytes::rule::Group::{Response, Sequence};
+use crate::bytes::rule::Severity::{Chat, Note, Warn};
+use crate::bytes::rule::{Rule, Until};
+use crate::bytes::tape::Place;
+use crate::facts::quorum::QuorumContent;
+use crate::findings::case::{Case, Check, Report, Rules};
+use crate::findings::wording::{KafkaError, words};
+use crate::schema::messages::{
+    ADD_RAFT_VOTER_RESPONSE, CONTROLLER_REGISTRATION_REQUEST, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
+};
+use crate::state::quorum::{PendingChange, VoterChange};
+use crate::state::replication::{MANY_TRIES, QuorumCase};
+
+/// Rules for added voters.
+pub static ADDED: Rules = Rules::of(&ADD_RAFT_VOTER_RESPONSE).checks(ADD_CHECKS);
+
+/// Rules for removed voters.
+pub static REMOVED: Rules = Rules::of(&REMOVE_RAFT_VOTER_RESPONSE).checks(REMOVE_CHECKS);
+
+/// Rules for updated voters.
+pub static UPDATED: Rules = Rules::of(&UPDATE_RAFT_VOTER_RESPONSE).checks(UPDATE_CHECKS);
+
+/// Rules for registrations of controllers.
+pub static REGISTERS: Rules = Rules::of(&CONTROLLER_REGISTRATION_REQUEST).checks(REGISTRATION_CHECKS);
+
+const ADD_CHECKS: &[Check] = &[Check::new(Rule::new("voter_added", Note, Response, "Voter was added"), added)];
+
+const REMOVE_CHECKS: &[Check] = &[Check::new(Rule::new("voter_removed", Note, Response, "Voter was removed"), removed)];
+
+const UPDATE_CHECKS: &[Check] = &[Check::new(Rule::new("voter_updated", Chat, Response, "Voter was updated"), updated)];
+
+const REGISTRATION_CHECKS: &[Check] = &[Check::new(
+    Rule::new("controller_unregistered", Warn, Sequence, "Controller cannot register").until(Until::Succeeds),
+    controller_unregistered,
+)];
+
+/// The voter of a change that has succeeded.
+fn changed(case: &Case, change: VoterChange) -> Option<i32> {
+    let quorum_case = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0)?;
+    match quorum_case.asked(case) {
+        Some(PendingChange::Change(asked, voter)) if asked == change => Some(voter),
+        _ => None,
+    }
+}
+
+fn added(case: &Case, report: &mut Report) {
+    if let Some(voter) = changed(case, VoterChange::Add) {
+        report.find(Place::WHOLE, case.request, words!("Controller {voter} was added to the voters", voter), "");
+    }
+}
+
+fn removed(case: &Case, report: &mut Report) {
+    if let Some(voter) = changed(case, VoterChange::Remove) {
+        let cause = format!("Controller {voter} was removed from the voters");
+        report.find(Place::WHOLE, case.request, cause, "Stop it, unless it should stay as an observer");
+    }
+}
+
+fn updated(case: &Case, report: &mut Report) {
+    if let Some(voter) = changed(case, VoterChange::Update) {
+        let cause = format!("The leader updated the listeners and versions of voter {voter}");
+        report.find(Place::WHOLE, case.request, cause, "");
+    }
+}
+
+/// Reported once, after enough failed attempts.
+fn controller_unregistered(case: &Case, report: &mut Report) {
+    let Some(quorum_case) = QuorumCase::of(case) else { return };
+    let QuorumContent::Registers { controller } = quorum_case.quorum_message.what else { return };
+    let Some((first, tries, error)) = quorum_case.node(case, controller).and_then(|node| node.registering) else {
+        return;
+    };
+    if tries + 1 == MANY_TRIES {
+        match error.map(KafkaError) {
+            Some(error) => {
+                let cause = format!("Controller {controller} cannot register");
+                report.find(Place::WHOLE, Some(first), cause, words!("The last response was {error}", error));
+            }
+            None => {
+                let cause = format!("Controller {controller} cannot register, because it gets no response");
+                report.find(Place::WHOLE, Some(first), cause, "Does the quorum have a leader?");
+            }
+        }
+    }
+}

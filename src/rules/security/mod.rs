@@ -1,0 +1,5 @@
+//! Rules for TLS, logins and rights.
+
+pub mod access;
+pub mod sasl;
+pub mod tls;
