@@ -21,10 +21,11 @@ use criterion::measurement::{Measurement, ValueFormatter, WallTime};
 use criterion::{BatchSize, Throughput};
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::Decodable;
-use kraft::analysis::{Pass, Pdu, Summary, dissect};
+use kraft::analysis::{Pass, Pdu, Summary};
+use kraft::bytes::pdu::{ConnectionId, Sighting};
 use kraft::bytes::tape::Tape;
+use kraft::bytes::time::Timestamp;
 use kraft::decode::message::Wanted;
-use kraft::net::pairing::{ConnectionId, Sighting};
 use kraft::net::recognize::Side;
 use kraft::report::dump;
 use kraft::schema::Direction;
@@ -189,12 +190,12 @@ fn conversation(criterion: &mut Criterion) {
     let mut exchange = converse(exchange(), 1);
     let (again, bytes) = (exchange.ask(PAIRS), load::request());
     let pdu = Pdu {
-        sighting: exchange.memory.conversations.sighting(again.id.expect("it is recorded")).expect("so"),
+        sighting: exchange.analysis.state.pdus.sighting(again.id.expect("it is recorded")).expect("so"),
         ..pdu(&bytes, Direction::Request)
     };
-    let Exchange { memory, tape, .. } = &mut exchange;
+    let Exchange { analysis, tape, .. } = &mut exchange;
     group.bench_function("request again", |bencher| {
-        bencher.iter(|| dissect(black_box(&pdu), Pass::Again(again.id), memory, tape));
+        bencher.iter(|| analysis.dissect(black_box(&pdu), Pass::Again(again.id), tape));
     });
     group.finish();
 }
@@ -232,14 +233,10 @@ fn pdu(bytes: &[u8], direction: Direction) -> Pdu<'_> {
     Pdu {
         captured: bytes,
         length: bytes.len() as u32,
-        sighting: Sighting { frame: 1, time_ns: 0 },
+        sighting: Sighting { frame: 1, time: Timestamp(0) },
         connection: ConnectionId(0),
         sender: if direction == Direction::Request { Side::A } else { Side::B },
         server: Some(Side::B),
-        source: 1,
-        destination: 0,
-        ports: [0; 2],
-        is_local: false,
         stray: false,
         records: || kraft::decode::message::Wanted::All,
     }

@@ -3,14 +3,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::analysis::{Pass, Pdu, dissect};
-use kraft::analysis::memory::Memory;
+use kraft::analysis::{Analysis, Pass, Pdu};
+use kraft::bytes::pdu::{ConnectionId, Sighting};
 use kraft::bytes::tape::{Event, FieldId, Tape, Value};
+use kraft::bytes::time::Timestamp;
 use kraft::decode::records::{RECORDS_OF_BATCH, SET_VALUE};
-use kraft::net::pairing::{ConnectionId, Sighting};
 use kraft::net::recognize::Side;
-use kraft::schema::{Direction, Kind, self};
 use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft::schema::{self, Direction, Kind};
 use kraft_fuzz::{batches, codecs, connection, pdu};
 
 #[path = "../../tests/support/reader/mod.rs"]
@@ -36,26 +36,22 @@ fn main() {
 fn seed(here: &Path, capture: &Path) {
     let name = capture.file_stem().expect("a capture has a name").to_string_lossy().into_owned();
     let Ok(capture) = reader::read(capture, &SERVERS) else { return };
-    let (mut memory, mut tape) = (Memory::new(), Tape::new());
+    let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
     let streams = capture.pdus.iter().map(|pdu| pdu.stream + 1).max().unwrap_or(0);
-    let connections: Vec<ConnectionId> = (0..streams).map(|_| memory.conversations.connect()).collect();
+    let connections: Vec<ConnectionId> = (0..streams).map(|_| analysis.state.connect(None)).collect();
     for (i, read) in capture.pdus.iter().enumerate() {
         let from_server = SERVERS.contains(&read.source.port());
         let about = Pdu {
             captured: &read.bytes,
             length: read.length,
-            sighting: Sighting { frame: read.frame, time_ns: read.time_ns },
+            sighting: Sighting { frame: read.frame, time: Timestamp(read.time_ns) },
             connection: connections[read.stream as usize],
             sender: if from_server { Side::B } else { Side::A },
             server: Some(Side::B),
-            source: 0,
-            destination: 0,
-            ports: [0; 2],
-            is_local: false,
             stray: false,
             records: || kraft::decode::message::Wanted::All,
         };
-        let summary = dissect(&about, Pass::First, &mut memory, &mut tape);
+        let summary = analysis.dissect(&about, Pass::First, &mut tape);
         let (key, version) = summary.api.unwrap_or((62, 4));
         let flags = if summary.direction == Direction::Response { pdu::RESPONSE } else { 0 };
         let bytes = read.bytes.get(4..).unwrap_or_default();

@@ -1,10 +1,10 @@
 //! Fuzzes record batches. An input consists of two bytes, which select the surrounding message, and the bytes of the batches.
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, Summary, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::bytes::pdu::Sighting;
 use kraft::bytes::tape::{Event, Tape};
+use kraft::bytes::time::Timestamp;
 use kraft::decode::message::Wanted;
-use kraft::net::pairing::Sighting;
 use kraft::net::recognize::Side;
 
 use super::sound::{show, sound};
@@ -51,39 +51,35 @@ pub fn try_out(input: &[u8], shown: bool) {
         METADATA => vec![fetched(METADATA_TOPIC, records)],
         _ => chunks(records, usize::from(size) + 1),
     };
-    let (mut memory, mut tape, mut text) = (Memory::new(), Tape::new(), String::new());
-    let connection = memory.conversations.connect();
+    let (mut analysis, mut tape, mut text) = (Analysis::new(), Tape::new(), String::new());
+    let connection = analysis.state.connect(None);
     let mut seen = Vec::new();
     for (number, Message { bytes, answers }) in messages.iter().enumerate() {
         let frame = 2 * number as u32 + 2;
         let pdu = Pdu {
             captured: bytes,
             length: bytes.len() as u32,
-            sighting: Sighting { frame, time_ns: frame.into() },
+            sighting: Sighting { frame, time: Timestamp(frame.into()) },
             connection,
             sender: if answers.is_some() { Side::B } else { Side::A },
             server: Some(Side::B),
-            source: 1,
-            destination: 2,
-            ports: [0; 2],
-            is_local: false,
             stray: false,
             records: || Wanted::All,
         };
         if let Some([key, version]) = answers {
             let asked = [&[0, 0, 0, 10, 0, *key, 0, *version][..], &bytes[4..8], &[0xff, 0xff]].concat();
             let asked = Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu };
-            dissect(&asked, Pass::First, &mut memory, &mut tape);
+            analysis.dissect(&asked, Pass::First, &mut tape);
         }
-        let summary = dissect(&pdu, Pass::First, &mut memory, &mut tape);
+        let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
         sound(&pdu, &tape);
         seen.push(Seen { pdu, summary, events: tape.events().to_vec() });
     }
     for Seen { pdu, summary, events } in seen.iter().rev() {
-        let again = dissect(pdu, Pass::Again(summary.id), &mut memory, &mut tape);
+        let again = analysis.dissect(pdu, Pass::Again(summary.id), &mut tape);
         assert_eq!(tape.events(), events, "another look shows something else");
         if shown {
-            show(pdu, &tape, &again, &memory, &mut text);
+            show(pdu, &tape, &again, &analysis, &mut text);
         }
     }
 }

@@ -4,11 +4,11 @@
 //! This module does the same as Wireshark between TCP and a PDU (`tcp_dissect_pdus`, and `kraft_dissect_segment` in
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, Summary, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::bytes::pdu::{ConnectionId, PduId, Sighting};
 use kraft::bytes::tape::{Event, Tape};
+use kraft::bytes::time::Timestamp;
 use kraft::net::framing::Segment;
-use kraft::net::pairing::{ConnectionId, PduId, Sighting};
 use kraft::net::recognize::{Sender, Side, opens_connection};
 
 use super::sound::{show, sound};
@@ -71,7 +71,7 @@ struct Seen {
 }
 
 struct Capture {
-    memory: Memory,
+    analysis: Analysis,
     tape: Tape,
     connections: [ConnectionId; 2],
     flows: [[Flow; 2]; 2],
@@ -86,10 +86,11 @@ struct Capture {
 /// # Panics
 /// If something that must hold does not.
 pub fn try_out(input: &[u8], shown: bool) {
-    let mut memory = Memory::new();
-    let connections = [memory.conversations.connect(), memory.conversations.connect()];
+    let mut analysis = Analysis::new();
+    let connections = [1, 2]
+        .map(|host| analysis.state.connect(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()])));
     let (tape, flows) = (Tape::new(), Default::default());
-    let mut capture = Capture { memory, tape, connections, flows, time_ns: 0, frame: 0, seen: Vec::new() };
+    let mut capture = Capture { analysis, tape, connections, flows, time_ns: 0, frame: 0, seen: Vec::new() };
     let mut rest = input;
     while let Some((&[flags, l0, l1], after)) = rest.split_first_chunk() {
         let len = usize::from(u16::from_be_bytes([l0, l1])).min(after.len());
@@ -128,23 +129,19 @@ impl Capture {
         let segment = Segment { captured: &captured, length, sequence, max_size: MAX_SIZE };
         let connection_id = self.connections[connection];
         if flags & OPENS != 0 && opens_connection(&captured, length, MAX_SIZE, Sender::Client, &mut self.tape) {
-            self.memory.conversations.learn_client(connection_id, sender);
+            self.analysis.state.connection_mut(connection_id).client = Some(sender);
         }
         let about = Pdu {
             captured: &[],
             length: 0,
-            sighting: Sighting { frame: self.frame, time_ns: self.time_ns },
+            sighting: Sighting { frame: self.frame, time: Timestamp(self.time_ns) },
             connection: connection_id,
             sender,
             server: (flags & OPENS == 0).then_some(Side::B),
-            source: u64::from(flags & (OTHER | FROM_SERVER)),
-            destination: 1,
-            ports: [0; 2],
-            is_local: false,
             stray: false,
             records: || kraft::decode::message::Wanted::All,
         };
-        if !self.memory.conversations.begins_pdu(connection_id, sender, &segment) {
+        if !self.analysis.state.connection_mut(connection_id).begins_pdu(sender, &segment) {
             self.pdu(&captured, Pdu { length, stray: true, ..about });
             return;
         }
@@ -182,7 +179,7 @@ impl Capture {
 
     fn pdu(&mut self, captured: &[u8], about: Pdu<'static>) {
         let pdu = Pdu { captured, ..about };
-        let summary = dissect(&pdu, Pass::First, &mut self.memory, &mut self.tape);
+        let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         sound(&pdu, &self.tape);
         let events = self.tape.events().to_vec();
         self.seen.push(Seen { captured: captured.to_vec(), about, summary, events });
@@ -193,14 +190,14 @@ impl Capture {
         for (i, Seen { captured, about, summary: first, events }) in self.seen.iter().enumerate().rev() {
             assert_eq!(first.id, Some(PduId(i as u32)), "PDUs are numbered in order");
             let pdu = Pdu { captured, ..*about };
-            let again = dissect(&pdu, Pass::Again(first.id), &mut self.memory, &mut self.tape);
+            let again = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut self.tape);
             assert_eq!(self.tape.events(), events, "another look shows something else");
-            let of = |summary: &Summary| (summary.id, summary.api, summary.nature, summary.request, summary.time_ns);
+            let of = |summary: &Summary| (summary.id, summary.api, summary.nature, summary.request, summary.time);
             assert_eq!(of(first), of(&again), "another look knows something else");
             if shown {
-                show(&pdu, &self.tape, &again, &self.memory, &mut text);
+                show(&pdu, &self.tape, &again, &self.analysis, &mut text);
             }
-            for told in told(&self.memory, PduId(i as u32)) {
+            for told in told(&self.analysis, PduId(i as u32)) {
                 assert!(!told.text.is_empty(), "{told}");
                 let end = told.place.at.checked_add(told.place.len);
                 assert!(end.is_some_and(|end| end as usize <= captured.len()), "{told} is not about the PDU");

@@ -1,10 +1,10 @@
 //! Fuzzes single PDUs. An input consists of three bytes and the PDU without its size prefix. The first two bytes select the API
 //! and version of a response; the third describes how the PDU was captured.
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu};
+use kraft::bytes::pdu::Sighting;
 use kraft::bytes::tape::Tape;
-use kraft::net::pairing::Sighting;
+use kraft::bytes::time::Timestamp;
 use kraft::net::recognize::Side;
 
 use super::sound::{show, sound};
@@ -32,35 +32,31 @@ pub fn try_out(input: &[u8], shown: bool) {
     }
     captured.extend(rest);
     let length = captured.len() as u32 + missing;
-    let (mut memory, mut tape, mut text) = (Memory::new(), Tape::new(), String::new());
+    let (mut analysis, mut tape, mut text) = (Analysis::new(), Tape::new(), String::new());
     let is_response = flags & RESPONSE != 0;
     let sender = if is_response { Side::B } else { Side::A };
     let pdu = Pdu {
         captured: &captured,
         length,
-        sighting: Sighting { frame: 2, time_ns: 2 },
-        connection: memory.conversations.connect(),
+        sighting: Sighting { frame: 2, time: Timestamp(2) },
+        connection: analysis.state.connect(None),
         sender,
         server: Some(Side::B),
-        source: 1,
-        destination: 2,
-        ports: [0; 2],
-        is_local: false,
         stray: false,
         records: || kraft::decode::message::Wanted::All,
     };
     if let (true, Some(id)) = (is_response, captured.get(4..8)) {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
         let request = Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu };
-        dissect(&request, Pass::First, &mut memory, &mut tape);
+        analysis.dissect(&request, Pass::First, &mut tape);
     }
-    let first = dissect(&pdu, Pass::First, &mut memory, &mut tape);
+    let first = analysis.dissect(&pdu, Pass::First, &mut tape);
     sound(&pdu, &tape);
     if shown {
-        show(&pdu, &tape, &first, &memory, &mut text);
+        show(&pdu, &tape, &first, &analysis, &mut text);
     }
     let events = tape.events().to_vec();
-    let again = dissect(&pdu, Pass::Again(first.id), &mut memory, &mut tape);
+    let again = analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
     assert_eq!(tape.events(), events, "another look shows something else");
-    assert_eq!((first.api, first.nature, first.time_ns), (again.api, again.nature, again.time_ns));
+    assert_eq!((first.api, first.nature, first.time), (again.api, again.nature, again.time));
 }

@@ -1,7 +1,6 @@
 //! Properties that the tape of every PDU must have, whatever its bytes.
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pdu, Summary};
+use kraft::analysis::{Analysis, Pdu, Summary};
 use kraft::bytes::fault::StopReason;
 use kraft::bytes::tape::{Event, Tape};
 use kraft::decode::message::MAX_EVENTS;
@@ -76,12 +75,12 @@ pub fn is_shown(input: &[u8]) -> bool {
 ///
 /// # Panics
 /// If nothing is shown.
-pub fn show(pdu: &Pdu, tape: &Tape, summary: &Summary, memory: &Memory, text: &mut String) {
+pub fn show(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, text: &mut String) {
     text.clear();
     summary.write_info(pdu.captured, tape, text);
     assert!(!text.is_empty(), "a PDU without a line");
     dump::tree(pdu, tape, summary, text);
     let mut rows = 0;
-    Tally::of(summary, pdu.connection, pdu.captured, tape, memory).count(memory, &mut |_, _| rows += 1);
+    Tally::of(summary, pdu.connection, pdu.captured, tape, analysis).count(analysis, &mut |_, _| rows += 1);
     assert!(rows > 0, "a PDU that counts as nothing");
 }

@@ -1,24 +1,24 @@
 //! The text of the Info column.
 
-use super::memory::Memory;
+use super::Analysis;
 use super::pdu::Summary;
+use crate::bytes::expert::Severity;
 use crate::bytes::fault::Fault;
-use crate::bytes::rule::Severity;
 use crate::bytes::tape::{Event, Tape, View};
 use crate::bytes::text::write_number;
 use crate::decode::message::Inner;
-use crate::findings::finding::Finding;
-use crate::net::pairing::PduKind;
+use crate::findings::trouble::Finding;
+use crate::net::pdus::PduKind;
 use crate::schema::{self, Direction};
 use crate::summary;
 
 impl Summary {
     /// Writes one line for the Info column, with what the capture tells beyond this message.
-    pub fn write_line(&self, pdu: &[u8], tape: &Tape, memory: &Memory, out: &mut String) {
+    pub fn write_line(&self, pdu: &[u8], tape: &Tape, analysis: &Analysis, out: &mut String) {
         let start = out.len();
         self.write_info(pdu, tape, out);
-        summary::topics::write_name(tape.events(), pdu, &memory.state, start, out);
-        self.write_reason(memory, out);
+        summary::topics::write_name(tape.events(), pdu, &analysis.state, start, out);
+        self.write_reason(analysis, out);
     }
 
     /// Writes what the message itself tells: API, version, direction, and what identifies the message.
@@ -40,16 +40,19 @@ impl Summary {
 
     /// Writes the reason for the error in a response, if a rule has found one: `: the broker supports metadata.version 1-19,
     /// but the finalized level is 21 (3.9-IV0)`. Other messages get the cause of a finding with severity Error.
-    fn write_reason(&self, memory: &Memory, out: &mut String) {
+    fn write_reason(&self, analysis: &Analysis, out: &mut String) {
         let Some(id) = self.id else { return };
-        let found = memory.findings_of(id);
+        let found = analysis.journal.findings_of(id);
         let is_response = self.direction == Direction::Response;
         let reason = found.iter().find(|finding| is_response && finding.is_reason());
         let is_error = |finding: &&Finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error;
         let Some(reason) = reason.or_else(|| found.iter().find(is_error)) else { return };
         out.push_str(": ");
         let start = out.len();
-        out.push_str(memory.cause(reason));
+        match analysis.journal.explanation(reason) {
+            Some(said) => said.cause.write(&analysis.state.names, out),
+            None => out.push_str(reason.rule.summary),
+        }
         let mut beginning = out[start..].chars();
         let is_word = |c: Option<char>| c.is_some_and(|c| c.is_ascii_lowercase() || c == ' ');
         if beginning.next().is_some_and(|c| c.is_ascii_uppercase()) && is_word(beginning.next()) {

@@ -1,260 +1,249 @@
-//! Applies the rules to a PDU, and updates the state, in the first pass.
+//! Reads the facts of a PDU, applies the rules to them, and then updates the state. Otherwise, a rule would compare a message with itself.
 
-use super::memory::Memory;
 use super::pdu::{Pdu, Summary};
-use crate::bytes::pdu::PduId;
+use super::place::Placed;
+use super::{events, purposes};
+use crate::bytes::pdu::Sighting;
 use crate::bytes::tape::{Firsts, Tape, View};
-use crate::bytes::text::{beginning, is_name};
 use crate::decode::message::Inner;
+use crate::facts::client::{ClientKey, Forwarded, raft_node};
 use crate::facts::errors::Refusals;
-use crate::facts::quorum;
-use crate::findings::case::{Case, Facts, Report};
-use crate::findings::finding::Findings;
-use crate::findings::refused::{Refused, RequestKey};
-use crate::findings::series::AllSeries;
-use crate::findings::who::Who;
-use crate::findings::wording::Wordings;
+use crate::facts::fetch::{self, Lag};
+use crate::facts::login::LoginStep;
+use crate::facts::message::{Asked, Content, Facts};
+use crate::facts::registration::{Beat, BeatAnswer, Registration};
+use crate::facts::versions::SupportedApis;
+use crate::facts::{group, log, quorum};
+use crate::findings::check::Case;
+use crate::findings::journal::Journal;
+use crate::findings::reporter::{Occasion, Reporter};
+use crate::findings::subject::{Subject, Who};
+use crate::findings::trouble::Site;
+use crate::net::call::Call;
 use crate::net::framing::foreign;
-use crate::net::pairing::{Forwarded, PduKind};
-use crate::net::tcp::Transport;
-use crate::rules::broker::metadata_log;
-use crate::rules::network::protocol;
-use crate::rules::security::sasl;
-use crate::rules::{self, group};
-use crate::schema::messages::{DEFAULT_PRINCIPAL_DATA as PRINCIPAL, *};
-use crate::schema::{self, Direction, Message, header};
-use crate::state::broker::{Address, Suspicions};
-use crate::state::client::MAX_NAME;
-use crate::state::journal::Change;
-use crate::state::log::Entry;
-use crate::state::machine::Machine;
-use crate::state::text::Text;
-use crate::state::topics::Target;
+use crate::net::pdus::PduKind;
+use crate::net::recognize::{Side, is_one_way};
+use crate::rules;
+use crate::schema::messages::*;
+use crate::schema::{self, Direction, Message};
+use crate::state::connection::Pending;
+use crate::state::learn::{ALSO_READ, learn};
 use crate::state::{State, replication};
 
-/// Applies the rules to the message and to the one inside it, and updates the state from both.
-pub fn judge(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
-    note_controller(summary, pdu, memory);
-    memory.state.now_ns = pdu.sighting.time_ns;
-    if summary.nature == PduKind::Stray && summary.direction == Direction::Response {
-        judge_stray(summary, pdu, memory);
-    }
-    let (Some(message), Some(id)) = (summary.body, summary.id) else { return };
-    let view = View::new(tape.body(), pdu.captured, message.id);
-    let log = match message.id {
-        id if id == FETCH_RESPONSE.id || id == FETCH_SNAPSHOT_RESPONSE.id => {
-            metadata_log::entries(tape, pdu.captured, &memory.state)
+/// No topic refuses smaller requests because of their size, unless somebody wants it to.
+const LARGE: u32 = 10_000;
+
+/// Judges the message in a PDU and the one inside it. A request then waits for its response.
+pub fn judge(summary: &Summary, placed: &Placed, pdu: &Pdu, tape: &Tape, state: &mut State, journal: &mut Journal) {
+    let side = if summary.direction == Direction::Request { pdu.sender } else { pdu.sender.other() };
+    let mut pending = Pending { is_whole: summary.body.is_some() && tape.stop().is_none(), ..Pending::default() };
+    let mut is_awaited = true;
+    if let Some(kind) = summary.body {
+        let view = View::new(tape.body(), pdu.captured, kind.id);
+        let message =
+            Judged { summary, placed, pdu, tape, side, kind, version: summary.body_version, view, forwarded: None };
+        pending.asked = message.judge(state, journal);
+        if let Some(Inner { api, message: kind }) = summary.inner {
+            let forwarded = match &placed.call {
+                Some(call) => call.fact.forwarded,
+                None => (summary.direction == Direction::Request).then(|| Forwarded::read(&view, &state.names)),
+            };
+            if summary.direction == Direction::Request {
+                state.pdus.forward(placed.id, api);
+            }
+            let inner = View::inside(tape.events(), pdu.captured, kind.id).map(|view| Judged {
+                kind,
+                version: api.1,
+                view,
+                forwarded,
+                ..message
+            });
+            (pending.asked, pending.forwarded) =
+                (inner.map(|inner| inner.judge(state, journal)).unwrap_or_default(), forwarded);
         }
-        _ => Vec::new(),
-    };
-    judge_one(summary, id, (message, summary.body_version), view, pdu, memory, (tape, &log));
-    let Some(Inner { api: (key, version), message }) = summary.inner else { return };
-    if summary.direction == Direction::Request {
-        memory.conversations.forward(id, forwarded(&view, (key, version)));
+        is_awaited = !is_one_way(kind, || view);
+    } else if let (PduKind::Stray, Direction::Response) = (summary.nature, summary.direction) {
+        foreign(pdu.captured)
+            .into_iter()
+            .for_each(|protocol| events::see_foreign(protocol, placed.id, pdu, state, journal));
     }
-    if let Some(view) = View::inside(tape.events(), pdu.captured, message.id) {
-        judge_one(summary, id, (message, version), view, pdu, memory, (tape, &[]));
+    if let (Some(correlation_id), Some(api), true) = (placed.correlation_id, summary.api, is_awaited) {
+        let call = Call { request: placed.id, api, asked_at: pdu.sighting.time, length: pdu.length, fact: pending };
+        state.connection_mut(pdu.connection).calls.ask(correlation_id, call);
     }
-}
-
-/// Names the protocol of a server that does not speak Kafka's.
-fn judge_stray(summary: &Summary, pdu: &Pdu, memory: &mut Memory) {
-    let Memory { state, findings, wordings, series, transport, .. } = memory;
-    if let Some((id, protocol)) = summary.id.zip(foreign(pdu.captured)) {
-        let server = transport.ends(pdu.connection).map(|ends| ends[pdu.sender as usize]);
-        let server = server.map_or(Machine::UNKNOWN, |end| Machine::at(end.ip(), end.port(), state));
-        let api = summary.api.map_or(-1, |(key, _)| key);
-        protocol::answers(protocol, server, state, &mut Report::new((id, api), findings, wordings, series));
+    if let Some(call) = placed.call.as_ref().filter(|_| journal.awaits_any()) {
+        purposes::answered(call, placed.id, pdu, state, journal);
     }
 }
 
-/// The request inside an Envelope request.
-fn forwarded(envelope: &View, api: (i16, i16)) -> Forwarded {
-    const USER: u16 = PRINCIPAL.ord("Name");
-    let text = |message, ord| {
-        let text = View::inside(envelope.events(), envelope.pdu(), message)?.text(ord)?;
-        is_name(text).then(|| Box::from(beginning(text, MAX_NAME)))
-    };
-    let user = text(PRINCIPAL.id, USER).filter(|user| **user != *b"ANONYMOUS");
-    Forwarded { api, client_id: text(REQUEST_HEADER.id, header::CLIENT_ID.ord), user }
+/// A message in a PDU.
+#[derive(Clone, Copy)]
+struct Judged<'a> {
+    summary: &'a Summary,
+    placed: &'a Placed,
+    pdu: &'a Pdu<'a>,
+    tape: &'a Tape,
+    /// The side of the client.
+    side: Side,
+    kind: &'static Message,
+    version: i16,
+    view: View<'a>,
+    /// Whose request it is, if it is inside an Envelope.
+    forwarded: Option<Forwarded>,
 }
 
-/// APIs that only controllers support.
-const OF_CONTROLLERS: [i16; 8] = [
-    VOTE_REQUEST.key,
-    BEGIN_QUORUM_EPOCH_REQUEST.key,
-    END_QUORUM_EPOCH_REQUEST.key,
-    FETCH_SNAPSHOT_REQUEST.key,
-    BROKER_REGISTRATION_REQUEST.key,
-    BROKER_HEARTBEAT_REQUEST.key,
-    ALLOCATE_PRODUCER_IDS_REQUEST.key,
-    CONTROLLER_REGISTRATION_REQUEST.key,
-];
+impl<'a> Judged<'a> {
+    /// Returns what has to be kept of a request.
+    fn judge(&self, state: &mut State, journal: &mut Journal) -> Asked {
+        let Judged { kind, view, .. } = *self;
+        if kind.id == PRODUCE_REQUEST.id {
+            return if self.pdu.length >= LARGE { Asked::Produce(fetch::largest_batch(&view)) } else { Asked::Other };
+        }
+        self.learn_offsets(state);
+        let refusals =
+            if rules::may_refuse(kind.id) { Refusals::read(kind, &view, &state.names) } else { Refusals::default() };
+        // Most messages have no rules, refuse nothing, end no trouble, and tell nothing that is remembered.
+        let may_end = || self.summary.request.is_some() && journal.awaits_any();
+        if refusals.is_empty()
+            && !rules::is_about(kind.id)
+            && !ALSO_READ.contains(&kind.id)
+            && !may_end()
+            && schema::broker_id(kind).is_none()
+        {
+            return Asked::Other;
+        }
+        self.judge_facts(&refusals, state, journal)
+    }
 
-/// Records a server as a controller if it answers an API that only controllers support.
-fn note_controller(summary: &Summary, pdu: &Pdu, memory: &mut Memory) {
-    let answers = summary.direction == Direction::Response;
-    if answers && summary.api.is_some_and(|(key, _)| OF_CONTROLLERS.contains(&key)) {
-        let is_plain = memory.conversations.speaks_plain(pdu.connection);
-        memory.transport.controller_answers(pdu.connection, pdu.sender, pdu.sighting.time_ns, is_plain);
+    fn judge_facts(&self, refusals: &Refusals<'a>, state: &mut State, journal: &mut Journal) -> Asked {
+        let Judged { summary, placed, pdu, tape, kind, version, .. } = *self;
+        let firsts = Firsts::of(&self.view);
+        let message = self.view.indexed(&firsts);
+        let broker = schema::broker_id(kind).and_then(|ord| message.int(ord)?.try_into().ok());
+        if let Some(broker) = broker.filter(|_| summary.direction == Direction::Request) {
+            state.pdus.set_named_broker(placed.id, broker);
+        }
+        let (connection, asked) =
+            (state.connection(pdu.connection), placed.call.as_ref().map_or(&Asked::Other, |call| &call.fact.asked));
+        let own = connection.client_key(self.side, summary.request.unwrap_or(placed.id));
+        let client = self.forwarded.map_or(own, |forwarded| ClientKey { id: forwarded.client_id, ..own });
+        let quorum_message = quorum::read(kind.id, &message, asked.question().is_some());
+        let has_log = kind.id == FETCH_RESPONSE.id || kind.id == FETCH_SNAPSHOT_RESPONSE.id;
+        let facts = Facts {
+            kind,
+            message,
+            direction: summary.direction,
+            version,
+            id: placed.id,
+            now: pdu.sighting.time,
+            connection: pdu.connection,
+            client,
+            user: self.forwarded.map_or(connection.session.user, |forwarded| forwarded.user),
+            server: connection.ends[self.side.other() as usize],
+            is_local: connection.is_local,
+            is_whole: tape.stop().is_none(),
+            request: summary.request,
+            asked,
+            error: schema::error_code(kind)
+                .and_then(|ord| message.find(ord))
+                .and_then(|found| Some((found.int()?, found.place()))),
+            refusals,
+            correlation_id: placed.correlation_id,
+            content: &self.content(&message, client, state),
+            log: &if has_log { log::entries(tape, pdu.captured, &state.names) } else { Vec::new() },
+            quorum_message: quorum_message.as_ref().map(|it| (it, replication::cluster(it, pdu.connection, state))),
+        };
+        look(&facts, pdu.sighting, state, journal);
+        learn(&facts, state)
+    }
+
+    /// Reads what both rules and the state need of the message.
+    fn content<'v>(&self, view: &View<'v>, client: ClientKey, state: &State) -> Content<'v> {
+        let content = match self.kind.id {
+            id if id == FETCH_RESPONSE.id => self.lags(view, client, state).map(Content::Lags),
+            id if id == FETCH_REQUEST.id => None,
+            id if id == BROKER_HEARTBEAT_REQUEST.id => {
+                Beat::read(view, state.cluster_of_heartbeats(self.pdu.connection)).map(Content::Beat)
+            }
+            id if id == BROKER_HEARTBEAT_RESPONSE.id => Some(Content::BeatAnswer(BeatAnswer::read(view))),
+            id if id == BROKER_REGISTRATION_REQUEST.id => {
+                Registration::read(view, client.host, self.tape.stop().is_none(), &state.names)
+                    .map(Content::Registration)
+            }
+            id if id == API_VERSIONS_RESPONSE.id => Some(Content::Offer(SupportedApis::read(view, self.placed.id))),
+            id if group::REQUESTS.contains(&id) => group::Request::read(self.kind, view).map(Content::Member),
+            id if group::RESPONSES.contains(&id) => group::Response::read(self.kind, view).map(Content::MemberAnswer),
+            id => LoginStep::read(id, view, &state.names).map(Content::Login),
+        };
+        content.unwrap_or(Content::Other)
+    }
+
+    /// Records what a Fetch request asks for, or how far its response leaves the reader behind.
+    fn learn_offsets(&self, state: &mut State) {
+        let Judged { kind, view, pdu, .. } = self;
+        if let Some(wait) = fetch::wait(kind.id, view) {
+            state.connection_mut(pdu.connection).wait = wait;
+        }
+        if kind.id == FETCH_REQUEST.id {
+            let connection = state.connection_mut(pdu.connection);
+            fetch::offsets(kind.id, view).for_each(|partition| connection.asks_for(&partition));
+        } else if kind.id == FETCH_RESPONSE.id {
+            for partition in fetch::offsets(kind.id, view) {
+                let lag = state.connection(pdu.connection).lag(&partition);
+                lag.into_iter().for_each(|lag| state.lags.add(self.placed.id, partition.place.at, lag));
+            }
+        }
+    }
+
+    /// The partitions in a Fetch response, if a member of a group gets it.
+    fn lags(&self, view: &View, client: ClientKey, state: &State) -> Option<Vec<Lag>> {
+        let group = state.clients.get(client).filter(|_| client.id.is_some())?.group()?;
+        let lags = fetch::offsets(self.kind.id, view).filter_map(|partition| {
+            let asked = partition.offset.saturating_sub(state.lags.get(self.placed.id, partition.place.at)?);
+            // What the response brings is read.
+            let offset = partition.next_offset().map_or(asked, |next| next.max(asked));
+            let (topic, lag) = (partition.topic_name(&state.names)?, partition.offset.saturating_sub(offset).max(0));
+            Some(Lag { group, partition: (topic, partition.number), offset, lag, place: partition.place })
+        });
+        Some(lags.collect())
     }
 }
 
-/// Applies the rules to one message, and updates the state.
-fn judge_one(
-    summary: &Summary,
-    id: PduId,
-    (message, version): (&'static Message, i16),
-    view: View,
-    pdu: &Pdu,
-    memory: &mut Memory,
-    (tape, log): (&Tape, &[Entry]),
-) {
-    let refusals = match rules::may_refuse(message.id) {
-        true => Refusals::read(message, &view, &memory.state),
-        false => Refusals::default(),
-    };
-    // Most messages have no rules, refuse nothing, and tell nothing that is remembered.
-    let has_news = !refusals.is_empty() || memory.refused.has_targets(message.key);
-    if !has_news && !rules::is_about(message.id) && schema::broker_id(message).is_none() {
+/// Applies all rules to a message. If none calls it refused, its request has succeeded.
+fn look(facts: &Facts, at: Sighting, state: &State, journal: &mut Journal) {
+    let case = Case::new(facts, state);
+    let mut all = rules::of(facts.kind.id).iter().filter(|rules| rules.may_apply(&case)).peekable();
+    let may_end = facts.request.is_some() && journal.awaits_any();
+    if all.peek().is_none() && !may_end {
         return;
     }
-    let firsts = Firsts::of(&view);
-    let view = view.indexed(&firsts);
-    let answers_quorum = || summary.request.is_some_and(|request| memory.state.asked(request).is_some());
-    let quorum_message = quorum::read(message.id, &view, &answers_quorum);
-    let (client, server, client_side) = match summary.direction {
-        Direction::Request => (pdu.source, pdu.destination, pdu.sender),
-        Direction::Response => (pdu.destination, pdu.source, pdu.sender.other()),
-    };
-    let server_port = pdu.ports[usize::from(summary.direction == Direction::Request)];
-    let lags = match message.id == FETCH_RESPONSE.id && !memory.state.groups.is_empty() {
-        true => {
-            let client = memory.conversations.clients.name(pdu.connection, id);
-            group::lag::read(&view, id, client, &memory.offsets, &memory.state)
-        }
-        false => Vec::new(),
-    };
-    let error = schema::error_code(message).and_then(|ord| view.find(ord));
-    let broker = schema::broker_id(message).and_then(|ord| view.int(ord)?.try_into().ok());
-    if let Some(broker) = broker.filter(|_| summary.direction == Direction::Request) {
-        memory.conversations.set_named_broker(id, broker);
-    }
-    let Memory { state, transport, conversations, refused, .. } = memory;
-    let reported = (&mut memory.findings, &mut memory.wordings, &mut memory.series);
-    let facts = Facts {
-        kind: message,
-        message: view,
-        version,
-        id,
-        sighting: pdu.sighting,
-        conversations,
-        connection: pdu.connection,
-        client,
-        client_side,
-        server: endpoint(server, server_port),
-        is_local: pdu.is_local,
-        is_whole: tape.stop().is_none(),
-        request: summary.request,
-        error: error.and_then(|found| Some((found.int()?, found.place()))),
-        refusals: &refusals,
-        correlation_id: pdu.correlation_id().filter(|_| summary.direction == Direction::Request),
-        lags: &lags,
-        log,
-        quorum_message: quorum_message
-            .as_ref()
-            .map(|quorum_message| (quorum_message, replication::cluster(quorum_message, pdu.connection, state))),
-    };
-    // First apply all rules, then update the state. Otherwise, a rule would compare the message with itself.
-    let suspicions = look(&facts, state, transport, refused, reported);
-    for learn in rules::of(message.id).iter().filter_map(|rules| rules.learn) {
-        learn(&facts, state, &suspicions);
-    }
-    if !log.is_empty() {
-        metadata_log::learn(log, pdu.connection, (id, pdu.sighting.time_ns), state);
-    }
-}
-
-/// Applies all rules to a message. Returns their suspicions, which are stored with the request.
-fn look(
-    facts: &Facts,
-    state: &mut State,
-    transport: &Transport,
-    refused: &mut Refused,
-    (findings, wordings, series): (&mut Findings, &mut Wordings, &mut AllSeries),
-) -> Suspicions {
-    let mut report = Report::new((facts.id, facts.kind.key), findings, wordings, series);
-    let mut broker = None;
-    let has_refusals = !facts.refusals.is_empty();
-    for rules in rules::of(facts.kind.id).iter().filter(|rules| !rules.of_refusals || has_refusals) {
-        if !rules.checks.is_empty() && rules.gate.is_none_or(|gate| gate(facts, state)) {
-            let subject = rules.subject.and_then(|subject| subject(facts, state));
-            broker = broker.or(subject);
-            rules.look(&Case::new(facts, state, transport, subject), &mut report);
-        }
-    }
-    let (has_findings, is_refused) = report.result();
-    if !has_findings && !is_refused && refused.is_empty() {
-        return report.suspicions();
-    }
-    let who = who(facts, broker, state, transport);
-    let attempt = RequestKey { api: facts.kind.key, who, target: None };
-    note_result(facts, attempt, is_refused, refused);
-    note_targets(facts, attempt, report.refused_targets(), refused, state);
-    let suspicions = report.suspicions();
-    findings.set_who(facts.id, who);
-    suspicions
-}
-
-/// Records whether a request was refused or has succeeded.
-fn note_result(facts: &Facts, attempt: RequestKey, is_refused: bool, refused: &mut Refused) {
-    if is_refused {
-        refused.refuses(attempt, facts.sighting.time_ns);
-    } else if facts.request.is_some() && facts.error.is_none_or(|(code, _)| code == 0) && !sasl::is_challenge(facts) {
-        refused.accepts(attempt);
-    }
-}
-
-/// The same for its topics and partitions. `failed` are those that were refused.
-fn note_targets(facts: &Facts, attempt: RequestKey, failed: &[Target], refused: &mut Refused, state: &mut State) {
-    if failed.is_empty() && !refused.has_targets(attempt.api) {
-        return;
-    }
-    let (now_ns, with) = (facts.sighting.time_ns, |target| RequestKey { target: Some(target), ..attempt });
-    failed.iter().for_each(|target| refused.refuses(with(*target), now_ns));
-    if !(facts.request.is_some() && facts.is_whole) {
-        return;
-    }
-    for target in facts.refusals.served(facts.kind, &facts.message, state) {
-        if let (Some(since_ns), Who::Client(client)) = (refused.accepts(with(target)), attempt.who) {
-            let after_ms = u32::try_from((now_ns - since_ns) / 1_000_000).unwrap_or_default();
-            state.journal.note(facts.id, Some(Change::Served { client, target, after_ms }));
-        }
+    let who = who(facts, state);
+    let scope = who.cluster().and_then(|cluster| state.named(cluster));
+    let subject = Subject { who, scope, target: None, server: facts.server };
+    let occasion = Occasion { at, site: Site::Pdu(facts.id), subject, api: Some(facts.kind.key), aim: case.aim() };
+    let mut report = Reporter::new(journal, occasion);
+    all.for_each(|rules| rules.look(&case, &mut report));
+    let is_refused = report.is_refused();
+    if may_end {
+        purposes::succeeded(facts, &occasion, is_refused, state, journal);
     }
 }
 
 /// Who sends a request or gets a response.
-fn who(facts: &Facts, broker: Option<(Text, i32)>, state: &State, transport: &Transport) -> Who {
+fn who(facts: &Facts, state: &State) -> Who {
     let node = || {
-        let (quorum_message, cluster) = facts.quorum_message?;
-        let asked = || state.asked(facts.request?)?.node;
-        quorum_message
-            .what
-            .sender(quorum_message.claim)
-            .filter(|id| *id >= 0)
-            .or_else(asked)
-            .map(|id| Who::Node(cluster, id))
+        let (message, cluster) = facts.quorum_message?;
+        let sender = message.what.sender(message.claim).filter(|id| *id >= 0);
+        Some(Who::Node(cluster, sender.or_else(|| facts.asked.question()?.node)?))
     };
-    let client = || {
-        let address = || transport.ends(facts.connection).map(|ends| ends[facts.client_side as usize].ip());
-        let address = || address().map_or(Text::FORGOTTEN, |ip| Machine::at(ip, 0, state).host);
-        let cluster = state.cluster_of(facts.connection).unwrap_or_else(|| state.text(b""));
-        Who::named(facts.client_id(state).unwrap_or_else(address), cluster, state)
+    let by_name = || {
+        let node = raft_node(&state.names.bytes(facts.client.id?))?;
+        Some(Who::Node(state.cluster_of_log(facts.connection), node))
     };
-    broker.map(|(cluster, id)| Who::Broker(cluster, id)).or_else(node).unwrap_or_else(client)
-}
-
-/// An address together with a port.
-fn endpoint(address: Address, port: u16) -> Address {
-    address.rotate_left(16) ^ Address::from(port)
+    facts
+        .broker()
+        .map(|(cluster, id)| Who::Broker(cluster, id))
+        .or_else(node)
+        .or_else(by_name)
+        .unwrap_or(Who::Client(facts.client))
 }

@@ -1,45 +1,99 @@
-//! Dissects one PDU. Wireshark and the offline tests use the same function and get the same tape.
+//! The only entry. A host passes PDUs and what TCP, TLS and DNS show; Wireshark and the offline tests get the same tape and the same troubles.
 
+mod events;
 mod info;
 mod judge;
-pub mod memory;
 mod pdu;
 mod place;
+mod purposes;
 mod read;
 mod snapshot;
 
-use judge::judge;
+use crate::bytes::name::Page;
+use crate::bytes::pdu::{ConnectionId, Sighting};
+use crate::bytes::tape::Tape;
+use crate::bytes::time::Timestamp;
+use crate::findings::journal::Journal;
+use crate::findings::trouble::{Finding, Site, Streak};
+use crate::net::dns::unknown_name;
+use crate::net::tcp::TcpFrame;
+use crate::state::State;
+
+pub use events::TlsSegment;
 pub use pdu::{Pass, Pdu, Summary};
-use place::place;
-use read::read;
 
-use crate::analysis::memory::Memory;
-use crate::bytes::tape::{Tape, View};
-use crate::net::batches::LargestBatches;
-use crate::net::recognize::is_one_way;
-
-/// Dissects one PDU in three steps: finds its place in the conversation, decodes its bytes onto the tape, and applies the
-/// rules. The first look records the PDU in `memory`; later looks only read from there.
-pub fn dissect(pdu: &Pdu, look: Pass, memory: &mut Memory, tape: &mut Tape) -> Summary {
-    tape.clear();
-    let mut summary = place(pdu, look, memory);
-    read(&mut summary, pdu, look, memory, tape);
-    if look == Pass::First {
-        learn(&summary, pdu, memory, tape);
-        judge(&summary, pdu, memory, tape);
-    }
-    summary
+/// Everything that is known of a capture. The first pass fills it.
+#[derive(Debug, Default)]
+pub struct Analysis {
+    /// What was learned.
+    pub state: State,
+    /// What was found.
+    pub journal: Journal,
+    /// Whether the user does not have messages put together from segments.
+    pub is_reassembly_off: bool,
 }
 
-/// Learns from the body of a message what concerns the conversation: offsets, sizes, and whether the request gets a response.
-fn learn(summary: &Summary, pdu: &Pdu, memory: &mut Memory, tape: &Tape) {
-    let (Some(message), Some(id)) = (summary.body, summary.id) else { return };
-    let view = || View::new(tape.body(), pdu.captured, message.id);
-    memory.offsets.read(message, pdu.connection, id, view);
-    if LargestBatches::may_matter(message.id, pdu.length) {
-        memory.conversations.batches.read(pdu.connection, id, &view());
+impl Analysis {
+    /// Nothing is known yet.
+    pub fn new() -> Analysis {
+        Analysis::default()
     }
-    if let (Some(correlation_id), true) = (pdu.correlation_id(), is_one_way(message, view)) {
-        memory.conversations.expect_no_answer(pdu.connection, correlation_id, id);
+
+    /// Dissects one PDU in three steps: finds its place in the conversation, decodes its bytes onto the tape, and applies the
+    /// rules. The first look records the PDU; later looks only read.
+    pub fn dissect(&mut self, pdu: &Pdu, look: Pass, tape: &mut Tape) -> Summary {
+        tape.clear();
+        let (mut summary, placed) = place::place(pdu, look, &mut self.state);
+        read::read(&mut summary, pdu, look, self.is_reassembly_off, &mut self.state, tape);
+        if let Some(placed) = placed {
+            judge::judge(&summary, &placed, pdu, tape, &mut self.state, &mut self.journal);
+        }
+        summary
+    }
+
+    /// A frame has passed, whatever is in it. `start` is the time of the first one in the file.
+    pub fn see_frame(&mut self, at: Sighting, start: Timestamp) {
+        (self.state.now, self.state.coverage.frames, self.state.coverage.start) = (at.time, at.frame, start);
+    }
+
+    /// Processes a frame of TCP. `connection` is set if anything was read on it.
+    pub fn see_tcp(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
+        events::see_tcp(frame, connection, &mut self.state, &mut self.journal);
+    }
+
+    /// Reads a segment with TLS records. Returns whether more of the connection could tell something.
+    pub fn see_tls(&mut self, tls: &TlsSegment) -> bool {
+        events::see_tls(tls, &mut self.state, &mut self.journal)
+    }
+
+    /// Reads a DNS message.
+    pub fn see_dns(&mut self, message: &[u8]) {
+        if let Some(name) = unknown_name(message) {
+            self.state.advertised.record_unknown(&name);
+        }
+    }
+
+    /// Writes the text of a finding.
+    pub fn write(&self, finding: &Finding, out: &mut impl Page) {
+        match self.journal.explanation(finding) {
+            Some(said) => said.write(&self.state.names, out),
+            None => out.text().push_str(finding.rule.summary),
+        }
+    }
+
+    /// The frame that proves a finding. For one about a connection, it is the first event of its kind.
+    pub fn evidence(&self, finding: &Finding) -> Option<u32> {
+        match finding.site {
+            Site::Pdu(_) => self.state.pdus.frame(finding.evidence?),
+            Site::Frame(frame) => {
+                Some(self.journal.trouble(finding.trouble)?.streak.first.frame).filter(|first| *first != frame)
+            }
+        }
+    }
+
+    /// How often a finding has happened, if it stands for several times.
+    pub fn repetitions(&self, finding: &Finding) -> Option<Streak> {
+        let trouble = self.journal.trouble(finding.trouble).filter(|_| finding.counts_repetitions)?;
+        (trouble.streak.count > 1).then_some(trouble.streak)
     }
 }

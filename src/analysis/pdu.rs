@@ -2,12 +2,12 @@
 
 use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
 use crate::bytes::tape::FieldId;
+use crate::bytes::time::Span;
 use crate::decode::message::{Inner, Wanted};
-use crate::net::pairing::PduKind;
+use crate::net::pdus::PduKind;
 use crate::net::recognize::Side;
 use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
 use crate::schema::{self, Direction, Message, header};
-use crate::state::broker::Address;
 
 /// A PDU and its position in the capture.
 #[derive(Clone, Copy, Debug)]
@@ -25,25 +25,10 @@ pub struct Pdu<'a> {
     pub sender: Side,
     /// The side that is the server according to its port, if known.
     pub server: Option<Side>,
-    /// The address of the sender. It is used only to distinguish addresses.
-    pub source: Address,
-    /// The address of the receiver.
-    pub destination: Address,
-    /// The ports of the sender and of the receiver.
-    pub ports: [u16; 2],
-    /// Whether both addresses are loopback addresses.
-    pub is_local: bool,
     /// On the first look: whether framing is lost, so that the bytes cannot be assigned to a message.
     pub stray: bool,
     /// Returns which records are needed. It is called only for PDUs with records or undecoded bytes.
     pub records: fn() -> Wanted,
-}
-
-impl Pdu<'_> {
-    /// The correlation id, if the PDU is a request.
-    pub(super) fn correlation_id(&self) -> Option<i32> {
-        Some(i32::from_be_bytes(*self.captured.get(8..)?.first_chunk()?))
-    }
 }
 
 /// Whether the PDU is seen for the first time.
@@ -77,8 +62,8 @@ pub struct Summary {
     /// The frame and time of the request or response that belongs to the PDU. In the first pass, the response to a request is
     /// not known yet.
     pub partner: Option<Sighting>,
-    /// For a response, the time since its request in nanoseconds.
-    pub time_ns: Option<i64>,
+    /// For a response, the time since its request.
+    pub time: Option<Span>,
 }
 
 impl Summary {

@@ -1,93 +1,141 @@
 //! Finds the place of a PDU in its conversation.
 
-use super::memory::Memory;
 use super::pdu::{Pass, Pdu, Summary};
-use crate::net::pairing::{Heading, IdBeginning, PduKind};
+use crate::bytes::pdu::PduId;
+use crate::net::call::{Call, IdBeginning};
+use crate::net::pdus::{Heading, PduKind};
 use crate::net::recognize::{Likeness, direction, request_likeness};
+use crate::schema::messages::{
+    ALLOCATE_PRODUCER_IDS_REQUEST, BEGIN_QUORUM_EPOCH_REQUEST, BROKER_HEARTBEAT_REQUEST, BROKER_REGISTRATION_REQUEST,
+    CONTROLLER_REGISTRATION_REQUEST, END_QUORUM_EPOCH_REQUEST, FETCH_SNAPSHOT_REQUEST, VOTE_REQUEST,
+};
 use crate::schema::{self, Direction, header};
+use crate::state::State;
+use crate::state::connection::{Connection, Pending, is_service};
 
-/// Returns the id, direction, API and partner of a PDU.
-pub fn place(pdu: &Pdu, look: Pass, memory: &mut Memory) -> Summary {
-    let known = match look {
-        Pass::First => None,
-        Pass::Again(id) => {
-            id.filter(|id| memory.conversations.sighting(*id).is_some_and(|first| first.frame == pdu.sighting.frame))
-        }
-    };
-    let direction =
-        known.and_then(|id| memory.conversations.direction(id)).unwrap_or_else(|| direction_of(pdu, look, memory));
-    let nature = known.and_then(|id| memory.conversations.nature(id)).unwrap_or_else(|| nature(pdu, direction, memory));
-    let heading = heading(direction, nature, pdu);
-    let id = match look {
-        Pass::First => Some(memory.conversations.record(pdu.connection, pdu.sighting, heading)),
-        Pass::Again(_) => known,
-    };
-    let api = match direction {
-        Direction::Request => heading.api,
-        Direction::Response => id.and_then(|id| memory.conversations.answered_api(id)),
-    };
-    if look == Pass::First {
-        watch_sasl(pdu, direction, nature, api, memory);
-        let name = heading.api.filter(|_| direction == Direction::Request).and_then(|api| client_id(pdu, api));
-        if let Some((id, name)) = id.zip(name) {
-            memory.conversations.clients.record_client_id(pdu.connection, id, name, pdu.source);
-        }
-        let is_answer = direction == Direction::Response && api.is_some();
-        if is_answer && memory.conversations.learn_server(pdu.connection, (pdu.source, pdu.ports[0])) {
-            let is_plain = memory.conversations.speaks_plain(pdu.connection);
-            memory.transport.record_first_answer(pdu.connection, pdu.sender, is_plain);
-        }
-    }
-    let partner = id.and_then(|id| memory.conversations.partner(id));
-    let request = id.filter(|_| direction == Direction::Response).and_then(|id| memory.conversations.partner_id(id));
-    let time_ns =
-        id.filter(|_| direction == Direction::Response).and_then(|id| memory.conversations.response_time_ns(id));
-    Summary { id, direction, nature, api, body: None, body_version: 0, inner: None, request, partner, time_ns }
+/// What only the first look knows of a PDU.
+#[derive(Debug)]
+pub struct Placed {
+    /// Its id.
+    pub id: PduId,
+    /// The correlation id, if it is a request.
+    pub correlation_id: Option<i32>,
+    /// The call that it answers.
+    pub call: Option<Call<Pending>>,
 }
 
+/// Returns the id, direction, API and partner of a PDU. The first look records it.
+pub fn place(pdu: &Pdu, look: Pass, state: &mut State) -> (Summary, Option<Placed>) {
+    let known = match look {
+        Pass::First => None,
+        Pass::Again(id) => id.filter(|id| state.pdus.frame(*id) == Some(pdu.sighting.frame)),
+    };
+    let direction = known.and_then(|id| state.pdus.direction(id));
+    let direction = direction.unwrap_or_else(|| direction_of(pdu, look, state.connection_mut(pdu.connection)));
+    let nature = known.and_then(|id| state.pdus.nature(id));
+    let nature = nature.unwrap_or_else(|| kind_of(pdu, direction, state.connection(pdu.connection)));
+    let heading = heading(direction, nature, pdu);
+    let placed = (look == Pass::First).then(|| record(pdu, &heading, state));
+    let (id, pdus) = (placed.as_ref().map(|placed| placed.id).or(known), &state.pdus);
+    let other = id.and_then(|id| pdus.partner_id(id));
+    let (request, partner) =
+        (other.filter(|_| direction == Direction::Response), other.and_then(|id| pdus.sighting(id)));
+    let api = heading.api.or_else(|| pdus.api(request?));
+    let time = request.and(partner).map(|asked| pdu.sighting.time - asked.time);
+    (Summary { id, direction, nature, api, body: None, body_version: 0, inner: None, request, partner, time }, placed)
+}
+
+/// Records a PDU, and pairs a response with its request.
+fn record(pdu: &Pdu, heading: &Heading, state: &mut State) -> Placed {
+    let (id, time) = (state.pdus.next_id(), pdu.sighting.time);
+    state.now = time;
+    if heading.direction == Direction::Request {
+        state.pdus.record(pdu.sighting, heading, None);
+        heading.api.into_iter().for_each(|api| asks(pdu, id, api, state));
+        return Placed { id, correlation_id: heading.correlation_id, call: None };
+    }
+    let connection = state.connection_mut(pdu.connection);
+    connection.is_server_heard = true;
+    let call = heading.correlation_id.and_then(|correlation_id| connection.calls.answer(correlation_id, id, time));
+    let request =
+        call.as_ref().map(|call| call.request).or_else(|| connection.calls.answered_in_part(heading.id_beginning));
+    state.pdus.record(pdu.sighting, heading, request);
+    if heading.nature == PduKind::Message {
+        answers(pdu, id, request.and_then(|request| state.pdus.api(request)), state);
+    }
+    Placed { id, correlation_id: None, call }
+}
+
+/// Learns from the header of a request.
+fn asks(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
+    let connection = state.connection_mut(pdu.connection);
+    connection.sasl_tokens = false;
+    connection.count_request(api, pdu.sighting.time);
+    // A client that sends other requests has logged in, even if the last response of the login was not captured.
+    connection.session.login.take_if(|_| is_service(api.0));
+    let (last, is_at_work) = (connection.client_ids.last().flatten(), connection.work.is_some());
+    state.clients.is_any_at_work |= is_at_work;
+    let Some(bytes) = client_id(pdu, api).filter(|bytes| !last.is_some_and(|last| state.names.is(last, bytes))) else {
+        return;
+    };
+    let name = crate::facts::client::client_id(bytes, &state.names);
+    let connection = state.connection_mut(pdu.connection);
+    if connection.client_ids.set(id, name) && name.is_some() {
+        let client = connection.client_key(pdu.sender, id);
+        state.clients.all.entry(client).connects(pdu.connection);
+    }
+}
+
+/// Learns from the header of a response. `api` is that of its request.
+fn answers(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, state: &mut State) {
+    let connection = state.connection_mut(pdu.connection);
+    let is_first = connection.count_response(id, api.map(|(key, _)| key));
+    let Some((key, version)) = api else { return };
+    // Raw SASL tokens follow a successful SaslHandshake v0. The response starts with its error code, after the size prefix and the
+    // correlation id.
+    let tokens_follow = schema::api(key).is_some_and(|api| api.exceptions.raw_tokens_follow.has(version));
+    connection.sasl_tokens |= tokens_follow && pdu.captured.get(8..10) == Some(&[0, 0]);
+    let (server, is_plain) = (connection.ends[pdu.sender as usize], connection.speaks_plain());
+    if is_first {
+        state.servers.answers(server, is_plain);
+    }
+    if OF_CONTROLLERS.contains(&key) {
+        state.servers.controller_answers(server, pdu.sighting.time);
+    }
+}
+
+/// APIs that only controllers support.
+const OF_CONTROLLERS: [i16; 8] = [
+    VOTE_REQUEST.key,
+    BEGIN_QUORUM_EPOCH_REQUEST.key,
+    END_QUORUM_EPOCH_REQUEST.key,
+    FETCH_SNAPSHOT_REQUEST.key,
+    BROKER_REGISTRATION_REQUEST.key,
+    BROKER_HEARTBEAT_REQUEST.key,
+    ALLOCATE_PRODUCER_IDS_REQUEST.key,
+    CONTROLLER_REGISTRATION_REQUEST.key,
+];
+
 /// The kind of data in a PDU. While raw SASL tokens are exchanged, only certain requests and expected responses are messages.
-fn nature(pdu: &Pdu, direction: Direction, memory: &Memory) -> PduKind {
+fn kind_of(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduKind {
     if pdu.stray {
         return PduKind::Stray;
     }
-    let is_message = !memory.conversations.sasl_tokens(pdu.connection)
+    let is_message = !connection.sasl_tokens
         || match direction {
             Direction::Request => request_likeness(pdu.captured, pdu.length) == Likeness::Strong,
-            Direction::Response => {
-                i32_at(pdu.captured, 4).is_some_and(|id| memory.conversations.awaits(pdu.connection, id))
-            }
+            Direction::Response => i32_at(pdu.captured, 4).is_some_and(|id| connection.calls.awaits(id)),
         };
     if is_message { PduKind::Message } else { PduKind::SaslToken }
 }
 
-/// Tracks the exchange of raw SASL tokens. It starts after a successful SaslHandshake v0 and ends with the next request.
-fn watch_sasl(pdu: &Pdu, direction: Direction, nature: PduKind, api: Option<(i16, i16)>, memory: &mut Memory) {
-    if nature != PduKind::Message {
-        return;
-    }
-    match (direction, api) {
-        (Direction::Request, _) if memory.conversations.sasl_tokens(pdu.connection) => {
-            memory.conversations.set_sasl_tokens(pdu.connection, false);
-        }
-        (Direction::Response, Some((key, version))) => {
-            let follow = schema::api(key).is_some_and(|api| api.exceptions.raw_tokens_follow.has(version));
-            // The response starts with its error code, after the size prefix and the correlation id.
-            if follow && pdu.captured.get(8..10) == Some(&[0, 0]) {
-                memory.conversations.set_sasl_tokens(pdu.connection, true);
-            }
-        }
-        _ => {}
-    }
-}
-
 /// The direction of a PDU. The first certain request determines the client of the connection. Some responses look like requests,
 /// so if the TCP handshake or the ports show who the client is, only its own requests count.
-fn direction_of(pdu: &Pdu, look: Pass, memory: &mut Memory) -> Direction {
-    let client = memory.conversations.client(pdu.connection);
-    let expected = memory.conversations.expected_client(pdu.connection);
+fn direction_of(pdu: &Pdu, look: Pass, connection: &mut Connection) -> Direction {
+    let Connection { client, expected, .. } = *connection;
     let likeness = if client.is_some() { Likeness::None } else { request_likeness(pdu.captured, pdu.length) };
     if likeness == Likeness::Strong && look == Pass::First && expected.is_none_or(|client| client == pdu.sender) {
-        memory.conversations.learn_client(pdu.connection, pdu.sender);
+        connection.client = Some(pdu.sender);
     }
     direction(pdu.sender, client.or(expected), pdu.server, likeness)
 }

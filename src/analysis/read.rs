@@ -1,6 +1,5 @@
 //! Decodes the bytes of a PDU: size prefix, header and body.
 
-use super::memory::Memory;
 use super::pdu::{Pass, Pdu, Summary};
 use super::snapshot;
 use crate::bytes::fault::{Fault, StopReason};
@@ -9,23 +8,24 @@ use crate::bytes::tape::{Tape, Value, View};
 use crate::decode::echoes::Echoes;
 use crate::decode::message::{ChunkBeginning, Context, Stopped, decode, decode_in, undecoded};
 use crate::net::framing::foreign;
-use crate::net::pairing::PduKind;
+use crate::net::pdus::PduKind;
 use crate::schema::messages::{FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, FRAME, REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::{self, Api, Direction, Message, header, values};
+use crate::state::State;
 
 /// Decodes the bytes of a PDU onto the tape. Updates the summary with the messages that were found.
-pub fn read(summary: &mut Summary, pdu: &Pdu, look: Pass, memory: &mut Memory, tape: &mut Tape) {
+pub fn read(summary: &mut Summary, pdu: &Pdu, look: Pass, is_reassembly_off: bool, state: &mut State, tape: &mut Tape) {
     let mut reader = Reader::new(pdu.captured, pdu.length);
     let secret = summary.may_hide_secrets();
     if summary.nature == PduKind::Stray {
-        tape.note(header::UNDECODED, 0, pdu.length, stray(summary, pdu, memory));
+        tape.note(header::UNDECODED, 0, pdu.length, stray(summary, pdu, is_reassembly_off));
     } else if !frame(&mut reader, tape) {
         if look == Pass::First {
-            memory.conversations.lose_framing(pdu.connection, pdu.sender);
+            state.connection_mut(pdu.connection).flows[pdu.sender as usize].lose();
         }
     } else if summary.nature == PduKind::Message {
-        let mut context = Context { secret, ..context(summary, pdu, memory) };
-        context.chunk = chunk(summary, &reader, pdu, look, memory, tape);
+        let mut context = Context { secret, ..context(summary, pdu, state) };
+        context.chunk = chunk(summary, &reader, pdu, look, state, tape);
         (summary.body, summary.body_version) = message(summary, &mut context, &mut reader, pdu, tape);
         summary.inner = context.inner;
     }
@@ -34,7 +34,7 @@ pub fn read(summary: &mut Summary, pdu: &Pdu, look: Pass, memory: &mut Memory, t
         undecoded(&mut reader, tape, secret, pdu.records);
     }
     if summary.api.and_then(|(key, _)| schema::api(key)).is_some_and(|api| api.request.secret) {
-        hide_echoes(summary, pdu, look, &mut memory.echoes, tape);
+        hide_echoes(summary, pdu, look, &mut state.echoes, tape);
     }
 }
 
@@ -57,17 +57,17 @@ fn hide_echoes(summary: &Summary, pdu: &Pdu, look: Pass, echoes: &mut Echoes, ta
 }
 
 /// Describes stray bytes.
-fn stray(summary: &Summary, pdu: &Pdu, memory: &Memory) -> Fault {
+fn stray(summary: &Summary, pdu: &Pdu, is_reassembly_off: bool) -> Fault {
     match foreign(pdu.captured).filter(|_| summary.direction == Direction::Response) {
         Some(_) => Fault::OtherProtocol,
-        None if memory.is_reassembly_off => Fault::NotReassembled,
+        None if is_reassembly_off => Fault::NotReassembled,
         None => Fault::Unframed,
     }
 }
 
 /// The context from the conversation that is needed to decode the message.
-fn context(summary: &Summary, pdu: &Pdu, memory: &Memory) -> Context {
-    let answers = summary.request.and_then(|request| Some(memory.conversations.forwarded(request)?.api));
+fn context(summary: &Summary, pdu: &Pdu, state: &State) -> Context {
+    let answers = summary.request.and_then(|request| state.pdus.forwarded(request));
     Context { answers, records: pdu.records, ..Context::default() }
 }
 
@@ -78,7 +78,7 @@ fn chunk(
     reader: &Reader,
     pdu: &Pdu,
     look: Pass,
-    memory: &mut Memory,
+    state: &mut State,
     tape: &mut Tape,
 ) -> Option<ChunkBeginning> {
     let is_snapshot =
@@ -90,7 +90,7 @@ fn chunk(
     message(summary, &mut Context::default(), &mut peek, pdu, tape);
     let sent = snapshot::sent(&View::new(&tape.events()[events..], pdu.captured, SNAPSHOT.id), pdu.connection);
     tape.rewind(events);
-    snapshot::beginning(sent?, summary.id, pdu, look, memory, tape)
+    snapshot::beginning(sent?, summary.id, pdu, look, state, tape)
 }
 
 /// Decodes the size prefix. Returns false if it is invalid, because nothing after it can be decoded then.

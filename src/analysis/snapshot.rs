@@ -1,6 +1,5 @@
 //! Prepares chunks of snapshots. They can be cut anywhere, so decoding depends on the previous chunks.
 
-use super::memory::Memory;
 use super::pdu::{Pass, Pdu};
 use crate::bytes::fault::Part;
 use crate::bytes::pdu::{ConnectionId, PduId};
@@ -8,6 +7,7 @@ use crate::bytes::tape::{Place, Tape, Value, View};
 use crate::decode::message::ChunkBeginning;
 use crate::net::snapshots::{self, Start};
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE as SNAPSHOT;
+use crate::state::State;
 
 /// The chunk in a response: its snapshot, its position there, and its position in the response. Kafka requests only one
 /// partition at a time.
@@ -39,15 +39,15 @@ pub fn beginning(
     id: Option<PduId>,
     pdu: &Pdu,
     look: Pass,
-    memory: &mut Memory,
+    state: &mut State,
     tape: &mut Tape,
 ) -> Option<ChunkBeginning> {
     let bytes = pdu.captured.get(place.at as usize..(place.at + place.len) as usize)?;
     let sent = snapshots::Chunk { fetch, position, bytes };
     if let (Pass::First, Some(id)) = (look, id) {
-        memory.snapshots.read(id, &sent);
+        state.snapshots.read(id, &sent);
     }
-    Some(match memory.snapshots.start(id, sent.position) {
+    Some(match state.snapshots.start(id, sent.position) {
         Start::Batch => ChunkBeginning::Batch,
         Start::End(beginning) => {
             let taken = snapshots::bytes_of_last_batch(&beginning, sent.bytes).unwrap_or(sent.bytes.len());

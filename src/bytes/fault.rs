@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::rule::{Group, Rule, Severity};
+use super::expert::{ExpertInfo, Group, Severity};
 
 /// Something wrong or unusual in the bytes themselves. There are three groups: Kafka rejects the message; Kafka accepts it; and
 /// limits of this plugin.
@@ -151,33 +151,33 @@ use Group::{Malformed, Protocol, Undecoded};
 use Severity::{Chat, Error, Note, Warn};
 
 /// The rules of all faults. [`Fault::rule`] selects one.
-pub static RULES: [Rule; 26] = [
-    Rule::new("truncated", Error, Malformed, "Value runs past the end of the message"),
-    Rule::new("count_too_large", Error, Malformed, "Array count exceeds the bytes left"),
-    Rule::new("varint_too_long", Error, Malformed, "Varint is longer than five bytes"),
-    Rule::new("null_not_allowed", Error, Malformed, "Null where Kafka does not allow it"),
-    Rule::new("string_too_long", Error, Malformed, "String is longer than Kafka allows"),
-    Rule::new("frame_length", Error, Malformed, "Size prefix is not plausible"),
-    Rule::new("negative_length", Note, Protocol, "Negative length other than -1, read as null"),
-    Rule::new("odd_bool", Note, Protocol, "Boolean is neither 0 nor 1, read as true"),
-    Rule::new("invalid_utf8", Note, Protocol, "Text is not valid UTF-8"),
-    Rule::new("padded_varint", Note, Protocol, "Varint is longer than necessary"),
-    Rule::new("varint_overflow", Note, Protocol, "Varint exceeds 32 bits"),
-    Rule::new("tag_order", Note, Protocol, "Tags are out of order or repeated"),
-    Rule::new("trailing_bytes", Note, Protocol, "Bytes after the end of the message"),
-    Rule::new("tag_size", Note, Protocol, "Tagged field is larger than its value"),
-    Rule::new("unknown_version", Warn, Undecoded, "API version is unknown to this plugin"),
-    Rule::new("unframed", Note, Undecoded, "Bytes that belong to no known message"),
-    Rule::new("cut_batch", Chat, Protocol, "Record batch cut by the broker"),
-    Rule::new("wrong_crc", Error, Protocol, "Checksum of a record batch is wrong"),
-    Rule::new("batch_length", Error, Malformed, "Record batch has an impossible length"),
-    Rule::new("unknown_magic", Warn, Undecoded, "Record batch has an unknown format"),
-    Rule::new("not_decompressed", Warn, Undecoded, "Compressed records cannot be read"),
-    Rule::new("decompression_bound", Note, Undecoded, "Compressed records are not shown completely"),
-    Rule::new("unknown_record", Warn, Undecoded, "Metadata record has an unknown type or version"),
-    Rule::new("part_of_batch", Chat, Protocol, "Snapshot response ends or starts inside a record batch"),
-    Rule::new("other_protocol", Note, Protocol, "Server answers in another protocol"),
-    Rule::new("too_many_values", Warn, Undecoded, "Message has more values than are shown"),
+pub static RULES: [ExpertInfo; 26] = [
+    ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
+    ExpertInfo::new("count_too_large", Error, Malformed, "Array count exceeds the bytes left"),
+    ExpertInfo::new("varint_too_long", Error, Malformed, "Varint is longer than five bytes"),
+    ExpertInfo::new("null_not_allowed", Error, Malformed, "Null where Kafka does not allow it"),
+    ExpertInfo::new("string_too_long", Error, Malformed, "String is longer than Kafka allows"),
+    ExpertInfo::new("frame_length", Error, Malformed, "Size prefix is not plausible"),
+    ExpertInfo::new("negative_length", Note, Protocol, "Negative length other than -1, read as null"),
+    ExpertInfo::new("odd_bool", Note, Protocol, "Boolean is neither 0 nor 1, read as true"),
+    ExpertInfo::new("invalid_utf8", Note, Protocol, "Text is not valid UTF-8"),
+    ExpertInfo::new("padded_varint", Note, Protocol, "Varint is longer than necessary"),
+    ExpertInfo::new("varint_overflow", Note, Protocol, "Varint exceeds 32 bits"),
+    ExpertInfo::new("tag_order", Note, Protocol, "Tags are out of order or repeated"),
+    ExpertInfo::new("trailing_bytes", Note, Protocol, "Bytes after the end of the message"),
+    ExpertInfo::new("tag_size", Note, Protocol, "Tagged field is larger than its value"),
+    ExpertInfo::new("unknown_version", Warn, Undecoded, "API version is unknown to this plugin"),
+    ExpertInfo::new("unframed", Note, Undecoded, "Bytes that belong to no known message"),
+    ExpertInfo::new("cut_batch", Chat, Protocol, "Record batch cut by the broker"),
+    ExpertInfo::new("wrong_crc", Error, Protocol, "Checksum of a record batch is wrong"),
+    ExpertInfo::new("batch_length", Error, Malformed, "Record batch has an impossible length"),
+    ExpertInfo::new("unknown_magic", Warn, Undecoded, "Record batch has an unknown format"),
+    ExpertInfo::new("not_decompressed", Warn, Undecoded, "Compressed records cannot be read"),
+    ExpertInfo::new("decompression_bound", Note, Undecoded, "Compressed records are not shown completely"),
+    ExpertInfo::new("unknown_record", Warn, Undecoded, "Metadata record has an unknown type or version"),
+    ExpertInfo::new("part_of_batch", Chat, Protocol, "Snapshot response ends or starts inside a record batch"),
+    ExpertInfo::new("other_protocol", Note, Protocol, "Server answers in another protocol"),
+    ExpertInfo::new("too_many_values", Warn, Undecoded, "Message has more values than are shown"),
 ];
 
 impl Fault {
@@ -214,7 +214,7 @@ impl Fault {
     }
 
     /// The rule, which determines the expert item in Wireshark.
-    pub fn rule(self) -> &'static Rule {
+    pub fn rule(self) -> &'static ExpertInfo {
         &RULES[self.index()]
     }
 }

@@ -1,5 +1,7 @@
 //! How a PDU is identified: its number, its connection, and the frame that completes it.
 
+use super::time::Timestamp;
+
 /// A connection of this capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ConnectionId(pub u32);
@@ -13,8 +15,8 @@ pub struct PduId(pub u32);
 pub struct Sighting {
     /// Number of the frame that completes it.
     pub frame: u32,
-    /// Time of that frame, in nanoseconds since the epoch.
-    pub time_ns: i64,
+    /// Time of that frame.
+    pub time: Timestamp,
 }
 
 /// The direction of a message.

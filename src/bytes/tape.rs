@@ -3,8 +3,8 @@
 //! A tape is always balanced: every [`Event::Open`] has its [`Event::Close`], even after a fault. Offsets count from the first
 //! byte of the size prefix. A range covers exactly the bytes that encode the value, including length prefixes.
 
+use crate::bytes::expert::Severity;
 use crate::bytes::fault::{Fault, StopReason};
-use crate::bytes::rule::Severity;
 
 /// The message and field that an event belongs to. [`crate::schema::field`] resolves it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,8 +5,8 @@
 
 use super::message::{Context, Inner, Walk, decode_in};
 use super::plan::Step;
+use crate::bytes::expert::Severity;
 use crate::bytes::reader::Reader;
-use crate::bytes::rule::Severity;
 use crate::bytes::tape::{Event, Tape};
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
 use crate::schema::{self, Holds, Message, header};

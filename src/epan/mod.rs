@@ -27,34 +27,32 @@ use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 
-use crate::analysis::memory::Memory;
-use crate::analysis::{Pass, Pdu, Summary, dissect};
+use crate::analysis::{Analysis, Pass, Pdu, Summary, TlsSegment};
 use crate::bytes::fault::StopReason;
+use crate::bytes::name::Machine;
+use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
 use crate::bytes::tape::{Stop, Tape};
+use crate::bytes::time::{Span, Timestamp};
 use crate::decode::message::Wanted;
-use crate::findings::finding::Finding;
-use crate::net::dns::unknown_name;
 use crate::net::framing::Segment;
-use crate::net::pairing::{ConnectionId, PduId, PduKind, Sighting};
+use crate::net::pdus::PduKind;
+use crate::net::ports::{is_brokers, is_customary};
 use crate::net::recognize::{Sender, Side, opens_connection};
-use crate::net::tcp::{TcpFrame, is_brokers, is_customary};
-use crate::net::tls::TlsSegment;
-use crate::report::tables::Tables;
+use crate::net::tcp::TcpFrame;
+use crate::report::listeners::Listeners;
 
 /// The state between two calls from epan: the memory of the open file, and the result of the last dissection.
 struct Plugin {
-    memory: Memory,
+    analysis: Analysis,
     tape: Tape,
     /// `None` after a panic in the decoder.
     summary: Option<Summary>,
-    /// The findings about that PDU.
-    findings: Vec<Finding>,
     /// A buffer for texts, to avoid an allocation for each item.
     text: String,
     /// The open statistics trees.
     trees: tap::Trees,
-    /// The open tables.
-    tables: Tables,
+    /// The open tables and reports.
+    listeners: Listeners,
 }
 
 struct PluginCell(UnsafeCell<Option<Plugin>>);
@@ -72,13 +70,12 @@ static PLUGIN: PluginCell = PluginCell(UnsafeCell::new(None));
 unsafe fn plugin() -> &'static mut Plugin {
     // SAFETY: as the caller promises.
     unsafe { &mut *PLUGIN.0.get() }.get_or_insert_with(|| Plugin {
-        memory: Memory::new(),
+        analysis: Analysis::new(),
         tape: Tape::new(),
         summary: None,
-        findings: Vec::new(),
         text: String::new(),
         trees: tap::Trees::default(),
-        tables: Tables::default(),
+        listeners: Listeners::default(),
     })
 }
 
@@ -87,8 +84,8 @@ unsafe fn plugin() -> &'static mut Plugin {
 extern "C" fn kraft_file_opened() {
     // SAFETY: epan calls this between dissections.
     let plugin = unsafe { plugin() };
-    (plugin.memory, plugin.trees) = (Memory::new(), tap::Trees::default());
-    plugin.tables = Tables::default();
+    (plugin.analysis, plugin.trees) = (Analysis::new(), tap::Trees::default());
+    plugin.listeners = Listeners::default();
 }
 
 /// The capture file was closed. Frees the memory.
@@ -100,23 +97,12 @@ extern "C" fn kraft_file_closed() {
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
 #[unsafe(no_mangle)]
-extern "C" fn kraft_connect() -> u32 {
-    // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.memory.conversations.connect().0 + 1
-}
-
-/// Stores the addresses of a connection with Kafka messages.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_meet(sight: *const sys::kraft_sight) {
+extern "C" fn kraft_connect(sight: *const sys::kraft_sight) -> u32 {
     // SAFETY: the shim passes its own struct with addresses of this packet, and no other entry point is running.
     let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
-    let Some(connection) = sight.connection.checked_sub(1).map(ConnectionId) else { return };
-    if let Some(client) = sight.client() {
-        plugin.memory.conversations.expect_client(connection, client);
-    }
-    if let Some(ends) = ends {
-        plugin.memory.transport.record_addresses(connection, ends);
-    }
+    let connection = plugin.analysis.state.connect(ends);
+    plugin.analysis.state.connection_mut(connection).expected = sight.client();
+    connection.0 + 1
 }
 
 /// Whether controllers or brokers often use this port.
@@ -129,88 +115,66 @@ extern "C" fn kraft_is_customary_port(port: u32) -> c_int {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_moves(stream: u32, bits: u8) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.memory.transport.is_relevant(stream, bits).into()
+    unsafe { plugin() }.analysis.state.streams.is_relevant(stream, bits).into()
 }
 
 /// Processes a frame of TCP in the first pass.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_see(sight: *const sys::kraft_sight) {
-    // SAFETY: as in `kraft_meet`.
+    // SAFETY: as in `kraft_connect`.
     let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
-    let memory = &mut plugin.memory;
-    let connection = sight.connection.checked_sub(1).map(ConnectionId);
-    let is_kafka = connection.is_some_and(|connection| memory.conversations.client(connection).is_some());
-    let is_greeted = connection.is_some_and(|connection| memory.conversations.is_greeted(connection));
     let Some(ends) = ends else { return };
-    let sight = TcpFrame {
+    let frame = TcpFrame {
         stream: sight.stream,
         bits: sight.bits,
-        sighting: Sighting { frame: sight.frame, time_ns: sight.time_ns },
+        sighting: sight.sighting(),
         sender: side(sight.sender_is_b != 0),
         client: sight.client(),
         ends,
         is_controllers_port: sight.is_controllers_port != 0,
         is_tls: sight.is_tls != 0,
-        is_kafka,
-        is_greeted,
-        asks_versions: false,
-        login: None,
         sent: sight.sent.map(|bytes| bytes.try_into().ok()),
         unacknowledged: sight.unacknowledged.map(|bytes| bytes.try_into().ok()),
         lost: sight.lost,
+        follows_gap: sight.follows_gap != 0,
     };
     // A panic is a bug in the plugin. It only affects the findings about this frame.
-    let _ = catch_unwind(AssertUnwindSafe(|| memory.see(&sight, connection)));
+    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_tcp(&frame, sight.connection())));
 }
 
 /// Reads a segment with TLS records in the first pass. Returns whether more of the connection could tell something.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: as in `kraft_meet`, and the segment is the shim's own, too.
-    let (sight, ends, segment, plugin) = unsafe { (&*sight, (*sight).ends(), (*segment).view(), plugin()) };
-    let memory = &mut plugin.memory;
-    let Some((connection, ends)) = sight.connection.checked_sub(1).map(ConnectionId).zip(ends) else { return 0 };
-    let record = TlsSegment {
-        connection,
-        sighting: Sighting { frame: sight.frame, time_ns: sight.time_ns },
-        sender: side(sight.sender_is_b != 0),
-        client: sight.client(),
-        ends,
-        is_readable: memory.conversations.client(connection).is_some(),
-    };
+    // SAFETY: as in `kraft_connect`, and the segment is the shim's own, too.
+    let (sight, segment, plugin) = unsafe { (&*sight, (*segment).view(), plugin()) };
+    let Some(connection) = sight.connection() else { return 0 };
+    let tls = TlsSegment { segment, connection, sighting: sight.sighting(), sender: side(sight.sender_is_b != 0) };
     // As above.
-    catch_unwind(AssertUnwindSafe(|| memory.see_tls(&record, &segment))).unwrap_or(false).into()
+    catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_tls(&tls))).unwrap_or(false).into()
 }
 
-/// Returns finding `number` (from 0) about the connection in a frame. Returns false if there is none.
+/// A frame has passed for the first time, whatever is in it. Both times are in nanoseconds: since 1970, and since the first frame.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_says(frame: u32, number: u32, saying: *mut sys::kraft_saying) -> c_int {
-    // SAFETY: the shim passes its own struct, and no other entry point is running.
-    let (saying, plugin) = unsafe { (&mut *saying, plugin()) };
-    let Plugin { memory, text, .. } = plugin;
-    let Some((finding, registered)) =
-        memory.connection_findings_in(frame).get(number as usize).zip(register::registered())
-    else {
-        return 0;
-    };
-    let Some(expert) = registered.expert(finding.rule) else { return 0 };
-    text.clear();
-    text.push_str(memory.text(finding.rule, finding.wording));
-    text.push('\0');
-    let number = |hf: register::Hf, value: Option<u32>| sys::kraft_number { field: hf.id(), value: value.unwrap_or(0) };
-    let repeated = finding.times(&memory.transport).filter(|(times, _)| *times > 1);
-    *saying = sys::kraft_saying {
-        expert: expert.field(),
-        title: expert.summary(),
-        text: text.as_ptr().cast(),
-        subtree: registered.ett,
-        numbers: [
-            number(registered.evidence, finding.evidence(&memory.transport).filter(|first| *first != frame)),
-            number(registered.occurrences, repeated.map(|(times, _)| times)),
-            number(registered.last_occurrence, repeated.map(|(_, last)| last)),
-        ],
-    };
-    1
+extern "C" fn kraft_see_frame(frame: u32, time_ns: i64, since_start_ns: i64) {
+    // SAFETY: the shim calls this while no other entry point is running.
+    let analysis = &mut unsafe { plugin() }.analysis;
+    analysis.see_frame(Sighting { frame, time: Timestamp(time_ns) }, Timestamp(time_ns.saturating_sub(since_start_ns)));
+}
+
+/// Whether there are findings about the connection in a frame.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_has_findings(frame: u32) -> c_int {
+    // SAFETY: the shim calls this while no other entry point is running.
+    (!unsafe { plugin() }.analysis.journal.findings_in(frame).is_empty()).into()
+}
+
+/// Shows them. Runs inside the exception guard.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
+    // SAFETY: as in `kraft_paint`.
+    let (packet, Plugin { analysis, text, .. }) = unsafe { (&*packet, plugin()) };
+    // SAFETY: the pointers in `packet` come from epan and are valid for this packet. A panic only affects what is shown of it.
+    let _ = catch_unwind(AssertUnwindSafe(|| unsafe { paint::paint_connection(packet, analysis, text) }));
 }
 
 /// A frame is dissected for the first time.
@@ -218,8 +182,8 @@ extern "C" fn kraft_says(frame: u32, number: u32, saying: *mut sys::kraft_saying
 extern "C" fn kraft_frame_begins() {
     // SAFETY: the shim calls this while no other entry point is running.
     let plugin = unsafe { plugin() };
-    plugin.tables.begin_packet();
-    plugin.memory.conversations.begin_frame();
+    plugin.listeners.begin_packet();
+    plugin.analysis.state.pdus.begin_frame();
 }
 
 /// The id of the first PDU in a frame that was dissected before, plus 1; 0 if it is unknown.
@@ -227,15 +191,15 @@ extern "C" fn kraft_frame_begins() {
 extern "C" fn kraft_first_of_frame(frame: u32) -> u32 {
     // SAFETY: the shim calls this while no other entry point is running.
     let plugin = unsafe { plugin() };
-    plugin.tables.begin_packet();
-    plugin.memory.conversations.first_of_frame(frame).map_or(0, |PduId(id)| id + 1)
+    plugin.listeners.begin_packet();
+    plugin.analysis.state.pdus.first_of_frame(frame).map_or(0, |PduId(id)| id + 1)
 }
 
 /// Whether a frame that was dissected before contains Kafka PDUs.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_had_frame(frame: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.memory.conversations.first_of_frame(frame).is_some().into()
+    unsafe { plugin() }.analysis.state.pdus.first_of_frame(frame).is_some().into()
 }
 
 /// Whether a connection that starts with this segment uses Kafka.
@@ -261,18 +225,18 @@ extern "C" fn kraft_hear_name_server(message: *const sys::kraft_segment) {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
     let (message, plugin) = unsafe { ((*message).view(), plugin()) };
     // A panic is a bug in the plugin. It only affects this message.
-    let _ = catch_unwind(AssertUnwindSafe(|| {
-        if let Some(name) = unknown_name(message.captured) {
-            plugin.memory.state.advertised.record_unknown(&name);
-        }
-    }));
+    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_dns(message.captured)));
 }
 
-/// Whether a server has used Kafka on any connection.
+/// Whether the receiver of a packet has answered in Kafka's protocol on any connection.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_is_server(address: u32, port: u16) -> c_int {
-    // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.memory.conversations.is_server((address.into(), port)).into()
+extern "C" fn kraft_is_server(sight: *const sys::kraft_sight) -> c_int {
+    // SAFETY: as in `kraft_connect`.
+    let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
+    let (state, server) = (&plugin.analysis.state, ends.map(|ends| ends[usize::from(sight.sender_is_b == 0)]));
+    let known =
+        server.and_then(|server| Some(Machine { host: state.names.known_host(server.ip())?, port: server.port() }));
+    known.is_some_and(|server| state.servers.get(server).is_kafka).into()
 }
 
 /// Whether a segment is Kafka, on a connection that was only found by its port.
@@ -281,18 +245,18 @@ extern "C" fn kraft_is_ours(next: *const sys::kraft_pdu, segment: *const sys::kr
     // SAFETY: the shim passes its own structs, and no other entry point is running.
     let (next, from_client, segment, plugin) =
         unsafe { (&*next, (*segment).client_is_known != 0, (*segment).view(), plugin()) };
-    let conversations = &mut plugin.memory.conversations;
+    let connection = plugin.analysis.state.connection_mut(next.connection());
     if next.first_pass != 0 {
-        conversations.look_at_port(next.connection(), next.sender(), from_client, next.frame, &segment);
+        connection.look_at_port(next.sender(), from_client, next.frame, &segment);
     }
-    conversations.is_ours(next.connection(), next.frame).into()
+    connection.is_ours(next.frame).into()
 }
 
 /// Whether requests were decoded on a connection without TLS.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_speaks_plain(connection: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.memory.conversations.speaks_plain(ConnectionId(connection - 1)).into()
+    unsafe { plugin() }.analysis.state.connection(ConnectionId(connection - 1)).speaks_plain().into()
 }
 
 /// Records that the sender of the next PDU is the client.
@@ -301,7 +265,7 @@ extern "C" fn kraft_client_speaks(next: *const sys::kraft_pdu) {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
     let (next, plugin) = unsafe { (&*next, plugin()) };
     if next.look() == Pass::First {
-        plugin.memory.conversations.learn_client(next.connection(), next.sender());
+        plugin.analysis.state.connection_mut(next.connection()).client = Some(next.sender());
     }
 }
 
@@ -312,10 +276,11 @@ extern "C" fn kraft_begins_pdu(next: *const sys::kraft_pdu, segment: *const sys:
     let (next, segment, plugin) = unsafe { (&*next, (*segment).view(), plugin()) };
     let begins = match next.look() {
         Pass::First => {
-            let advance = || plugin.memory.conversations.begins_pdu(next.connection(), next.sender(), &segment);
+            let advance =
+                || plugin.analysis.state.connection_mut(next.connection()).begins_pdu(next.sender(), &segment);
             catch_unwind(AssertUnwindSafe(advance)).unwrap_or(true)
         }
-        Pass::Again(id) => id.and_then(|id| plugin.memory.conversations.nature(id)) != Some(PduKind::Stray),
+        Pass::Again(id) => id.and_then(|id| plugin.analysis.state.pdus.nature(id)) != Some(PduKind::Stray),
     };
     begins.into()
 }
@@ -328,29 +293,24 @@ extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
     // SAFETY: `captured` is epan's memory for this packet.
     let decoded = unsafe { pdu.view() };
     let look = pdu.look();
-    let Plugin { memory, tape, .. } = plugin;
-    let id = memory.conversations.next_id();
-    memory.state.session_timeout_ns = i64::from(pdu.session_timeout_ms) * 1_000_000;
-    memory.is_reassembly_off = pdu.is_reassembly_off != 0;
+    let Plugin { analysis, tape, .. } = plugin;
+    let id = analysis.state.pdus.next_id();
+    analysis.state.assumed_timeout = Some(Span::millis(pdu.session_timeout_ms.into()));
+    analysis.is_reassembly_off = pdu.is_reassembly_off != 0;
     // A panic is a bug in the plugin. It only affects this PDU. The memory may be incomplete afterwards, but it is still valid.
     let summary = catch_unwind(AssertUnwindSafe(|| {
         panic_if_asked(decoded.captured, b"panic at once");
-        let summary = dissect(&decoded, look, memory, tape);
+        let summary = analysis.dissect(&decoded, look, tape);
         panic_if_asked(decoded.captured, b"panic in dissect");
         summary
     }))
     .ok();
     match &summary {
         Some(_) => pdu.tell(&plugin.tape),
-        None if look == Pass::First => {
-            plugin.memory.conversations.record_undissected(id, decoded.connection, decoded.sighting)
-        }
+        None if look == Pass::First => plugin.analysis.state.pdus.record_undissected(id, decoded.sighting),
         None => {}
     }
-    plugin.findings.clear();
-    if let Some(id) = summary.as_ref().and_then(|summary| summary.id).filter(|_| pdu.needs_items()) {
-        plugin.findings.extend_from_slice(&plugin.memory.findings_of(id));
-    }
+
     plugin.summary = summary;
 }
 
@@ -362,8 +322,8 @@ extern "C" fn kraft_paint(pdu: *mut sys::kraft_pdu) {
     let painted = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: the pointers in `pdu` come from epan and are valid for this packet.
         unsafe {
-            let Plugin { memory, tape, summary, findings, text, .. } = plugin;
-            paint::paint(pdu, &pdu.view(), summary.as_ref(), tape, findings, memory, text);
+            let Plugin { analysis, tape, summary, text, .. } = plugin;
+            paint::paint(pdu, &pdu.view(), summary.as_ref(), tape, analysis, text);
         }
         // SAFETY: as above.
         panic_if_asked(unsafe { pdu.view() }.captured, b"panic in paint");
@@ -382,6 +342,15 @@ fn panic_if_asked(captured: &[u8], words: &[u8]) {
 }
 
 impl sys::kraft_sight {
+    fn sighting(&self) -> Sighting {
+        Sighting { frame: self.frame, time: Timestamp(self.time_ns) }
+    }
+
+    /// The connection, if anything was read on it.
+    fn connection(&self) -> Option<ConnectionId> {
+        self.connection.checked_sub(1).map(ConnectionId)
+    }
+
     /// The side that opened the connection, if known.
     fn client(&self) -> Option<Side> {
         (self.client >= 0).then(|| side(self.client == 1))
@@ -462,14 +431,11 @@ impl sys::kraft_pdu {
             // SAFETY: as the caller promises.
             captured: unsafe { bytes(self.captured, self.captured_length) },
             length: self.length,
-            sighting: Sighting { frame: self.frame, time_ns: self.time_ns },
+            sighting: Sighting { frame: self.frame, time: Timestamp(self.time_ns) },
             connection: self.connection(),
             sender: self.sender(),
             server: (self.server >= 0).then(|| side(self.server == 1)),
-            source: self.source.into(),
-            destination: self.destination.into(),
-            ports: [self.source_port, self.destination_port],
-            is_local: self.is_local != 0,
+
             stray: self.stray != 0,
             records: self.records(),
         }

@@ -12,18 +12,19 @@ use std::ptr;
 
 use super::register::{Expert, GENERATED_API, Hf, INTERNAL_ERROR, Registered, registered};
 use super::sys;
-use crate::analysis::memory::Memory;
-use crate::analysis::{Pdu, Summary};
+use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::fault::Fault;
-use crate::bytes::rule::Evidence;
+use crate::bytes::pdu::PduId;
 use crate::bytes::tape::{Event, FieldId, Found, Place, Tape, Value, View, hides, node};
 use crate::bytes::text;
+use crate::bytes::time::Span;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::decode::records::{DELTAS, RECORD_BATCH, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::decode::sasl::{self, TokenClaims};
-use crate::findings::finding::Finding;
-use crate::net::offsets::HIGH_WATERMARK;
-use crate::net::pairing::{NamedBroker, PduId};
+use crate::facts::fetch::HIGH_WATERMARK;
+use crate::findings::rule::Evidence;
+use crate::findings::trouble::{Finding, Streak};
+use crate::net::pdus::NamedBroker;
 use crate::schema::messages::{FRAME, TAGS, TOLD};
 use crate::schema::values::{self, Names};
 use crate::schema::{self, Direction, FIELDS, Field, Kind, Style};
@@ -62,7 +63,7 @@ struct Painter<'p> {
     /// The bytes that offsets refer to: the PDU or a buffer of the tape.
     pdu: &'p [u8],
     tape: &'p Tape,
-    memory: &'p Memory,
+    analysis: &'p Analysis,
     /// The findings about this PDU.
     findings: &'p [Finding],
     text: &'p mut String,
@@ -103,8 +104,7 @@ pub unsafe fn paint(
     pdu: &Pdu,
     summary: Option<&Summary>,
     tape: &Tape,
-    findings: &[Finding],
-    memory: &Memory,
+    analysis: &Analysis,
     text: &mut String,
 ) {
     let Some(registered) = registered() else { return };
@@ -118,7 +118,7 @@ pub unsafe fn paint(
         text.clear();
         if packet.is_labelled != 0 || !packet.columns.is_null() {
             text.push_str(PROTOCOL);
-            summary.write_line(pdu.captured, tape, memory, text);
+            summary.write_line(pdu.captured, tape, analysis, text);
             text.push('\0');
         }
         if !packet.columns.is_null() {
@@ -130,6 +130,7 @@ pub unsafe fn paint(
         if !packet.needs_items() {
             return;
         }
+        let findings = summary.id.map_or(&[][..], |id| analysis.journal.findings_of(id));
         let (mut open, mut named);
         let levels = if wanted {
             open = [MaybeUninit::uninit(); DEPTH];
@@ -151,7 +152,7 @@ pub unsafe fn paint(
             registered,
             pdu: pdu.captured,
             tape,
-            memory,
+            analysis,
             findings,
             text,
             visible: packet.is_visible != 0,
@@ -181,6 +182,48 @@ pub unsafe fn paint(
         }
         painter.add_findings_of_pdu();
         painter.tell_worst();
+    }
+}
+
+/// Shows the findings about the connection in a frame: for each a protocol item with an expert item, and a short text in the Info column.
+///
+/// # Safety
+/// As for [`paint`].
+pub unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, text: &mut String) {
+    let Some(registered) = registered() else { return };
+    for finding in analysis.journal.findings_in(packet.frame) {
+        let Some(expert) = registered.expert(finding.rule) else { continue };
+        text.clear();
+        text.extend([PROTOCOL, finding.rule.summary, "\0"]);
+        let label = text.len();
+        text.extend([" [", finding.rule.summary, "]\0"]);
+        let info = text.len();
+        analysis.write(finding, text);
+        text.push('\0');
+        let times = analysis.repetitions(finding);
+        let numbers = [
+            (registered.evidence, analysis.evidence(finding)),
+            (registered.occurrences, times.map(|times| times.count)),
+            (registered.last_occurrence, times.map(|times| times.last.frame)),
+        ];
+        // SAFETY: as the caller promises. Each of the three texts ends with NUL, and epan copies them.
+        unsafe {
+            let item = sys::proto_tree_add_protocol_format(
+                packet.tree,
+                sys::proto_kraft,
+                packet.tvb,
+                0,
+                0,
+                c"%s".as_ptr(),
+                text.as_ptr(),
+            );
+            sys::expert_add_info_format(packet.pinfo, item, expert.field(), c"%s".as_ptr(), text[info..].as_ptr());
+            for (field, number) in numbers.into_iter().filter_map(|(field, number)| Some((field, number?))) {
+                let below = sys::proto_item_add_subtree(item, registered.ett);
+                generated(sys::proto_tree_add_uint(below, field.id(), packet.tvb, 0, 0, number));
+            }
+            sys::col_append_str(packet.columns, sys::COL_INFO as c_int, text[label..].as_ptr().cast());
+        }
     }
 }
 
@@ -488,7 +531,7 @@ impl<'p> Painter<'p> {
                 return sys::proto_tree_add_item(tree, hf, self.tvb, start, length, sys::ENC_NA);
             }
             self.text.clear();
-            if !summary::records::write_item(id, &view, &self.memory.state, self.text) {
+            if !summary::records::write_item(id, &view, &self.analysis.state, self.text) {
                 self.text.push_str(field.title());
                 summary::write_label(id, &view, above, self.text);
             }
@@ -512,8 +555,9 @@ impl<'p> Painter<'p> {
             }
             _ => hf,
         };
-        // Below a UUID, there is another field with Kafka's text form, and below a SASL token the user or the server's error.
-        let below = value == Value::Uuid && self.shows(registered.uuid) || self.token == Some(id);
+        // Below a UUID, there are Kafka's text form and the name of a topic, and below a SASL token the user or the server's error.
+        let below = value == Value::Uuid && (self.shows(registered.uuid) || self.shows(registered.topic_name))
+            || self.token == Some(id);
         if !below && !self.shows(shown) {
             if self.packet.is_offered != 0 {
                 // SAFETY: as the caller promises.
@@ -588,10 +632,10 @@ impl<'p> Painter<'p> {
         let (Some(is_key), Value::Bytes { prefix }) = (offered(id), value) else { return };
         let Some(topic) = self.name() else { return };
         self.text.clear();
-        match (topic.text(), topic.uuid().and_then(|id| self.memory.state.topics.name(id))) {
+        match (topic.text(), topic.uuid().and_then(|id| self.analysis.state.names.topic(id))) {
             (Some(name), _) => self.text.push_str(&String::from_utf8_lossy(name)),
             (None, Some((name, _))) => {
-                self.text.push_str(&String::from_utf8_lossy(&self.memory.state.bytes(name)));
+                self.text.push_str(&String::from_utf8_lossy(&self.analysis.state.names.bytes(name)));
             }
             (None, None) => return,
         }
@@ -766,9 +810,9 @@ impl<'p> Painter<'p> {
         if !self.needs_text(expert) {
             return;
         }
-        let (proof, times) = (finding.evidence.and_then(|pdu| self.memory.frame(pdu)), self.memory.times(finding));
+        let (proof, times) = (self.analysis.evidence(finding), self.analysis.repetitions(finding));
         self.text.clear();
-        self.text.push_str(self.memory.text(finding.rule, finding.wording));
+        self.analysis.write(finding, self.text);
         self.end_text();
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
@@ -777,9 +821,9 @@ impl<'p> Painter<'p> {
             if let (Evidence::Cause, Some(frame), false) = (finding.rule.evidence, proof, item.is_null()) {
                 self.generated_number(item, self.registered.evidence, frame);
             }
-            if let (Some((times @ 2.., last)), false) = (times, item.is_null()) {
-                self.generated_number(item, self.registered.occurrences, times);
-                self.generated_number(item, self.registered.last_occurrence, last);
+            if let (Some(Streak { count, last, .. }), false) = (times, item.is_null()) {
+                self.generated_number(item, self.registered.occurrences, count);
+                self.generated_number(item, self.registered.last_occurrence, last.frame);
             }
         }
     }
@@ -802,7 +846,7 @@ impl<'p> Painter<'p> {
                 Evidence::PreviousRegistration => self.registered.previous_registration,
                 Evidence::Cause => continue,
             };
-            if let Some(seen) = finding.evidence.and_then(|id| self.memory.conversations.sighting(id)) {
+            if let Some(seen) = finding.evidence.and_then(|id| self.analysis.state.pdus.sighting(id)) {
                 // SAFETY: as the caller promises.
                 unsafe { self.generated_number(self.root, link, seen.frame) };
             }
@@ -889,8 +933,8 @@ impl<'p> Painter<'p> {
                 return;
             }
             self.add_generated_text(TOLD_TOPIC, below, self.registered.subtree(field), at);
-            let known = self.memory.state.topics.name(id);
-            if let Some(seen) = known.and_then(|(_, seen)| self.memory.conversations.sighting(seen)) {
+            let known = self.analysis.state.names.topic(id);
+            if let Some(seen) = known.and_then(|(_, seen)| self.analysis.state.pdus.sighting(seen)) {
                 self.generated_number(below, self.registered.evidence, seen.frame);
             }
         }
@@ -898,9 +942,9 @@ impl<'p> Painter<'p> {
 
     /// Writes the name of a topic id to the current text. Returns false if it is unknown.
     fn with_topic_name(&mut self, id: [u8; 16], write: fn(&[u8], &mut String)) -> bool {
-        match self.memory.state.topics.name(id) {
+        match self.analysis.state.names.topic(id) {
             // The state shares the name, so it must be given back before epan is called.
-            Some((name, _)) => write(&self.memory.state.bytes(name), self.text),
+            Some((name, _)) => write(&self.analysis.state.names.bytes(name), self.text),
             None if id == METADATA_TOPIC_ID => write(METADATA_TOPIC, self.text),
             None => return false,
         }
@@ -982,7 +1026,7 @@ impl<'p> Painter<'p> {
                 Direction::Response => registered.response_to,
             };
             self.generated_number(tree, link, partner.frame);
-            if let Some(ns) = summary.time_ns {
+            if let Some(Span(ns)) = summary.time {
                 self.time(ns);
             }
         }
@@ -1016,7 +1060,7 @@ impl<'p> Painter<'p> {
         let (Direction::Response, Some(id), Some((key, _))) = (summary.direction, summary.id, summary.api) else {
             return;
         };
-        let Some(NamedBroker::Id(broker)) = self.memory.conversations.named_broker(id) else { return };
+        let Some(NamedBroker::Id(broker)) = self.analysis.state.pdus.named_broker(id) else { return };
         let asked = schema::api(key).map(|api| &api.request);
         let field = asked.and_then(|request| Some(request.field_id(schema::broker_id(request)?)));
         let hf = field.and_then(schema::field).and_then(|field| self.registered.hf(field));
@@ -1029,8 +1073,8 @@ impl<'p> Painter<'p> {
     /// A response gets the client id from its request.
     unsafe fn named_client(&mut self, summary: &Summary) {
         let Some(request) = summary.request.filter(|_| self.shows(self.registered.client_id)) else { return };
-        let Some(name) = self.memory.conversations.clients.name(self.packet.connection(), request) else { return };
-        set_text(name, self.text);
+        let Some(name) = self.analysis.state.connection(self.packet.connection()).client_id(request) else { return };
+        set_text(&self.analysis.state.names.bytes(name), self.text);
         // SAFETY: as the caller promises.
         unsafe { generated(self.string(self.root, self.registered.client_id.id(), "Client ID", Place::WHOLE)) };
     }
@@ -1038,7 +1082,7 @@ impl<'p> Painter<'p> {
     /// Adds how far the reader of a partition is behind.
     unsafe fn lag(&self, at: u32) {
         let response = self.id.filter(|_| self.shows(self.registered.lag));
-        if let Some(lag) = response.and_then(|response| self.memory.offsets.lag(response, at)) {
+        if let Some(lag) = response.and_then(|response| self.analysis.state.lags.get(response, at)) {
             // SAFETY: as the caller promises.
             unsafe {
                 let (tree, hf) = (self.tree(), self.registered.lag.id());

@@ -11,8 +11,8 @@ use foldhash::HashMap;
 
 use super::kafka::find_fields;
 use super::sys;
+use crate::bytes::expert::{ExpertInfo, Group, Severity};
 use crate::bytes::fault;
-use crate::bytes::rule::{Group, Rule, Severity};
 use crate::bytes::tape::FieldId;
 use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
 use crate::rules;
@@ -181,12 +181,6 @@ impl Expert {
         Hf(unsafe { &raw const (*self.0).eiinfo.hf_info.hfinfo })
     }
 
-    /// The summary.
-    pub fn summary(self) -> *const c_char {
-        // SAFETY: as above. The text is never freed.
-        unsafe { (*self.0).eiinfo.summary }
-    }
-
     /// The severity (`PI_CHAT` to `PI_ERROR`). Users can change it.
     pub fn severity(self) -> c_int {
         // SAFETY: as above. Preferences only change between dissections.
@@ -256,7 +250,7 @@ impl Registered {
     }
 
     /// The expert item of a rule.
-    pub fn expert(&self, rule: &Rule) -> Option<Expert> {
+    pub fn expert(&self, rule: &ExpertInfo) -> Option<Expert> {
         self.experts.get(rule.name).copied()
     }
 }
@@ -566,7 +560,7 @@ fn value_strings(names: Names) -> *const c_void {
 }
 
 /// For a panic in this plugin.
-pub static INTERNAL_ERROR: Rule = Rule::new(
+pub static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
     "internal_error",
     Severity::Error,
     Group::Undecoded,
@@ -578,8 +572,8 @@ pub static INTERNAL_ERROR: Rule = Rule::new(
 /// # Safety
 /// Call this only during epan's registration.
 unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, Expert> {
-    let mut rules: Vec<&'static Rule> = fault::RULES.iter().chain([&INTERNAL_ERROR]).collect();
-    for rule in rules::rules() {
+    let mut rules: Vec<&'static ExpertInfo> = fault::RULES.iter().chain([&INTERNAL_ERROR]).collect();
+    for rule in rules::rules().map(|rule| &rule.info) {
         // Some messages share rules.
         if rules.iter().all(|known| known.name != rule.name) {
             rules.push(rule);
@@ -594,7 +588,7 @@ unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, Expert> {
     }
 }
 
-fn expert_info(rule: &'static Rule) -> sys::ei_register_info {
+fn expert_info(rule: &'static ExpertInfo) -> sys::ei_register_info {
     let group = match rule.group {
         Group::Malformed => sys::PI_MALFORMED,
         Group::Protocol => sys::PI_PROTOCOL,

@@ -13,6 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use foldhash::HashSet;
 
 use super::{Plugin, plugin, sys};
+use crate::bytes::time::Timestamp;
 use crate::report::statistics::{ROOTS, RowLabel, Tally, Unanswered};
 use crate::schema;
 
@@ -50,11 +51,11 @@ struct Tree {
 extern "C" fn kraft_tally_pdu(pdu: *const sys::kraft_pdu, tally: *mut sys::kraft_tally) -> c_int {
     // SAFETY: the shim passes its own structs, and no other entry point is running.
     let (pdu, plugin) = unsafe { (&*pdu, plugin()) };
-    let Plugin { memory, tape, summary, text, trees, .. } = plugin;
+    let Plugin { analysis, tape, summary, text, trees, .. } = plugin;
     let Some(summary) = summary else { return 0 };
     let told = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: `captured` is epan's memory for this packet.
-        let told = Tally::of(summary, pdu.connection(), unsafe { pdu.view() }.captured, tape, memory);
+        let told = Tally::of(summary, pdu.connection(), unsafe { pdu.view() }.captured, tape, analysis);
         for (tree, unanswered) in &mut trees.0 {
             // SAFETY: a tree is in the list from its first packet until epan removes it.
             unanswered.answer(&told, &mut |path, count| unsafe { tree.set(text, path, count) });
@@ -96,13 +97,13 @@ extern "C" fn kraft_tree_packet(
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued. The packet is already dissected, and no other entry point is running.
     let (tally, plugin) = unsafe { (&*tally.cast::<Tally>(), plugin()) };
-    let Plugin { memory, text, trees, .. } = plugin;
+    let Plugin { analysis, text, trees, .. } = plugin;
     let counted = catch_unwind(AssertUnwindSafe(|| {
         let (tree, unanswered) = trees.of(tree);
         // SAFETY: epan passes the tree that counts.
-        tally.count(memory, &mut |path, raised| unsafe { tree.raise(text, path, raised) });
+        tally.count(analysis, &mut |path, raised| unsafe { tree.raise(text, path, raised) });
         // SAFETY: as above.
-        unanswered.ask(tally, memory, &mut |path, count| unsafe { tree.set(text, path, count) });
+        unanswered.ask(tally, analysis, &mut |path, count| unsafe { tree.set(text, path, count) });
     }));
     if counted.is_ok() { sys::TAP_PACKET_REDRAW } else { sys::TAP_PACKET_DONT_REDRAW }
 }
@@ -211,20 +212,20 @@ extern "C" fn kraft_srt_packet(
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued.
     let tally = unsafe { &*tally.cast::<Tally>() };
-    let Some((key, asked_ns)) = tally.response_to().filter(|(key, _)| (0..WAITS).contains(key)) else {
+    let Some((key, Timestamp(asked_ns))) = tally.response_to().filter(|(key, _)| (0..WAITS).contains(key)) else {
         return sys::TAP_PACKET_DONT_REDRAW;
     };
     // epan measures the time from a moment to the packet.
     let since =
         |ns: i64| sys::nstime_t { secs: ns.div_euclid(1_000_000_000), nsecs: ns.rem_euclid(1_000_000_000) as c_int };
-    let waited_ns = tally.waited_ns();
+    let waited_ns = tally.waited().0;
     // SAFETY: epan passes the data of the only table, which `kraft_srt_init` has created with these rows.
     unsafe {
         let tables = (*data.cast::<sys::srt_data_t>()).srt_array;
         let table = *(*tables).data.cast::<*mut sys::srt_stat_table>();
         sys::add_srt_table_data(table, key.into(), &since(asked_ns + waited_ns), pinfo);
         if waited_ns > 0 {
-            let answered_ns = asked_ns + tally.time_ns();
+            let answered_ns = asked_ns + tally.time().0;
             sys::add_srt_table_data(table, WAITS.into(), &since(answered_ns - waited_ns), pinfo);
         }
     }

@@ -1,16 +1,14 @@
 //! Reads what a response refuses to a client: its errors at any depth with the topic, partition or group of each, and the time for
 //! which the client is throttled.
 
-use smallvec::SmallVec;
+use foldhash::HashSet;
 
+use crate::bytes::name::{Dictionary, Name, NameKind};
 use crate::bytes::tape::{Event, Place, Value, View};
-use crate::schema::errors::{ErrorCode, error_codes};
+use crate::bytes::text::kafka_uuid;
 use crate::schema::subject::{Subject, subject};
-use crate::schema::values::is_ordinary;
+use crate::schema::values::{Names, is_ordinary};
 use crate::schema::{self, Message};
-use crate::state::State;
-use crate::state::text::Text;
-use crate::state::topics::Target;
 
 /// An error in a response.
 #[derive(Clone, Copy, Debug)]
@@ -19,21 +17,42 @@ pub struct Refusal<'a> {
     pub code: i64,
     /// The place of the error code.
     pub place: Place,
-    /// The topic that it is about, if it is known.
-    pub topic: Option<Text>,
+    /// The topic that it is about: its name, or its id if the capture does not have the name.
+    pub topic: Option<Name>,
     /// The number of the partition.
     pub partition: Option<i32>,
     /// The group.
-    pub group: Option<Text>,
+    pub group: Option<&'a [u8]>,
     /// The name of what it is about, whatever that is.
-    pub name: Option<Text>,
+    pub name: Option<&'a [u8]>,
     /// What kind of config resource it is about: `TOPIC`.
     pub resource: Option<&'static str>,
     /// What the server says about it.
     pub message: Option<&'a [u8]>,
 }
 
-impl Refusal<'_> {
+impl<'a> Refusal<'a> {
+    const NONE: Refusal<'a> = Refusal {
+        code: 0,
+        place: Place::WHOLE,
+        topic: None,
+        partition: None,
+        group: None,
+        name: None,
+        resource: None,
+        message: None,
+    };
+
+    /// Takes what it does not know yet from a struct around it.
+    fn complete(&mut self, outer: &Refusal<'a>) {
+        self.topic = self.topic.or(outer.topic);
+        self.partition = self.partition.or(outer.partition);
+        self.group = self.group.or(outer.group);
+        self.name = self.name.or(outer.name);
+        self.resource = self.resource.or(outer.resource);
+        self.message = self.message.or(outer.message);
+    }
+
     /// The partition that it is about, or else the topic.
     pub fn target(&self) -> Option<Target> {
         Some(Target { topic: self.topic?, partition: self.partition })
@@ -49,20 +68,37 @@ pub struct Refusals<'a> {
     pub throttled: Option<(i64, Place)>,
 }
 
-/// The maximum number of errors that are read per response. A client needs the first ones.
-const MOST: usize = 16;
-/// The maximum depth of a struct in a response. Kafka has three levels.
-const DEEPEST: usize = 8;
+fn partition_number(value: Value) -> Option<i32> {
+    if let Value::Int(number) = value { number.try_into().ok() } else { None }
+}
+
+/// A topic, or one of its partitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Target {
+    /// The name of the topic.
+    pub topic: Name,
+    /// The number of the partition.
+    pub partition: Option<i32>,
+}
+
+impl Target {
+    /// The lowest in the order of targets.
+    pub const FIRST: Target = Target::topic(Name::FIRST);
+
+    /// A topic as a whole.
+    pub const fn topic(topic: Name) -> Target {
+        Target { topic, partition: None }
+    }
+}
 
 impl<'a> Refusals<'a> {
     /// Reads a response.
-    pub fn read(message: &'static Message, view: &View<'a>, state: &State) -> Refusals<'a> {
+    pub fn read(message: &'static Message, view: &View<'a>, names: &Dictionary) -> Refusals<'a> {
         if !view.refuses() {
             return Refusals::default();
         }
-        let errors =
-            error_codes(message, view).filter(|error| error.code != 0 && !is_ordinary(message.key, error.code));
-        let errors = errors.take(MOST).map(|error| refusal(&error, view, state)).collect();
+        let mut errors = Vec::new();
+        collect(message, view.events(), view.pdu(), names, &mut errors);
         let throttled = schema::throttle_time(message).and_then(|ord| view.find(ord));
         let throttled = throttled.and_then(|time| Some((time.int()?, time.place()))).filter(|(ms, _)| *ms != 0);
         Refusals { errors, throttled }
@@ -78,113 +114,118 @@ impl<'a> Refusals<'a> {
         self.errors.iter().filter(|refusal| codes.contains(&refusal.code))
     }
 
-    /// The topics and partitions that the response names without an error. There are none if not all errors were read.
-    pub fn served(&self, message: &Message, response: &View, state: &State) -> Vec<Target> {
-        if self.errors.len() == MOST {
+    /// The topics and partitions that the response names without an error. A topic is served if all its partitions are.
+    pub fn served(&self, message: &Message, response: &View, names: &Dictionary) -> Vec<Target> {
+        let Some(refused) = self.errors.iter().map(Refusal::target).collect::<Option<HashSet<Target>>>() else {
             return Vec::new();
-        }
-        let mut topic = None;
-        // Records are only decoded if somebody looks at them, and must not change the result.
-        let is_own = |event: &&Event| matches!(event, Event::Leaf { field, .. } if field.message == message.id);
-        let leaves = response.events().iter().filter(is_own).filter_map(|event| leaf(event, response.pdu()));
-        let named = leaves.filter_map(|(field, value, bytes)| match subject(field)? {
-            Subject::Topic => {
-                topic = topic_name(value, bytes, state);
-                topic.map(Target::topic)
-            }
-            Subject::Partition => Some(Target { topic: topic?, partition: Some(partition_number(value)?) }),
-            _ => None,
-        });
-        let is_refused = |target: &Target| {
-            let mut of_topic = self.errors.iter().filter(|error| error.topic.is_none_or(|topic| topic == target.topic));
-            of_topic.any(|error| error.partition.zip(target.partition).is_none_or(|(one, other)| one == other))
         };
-        named.filter(|target| !is_refused(target)).collect()
+        let failing: HashSet<Name> = refused.iter().map(|target| target.topic).collect();
+        // A topic may have been refused before its name was known.
+        let (mut topic, mut id, mut served) = (None, None, Vec::new());
+        for (field, value, bytes) in response.events().iter().filter_map(|event| leaf(message, event, response.pdu())) {
+            let partition = match subject(field) {
+                Some(Subject::Topic) => {
+                    (topic, id) = (topic_name(value, bytes, names), topic_id(value, bytes, names));
+                    None
+                }
+                Some(Subject::Partition) => partition_number(value),
+                _ => continue,
+            };
+            let is_refused = |topic| match partition {
+                None => failing.contains(&topic),
+                Some(_) => refused.contains(&Target { topic, partition }) || refused.contains(&Target::topic(topic)),
+            };
+            if topic.is_some_and(|topic| !is_refused(topic)) {
+                served.extend([topic, id].into_iter().flatten().map(|topic| Target { topic, partition }));
+            }
+        }
+        served
     }
 }
 
+/// Adds the errors in the struct or array at the start of `events`. Each learns from the structs around it what it is about, from the
+/// inside to the outside.
+fn collect<'a>(
+    message: &'static Message,
+    events: &[Event],
+    pdu: &'a [u8],
+    names: &Dictionary,
+    errors: &mut Vec<Refusal<'a>>,
+) {
+    let first = errors.len();
+    for (at, event) in children(events) {
+        match *event {
+            Event::Open { field, .. } if field.message == message.id => {
+                collect(message, &events[at..], pdu, names, errors)
+            }
+            Event::Leaf { field, at, len, value: Value::Int(code) } if code != 0 && field.message == message.id => {
+                let is_code = schema::field(field).is_some_and(|field| field.names == Names::ErrorCodes);
+                if is_code && !is_ordinary(message.key, code) {
+                    errors.push(Refusal { code, place: Place { at, len }, ..Refusal::NONE });
+                }
+            }
+            _ => {}
+        }
+    }
+    // An array has a count before it. Only structs have values of their own.
+    if errors.len() > first && matches!(events.first(), Some(Event::Open { prefix: 0, .. })) {
+        let about = about(message, events, pdu, names);
+        errors[first..].iter_mut().for_each(|error| error.complete(&about));
+    }
+}
+
+/// What the values of the struct at the start of `events` say about its errors.
+fn about<'a>(message: &Message, events: &[Event], pdu: &'a [u8], names: &Dictionary) -> Refusal<'a> {
+    let mut about = Refusal::NONE;
+    for (field, value, bytes) in children(events).filter_map(|(_, event)| leaf(message, event, pdu)) {
+        let text = matches!(value, Value::Text { .. }).then_some(bytes);
+        if text.is_some() && field.name.ends_with("ErrorMessage") {
+            about.message = about.message.or(text);
+            continue;
+        }
+        about.name = about.name.or(text);
+        match (subject(field), value) {
+            (Some(Subject::Topic), _) => about.topic = about.topic.or_else(|| topic_name(value, bytes, names)),
+            (Some(Subject::Partition), _) => about.partition = about.partition.or(partition_number(value)),
+            (Some(Subject::Group), _) => about.group = about.group.or(text),
+            (None, Value::Int(kind)) if field.name == "ResourceType" => about.resource = field.names.of(kind),
+            _ => {}
+        }
+    }
+    about
+}
+
+/// The events directly inside the node at the start of `events`, each with its position.
+fn children(events: &[Event]) -> impl Iterator<Item = (usize, &Event)> {
+    let mut next = 1;
+    std::iter::from_fn(move || {
+        let (at, event) = (next, events.get(next).filter(|event| !matches!(event, Event::Close))?);
+        next += if let Event::Open { events: count, .. } = event { *count as usize } else { 1 };
+        Some((at, event))
+    })
+}
+
 /// The topic that a name or an id stands for.
-fn topic_name(value: Value, bytes: &[u8], state: &State) -> Option<Text> {
+fn topic_name(value: Value, bytes: &[u8], names: &Dictionary) -> Option<Name> {
     match value {
-        Value::Text { .. } => Some(state.text(bytes)),
-        Value::Uuid => Some(state.topics.name(bytes.try_into().ok()?)?.0),
+        Value::Text { .. } => Some(names.of(NameKind::Topic, bytes)),
+        Value::Uuid => {
+            names.topic(bytes.try_into().ok()?).map(|(name, _)| name).or_else(|| topic_id(value, bytes, names))
+        }
         _ => None,
     }
 }
 
-fn partition_number(value: Value) -> Option<i32> {
-    if let Value::Int(number) = value { number.try_into().ok() } else { None }
+/// What stands for the name of a topic as long as only its id is known.
+fn topic_id(value: Value, bytes: &[u8], names: &Dictionary) -> Option<Name> {
+    let id = bytes.try_into().ok().filter(|id| value == Value::Uuid && *id != [0; 16])?;
+    Some(names.of(NameKind::Id, kafka_uuid(id).as_bytes()))
 }
 
-/// An error, with what the structs around it say.
-fn refusal<'a>(error: &ErrorCode, view: &View<'a>, state: &State) -> Refusal<'a> {
-    let (events, pdu, ErrorCode { code, place, at, .. }) = (view.events(), view.pdu(), *error);
-    let (topic, partition, group, name, resource, message) = Default::default();
-    let mut refusal = Refusal { code, place, topic, partition, group, name, resource, message };
-    for start in structs_around(events, at) {
-        for (field, value, bytes) in values(&events[start..], pdu) {
-            let text = || matches!(value, Value::Text { .. }).then(|| state.text(bytes));
-            let is_message = field.name.ends_with("ErrorMessage");
-            if !is_message {
-                refusal.name = refusal.name.or_else(text);
-            }
-            match subject(field) {
-                Some(Subject::Topic) if refusal.topic.is_none() => refusal.topic = topic_name(value, bytes, state),
-                Some(Subject::Partition) if refusal.partition.is_none() => refusal.partition = partition_number(value),
-                Some(Subject::Group) if refusal.group.is_none() => refusal.group = text(),
-                None if is_message && refusal.message.is_none() && text().is_some() => refusal.message = Some(bytes),
-                None if field.name == "ResourceType" => {
-                    refusal.resource = if let Value::Int(kind) = value { field.names.of(kind) } else { None };
-                }
-                _ => {}
-            }
-        }
-    }
-    refusal
-}
-
-/// The positions of the structs around an event, from the inside to the outside.
-fn structs_around(events: &[Event], at: usize) -> SmallVec<[usize; DEEPEST]> {
-    let (mut starts, mut next) = (SmallVec::<[usize; DEEPEST]>::new(), 0);
-    while next < at && starts.len() < DEEPEST {
-        match events[next] {
-            Event::Open { events: count, prefix, .. } if next + count as usize > at => {
-                // An array has a count before it. Only structs have values of their own.
-                if prefix == 0 {
-                    starts.push(next);
-                }
-                next += 1;
-            }
-            Event::Open { events: count, .. } => next += count as usize,
-            _ => next += 1,
-        }
-    }
-    starts.reverse();
-    starts
-}
-
-/// The direct values of the struct at the start of `events`: the field, the value and its bytes.
-fn values<'a>(events: &[Event], pdu: &'a [u8]) -> impl Iterator<Item = (&'static schema::Field, Value, &'a [u8])> {
-    let mut next = 1;
-    std::iter::from_fn(move || {
-        loop {
-            match *events.get(next)? {
-                Event::Close => return None,
-                Event::Open { events: count, .. } => next += count as usize,
-                event => {
-                    next += 1;
-                    if let Some(value) = leaf(&event, pdu) {
-                        return Some(value);
-                    }
-                }
-            }
-        }
-    })
-}
-
-/// The field, the value and the bytes of an event, if it is a value.
-fn leaf<'a>(event: &Event, pdu: &'a [u8]) -> Option<(&'static schema::Field, Value, &'a [u8])> {
+/// The field, the value and the bytes of an event, if it is a value of the message itself. Records are only decoded if somebody looks at
+/// them, and must not change the result.
+fn leaf<'a>(message: &Message, event: &Event, pdu: &'a [u8]) -> Option<(&'static schema::Field, Value, &'a [u8])> {
     let Event::Leaf { field, at, len, value } = *event else { return None };
-    let bytes = pdu.get((at + u32::from(value.prefix())) as usize..(at + len) as usize)?;
-    Some((schema::field(field)?, value, bytes))
+    let field = (field.message == message.id).then(|| schema::field(field))??;
+    Some((field, value, pdu.get((at + u32::from(value.prefix())) as usize..(at + len) as usize)?))
 }

@@ -1,12 +1,16 @@
 //! Reads the messages between a group and its members. Only this file knows their fields.
 
-use foldhash::HashSet;
+use std::hash::BuildHasher;
 
+use foldhash::HashSet;
+use foldhash::quality::FixedState;
+
+use crate::bytes::name::Name;
 use crate::bytes::tape::{Place, View};
+use crate::bytes::time::{Span, Timestamp};
 use crate::schema::messages::*;
 use crate::schema::values::{self, status};
 use crate::schema::{self, Message};
-use crate::state::group::{Groups, Limits, MemberId};
 
 /// The requests of members.
 pub const REQUESTS: &[u16] = &[
@@ -80,7 +84,7 @@ impl<'a> Request<'a> {
     /// Reads a request. A consumer without a group has none.
     pub fn read(message: &Message, view: &View<'a>) -> Option<Request<'a>> {
         let text = |name| view.text(message.top_level(name)?).filter(|text| !text.is_empty());
-        let limit = |name| view.int(message.top_level(name)?).filter(|ms| *ms >= 0);
+        let limit = |name| view.int(message.top_level(name)?).filter(|ms| *ms >= 0).map(Span::millis);
         // In the new protocol (KIP-848), the epoch says it.
         let epoch = message.top_level("MemberEpoch").and_then(|epoch| view.int(epoch));
         let wish = match epoch {
@@ -96,7 +100,7 @@ impl<'a> Request<'a> {
             member: text("MemberId").unwrap_or_default(),
             instance: text("GroupInstanceId").or_else(|| text("InstanceId")),
             wish,
-            limits: Limits { session_ms: limit("SessionTimeoutMs"), poll_ms: limit("RebalanceTimeoutMs") },
+            limits: Limits { session: limit("SessionTimeoutMs"), poll: limit("RebalanceTimeoutMs") },
             message: message.id,
             view: *view,
         })
@@ -174,12 +178,12 @@ impl<'a> Response<'a> {
     }
 
     /// The ids of all members. Only the leader of a group gets this list.
-    pub fn listed(&self, message: &Message, groups: &Groups) -> HashSet<MemberId> {
+    pub fn listed(&self, message: &Message) -> HashSet<MemberId> {
         const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
         const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
         let view = Some(self.view).filter(|_| message.id == JOIN_GROUP_RESPONSE.id);
         let members = view.into_iter().flat_map(|view| view.structs(MEMBERS)).take(MOST_MEMBERS);
-        members.filter_map(|member| groups.id(member.text(ID)?)).collect()
+        members.filter_map(|member| MemberId::of(member.text(ID)?)).collect()
     }
 
     /// The server's words about source topics that a streams application lacks, and their place.
@@ -201,3 +205,56 @@ pub const REBALANCES: i64 = values::code("REBALANCE_IN_PROGRESS");
 pub const UNKNOWN: [i64; 2] = [values::code("UNKNOWN_MEMBER_ID"), values::code("FENCED_MEMBER_EPOCH")];
 /// Another member has the same `group.instance.id`.
 pub const TWICE: [i64; 2] = [values::code("FENCED_INSTANCE_ID"), values::code("UNRELEASED_INSTANCE_ID")];
+
+/// The id of a member, as a hash: ids are long and random, and nobody needs to read them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct MemberId(u64);
+
+/// How long a member may be silent, as far as its messages say so.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Limits {
+    /// Without heartbeats.
+    pub session: Option<Span>,
+    /// Between two calls of `poll()`.
+    pub poll: Option<Span>,
+}
+
+impl MemberId {
+    /// The id of a member; `None` if it has none yet.
+    pub fn of(member: &[u8]) -> Option<MemberId> {
+        (!member.is_empty()).then(|| MemberId(FixedState::default().hash_one(member)))
+    }
+}
+
+/// What is kept of a request of a member until its response.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberAsks {
+    /// The group.
+    pub group: Name,
+    /// The member, if it has an id already.
+    pub member: Option<MemberId>,
+    /// Its `group.instance.id`.
+    pub instance: Option<Name>,
+    /// The assignors that it supports, if it joins.
+    pub assignors: Option<Name>,
+    /// Its limits, if it joins.
+    pub limits: Limits,
+    /// Whether it joins.
+    pub joins: bool,
+    /// Whether it was silent for too long before.
+    pub was_silent: bool,
+    /// The time of the request.
+    pub time: Timestamp,
+}
+
+impl Limits {
+    /// The time without heartbeats, or else Kafka's default of `session.timeout.ms` and `group.consumer.session.timeout.ms`.
+    pub fn session(&self) -> Span {
+        self.session.unwrap_or(Span::secs(45))
+    }
+
+    /// The time between two calls of `poll()`, or else Kafka's default of `max.poll.interval.ms`.
+    pub fn poll(&self) -> Span {
+        self.poll.unwrap_or(Span::secs(300))
+    }
+}

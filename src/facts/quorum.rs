@@ -1,5 +1,6 @@
 //! Reads the messages of the quorum: senders, leaders, and offsets.
 
+use crate::bytes::name::{Dictionary, Name, NameKind};
 use crate::bytes::tape::{Found, Place, View};
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::schema::messages::{
@@ -12,7 +13,6 @@ use crate::schema::messages::{
     UPDATE_RAFT_VOTER_RESPONSE as UPDATED, VOTE_REQUEST as VOTE, VOTE_RESPONSE as VOTED,
 };
 use crate::schema::{Message, values};
-use crate::state::quorum::{Vote, VoterChange};
 
 /// All messages about the quorum.
 pub const MESSAGES: &[u16] = &[
@@ -126,8 +126,6 @@ pub enum QuorumContent {
     Fetched {
         /// The high watermark; -1 if it is unknown.
         end: i64,
-        /// Whether the node has to fetch a snapshot instead.
-        snapshot: bool,
     },
     /// A node requests a chunk of a snapshot.
     Loads {
@@ -190,7 +188,7 @@ impl QuorumContent {
 
 /// Reads a message about the quorum of the metadata log. `answers_quorum` tells whether a response answers a request about it:
 /// after an error, the response may not name the metadata log.
-pub fn read<'a>(message: u16, view: &View<'a>, answers_quorum: &dyn Fn() -> bool) -> Option<QuorumMessage<'a>> {
+pub fn read<'a>(message: u16, view: &View<'a>, answers_quorum: bool) -> Option<QuorumMessage<'a>> {
     match message {
         id if id == FETCH.id => fetch(view),
         id if id == FETCHED.id => answer(view, &FETCHED_LAYOUT, answers_quorum, fetched),
@@ -336,12 +334,12 @@ impl LogResponseFields {
     }
 
     /// Why the request was refused, if the response says no more than that.
-    fn refusal<'a>(&self, view: &View<'a>, answers_quorum: &dyn Fn() -> bool) -> Option<Found<'a>> {
+    fn refusal<'a>(&self, view: &View<'a>, answers_quorum: bool) -> Option<Found<'a>> {
         let of_all = view.find(self.error).filter(|error| error.int() != Some(0));
         let is_of_quorum = |error: &Found| error.int().is_some_and(|code| OF_QUORUM.contains(&code));
         // Only Fetch requests are also about other topics.
         if self.id.is_some() {
-            return of_all.filter(|error| is_of_quorum(error) || answers_quorum());
+            return of_all.filter(|error| is_of_quorum(error) || answers_quorum);
         }
         let partition = || view.structs(self.topics).next()?.structs(self.partitions).next();
         of_all.or_else(|| partition()?.find(self.error_of_partition)).filter(|error| error.int() != Some(0))
@@ -355,7 +353,7 @@ const OF_QUORUM: [i64; 2] = [values::code("INCONSISTENT_CLUSTER_ID"), values::co
 fn answer<'a>(
     view: &View<'a>,
     layout: &LogResponseFields,
-    answers_quorum: &dyn Fn() -> bool,
+    answers_quorum: bool,
     what: impl Fn(&View<'a>) -> Option<QuorumContent>,
 ) -> Option<QuorumMessage<'a>> {
     let Some(partition) = layout.partition(view) else {
@@ -418,10 +416,8 @@ pub fn is_metadata(topic: &View, name: u16, id: u16) -> bool {
 
 fn fetched(partition: &View) -> Option<QuorumContent> {
     const HIGH_WATERMARK: u16 = FETCHED.ord("Responses.Response.Partitions.Partition.HighWatermark");
-    const SNAPSHOT: u16 = FETCHED.ord("Responses.Response.Partitions.Partition.SnapshotId");
-    const SNAPSHOT_END: u16 = FETCHED.ord("Responses.Response.Partitions.Partition.SnapshotId.EndOffset");
-    let snapshot = partition.part(SNAPSHOT).and_then(|id| id.int(SNAPSHOT_END)).is_some_and(|end| end >= 0);
-    Some(QuorumContent::Fetched { end: partition.int(HIGH_WATERMARK).unwrap_or(-1), snapshot })
+
+    Some(QuorumContent::Fetched { end: partition.int(HIGH_WATERMARK).unwrap_or(-1) })
 }
 
 fn vote<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
@@ -537,4 +533,61 @@ pub fn replicas<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, i64, bool)> +
         let rest = partition.structs(OBSERVERS).filter_map(move |of| one(of, OBSERVER));
         voters.chain(rest.map(|(id, end)| (id, end, false)))
     })
+}
+
+/// The type of a change of the voters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum VoterChange {
+    /// A voter is added.
+    Add,
+    /// A voter is removed.
+    Remove,
+    /// The endpoints or versions of a voter change.
+    Update,
+}
+
+/// A request for a vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Vote {
+    /// The candidate.
+    pub candidate: i32,
+    /// The epoch. For a pre-vote, this is the current epoch, otherwise the new one.
+    pub epoch: i32,
+    /// The voter that is asked (from v1 on).
+    pub voter: Option<i32>,
+    /// The end of the candidate's log.
+    pub end: i64,
+    /// Whether this is a pre-vote.
+    pub pre_vote: bool,
+}
+
+/// Kafka's error for an exception in the server.
+pub const UNKNOWN_SERVER_ERROR: i64 = values::code("UNKNOWN_SERVER_ERROR");
+
+/// What is kept of a request to the quorum until its response.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Question {
+    /// What it asks for.
+    pub what: Option<QuorumContent>,
+    /// The node that sent it.
+    pub node: Option<i32>,
+    /// The cluster id in the request.
+    pub cluster: Option<Name>,
+    /// The epoch that the node knows.
+    pub epoch: Option<i64>,
+    /// The voter that the request is for or that it changes, and its log directory.
+    pub voter: Option<(i32, Option<[u8; 16]>)>,
+}
+
+impl QuorumMessage<'_> {
+    /// What is kept of a request.
+    pub fn question(&self, names: &Dictionary) -> Question {
+        Question {
+            what: Some(self.what),
+            node: self.what.sender(self.claim).filter(|id| *id >= 0),
+            cluster: self.cluster.map(|id| names.of(NameKind::Cluster, id)),
+            epoch: self.details.epoch,
+            voter: self.what.voter().filter(|id| *id >= 0).map(|id| (id, self.details.directory)),
+        }
+    }
 }

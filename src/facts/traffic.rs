@@ -3,14 +3,13 @@
 use smallvec::SmallVec;
 
 use super::group::Request;
+use crate::bytes::name::{Dictionary, Name, NameKind};
 use crate::bytes::tape::View;
 use crate::decode::records::{checksums, count_records};
 use crate::schema::Message;
 use crate::schema::errors::error_codes;
 use crate::schema::messages::{FETCH_RESPONSE, PRODUCE_REQUEST, PRODUCE_RESPONSE, SHARE_FETCH_RESPONSE};
 use crate::schema::values::is_ordinary;
-use crate::state::State;
-use crate::state::text::Text;
 
 /// Whether a client writes a topic or reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +23,8 @@ pub enum TopicUse {
 /// What a message carries for a topic.
 #[derive(Clone, Debug)]
 pub struct TopicData {
-    /// The name of the topic.
-    pub topic: Text,
+    /// The name of the topic, if it is known.
+    pub topic: Option<Name>,
     /// What the client does with it.
     pub does: TopicUse,
     /// The number of records.
@@ -42,7 +41,7 @@ pub struct TopicData {
 #[derive(Clone, Debug, Default)]
 pub struct Cargo {
     /// The group of the client, if the message names it.
-    pub group: Option<Text>,
+    pub group: Option<Name>,
     /// The topics with records or errors.
     pub topics: SmallVec<[TopicData; 1]>,
     /// Whether a response has an error at any depth. Those that belong to the normal course do not count.
@@ -106,25 +105,25 @@ const LAYOUTS: [CargoFields; 4] = [
 
 impl Cargo {
     /// Reads a message.
-    pub fn of(message: &'static Message, view: &View, state: &State) -> Cargo {
+    pub fn of(message: &'static Message, view: &View, names: &Dictionary) -> Cargo {
         let layout = LAYOUTS.iter().find(|layout| layout.message == message.id);
         Cargo {
-            group: Request::read(message, view).map(|request| state.text(request.group)),
-            topics: layout.map(|layout| layout.read(view, state)).unwrap_or_default(),
+            group: Request::read(message, view).map(|request| names.of(NameKind::Group, request.group)),
+            topics: layout.map(|layout| layout.read(view, names)).unwrap_or_default(),
             has_error: error_codes(message, view).any(|error| error.code != 0 && !is_ordinary(message.key, error.code)),
         }
     }
 }
 
 impl CargoFields {
-    fn read(&self, view: &View, state: &State) -> SmallVec<[TopicData; 1]> {
-        let loads = view.structs(self.topics).filter_map(|topic| self.load(&topic, state));
+    fn read(&self, view: &View, names: &Dictionary) -> SmallVec<[TopicData; 1]> {
+        let loads = view.structs(self.topics).map(|topic| self.load(&topic, names));
         loads.filter(|load| load.bytes > 0 || load.errors > 0).collect()
     }
 
-    fn load(&self, topic: &View, state: &State) -> Option<TopicData> {
-        let named = self.name.and_then(|name| topic.text(name)).map(|name| state.text(name));
-        let name = named.or_else(|| Some(state.topics.name(topic.uuid(self.id)?)?.0))?;
+    fn load(&self, topic: &View, names: &Dictionary) -> TopicData {
+        let named = self.name.and_then(|name| topic.text(name)).map(|name| names.of(NameKind::Topic, name));
+        let name = named.or_else(|| Some(names.topic(topic.uuid(self.id)?)?.0));
         let mut load =
             TopicData { topic: name, does: self.does, records: 0, bytes: 0, errors: 0, batches: SmallVec::new() };
         for partition in topic.structs(self.partitions) {
@@ -136,6 +135,6 @@ impl CargoFields {
             let error = self.error.and_then(|error| partition.int(error)).unwrap_or(0);
             load.errors += u32::from(error != 0);
         }
-        Some(load)
+        load
     }
 }

@@ -1,8 +1,10 @@
-//! The engine: rules, findings and troubles.
+//! The one engine. A [rule](rule::Rule) runs on a message, on an event of a connection, or at the end ([`check`]). Whatever it is about, it
+//! tells its [`reporter`] a [`sentence`]. The [`journal`] counts that as a [`trouble`], which is open until the same party reaches its purpose.
 
-pub mod case;
-pub mod finding;
-pub mod refused;
-pub mod series;
-pub mod who;
-pub mod wording;
+pub mod check;
+pub mod journal;
+pub mod reporter;
+pub mod rule;
+pub mod sentence;
+pub mod subject;
+pub mod trouble;

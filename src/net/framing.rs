@@ -114,6 +114,11 @@ impl Flow {
         Some((end?.wrapping_sub(begin), sent.saturating_sub(begin.wrapping_sub(self.first_seq?))))
     }
 
+    /// Whether the last PDU has ended, and the next one can be found.
+    pub fn is_between_messages(&self) -> bool {
+        self.open.is_none() && self.framing != Framing::Lost
+    }
+
     /// Marks framing as lost.
     pub fn lose(&mut self) {
         self.framing = Framing::Lost;

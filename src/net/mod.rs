@@ -1,12 +1,12 @@
-//! The state of connections: where PDUs start, which response belongs to which request, and who is the client.
+//! What happens on connections: where PDUs start, which response belongs to which request, and what TCP, TLS and DNS reveal. Nothing
+//! here judges.
 
-pub mod batches;
+pub mod call;
 pub mod certificate;
-pub mod clients;
 pub mod dns;
 pub mod framing;
-pub mod offsets;
-pub mod pairing;
+pub mod pdus;
+pub mod ports;
 pub mod recognize;
 pub mod snapshots;
 pub mod tcp;

@@ -4,9 +4,9 @@
 //! contains its API, version and client id. Ports are used only if the content is not enough. They can be wrong: with *Decode
 //! As*, inside TLS, or if both ports are configured as Kafka's.
 
+use crate::bytes::expert::Severity;
 use crate::bytes::fault::StopReason;
 use crate::bytes::reader::Reader;
-use crate::bytes::rule::Severity;
 use crate::bytes::tape::{Event, Tape, View};
 use crate::decode::message::decode;
 use crate::schema::messages::{PRODUCE_REQUEST, REQUEST_HEADER};

@@ -6,31 +6,9 @@
 //! A server that refuses a client in TLS 1.3 sends an alert and closes the connection. Only both together count, because a short
 //! answer has the same length. Sources: RFC 5246 and RFC 8446.
 
-use std::net::{IpAddr, SocketAddr};
-
-use foldhash::HashMap;
-
 use super::certificate::{Certificate, host_name};
 use super::framing::Segment;
 use super::recognize::Side;
-use crate::bytes::pdu::{ConnectionId, Sighting};
-
-/// A segment of TLS.
-#[derive(Clone, Copy, Debug)]
-pub struct TlsSegment {
-    /// Its connection.
-    pub connection: ConnectionId,
-    /// Its frame.
-    pub sighting: Sighting,
-    /// The side that has sent it.
-    pub sender: Side,
-    /// The side that opened the connection, if known.
-    pub client: Option<Side>,
-    /// The addresses of both sides.
-    pub ends: [SocketAddr; 2],
-    /// Whether messages were decoded on the connection.
-    pub is_readable: bool,
-}
 
 /// What becomes clear on a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,15 +48,6 @@ pub enum TlsCause {
     NoClientCertificate,
     /// There is no common version or cipher.
     NothingInCommon,
-}
-
-impl TlsCause {
-    const ALL: [TlsCause; 4] = [
-        TlsCause::ServerCertificate,
-        TlsCause::ClientCertificate,
-        TlsCause::NoClientCertificate,
-        TlsCause::NothingInCommon,
-    ];
 }
 
 /// Alerts that are used here (RFC 8446, 6).
@@ -170,9 +139,41 @@ impl<'a> TlsRecord<'a> {
 /// The length of the message *Finished* in TLS 1.3: a header and a hash, SHA-256 or SHA-384.
 const FINISHED: [usize; 2] = [4 + 32, 4 + 48];
 
-/// The state of a connection.
-#[derive(Debug)]
+/// What the TLS records of a connection have revealed.
+#[derive(Debug, Default)]
+pub struct TlsReader(TlsState);
+
+impl TlsReader {
+    /// Reads the records of a segment that begins with one. `client` is the side that opened the connection, and `is_readable` tells whether
+    /// messages were decoded on it. Returns the client, and what becomes clear.
+    pub fn read(
+        &mut self,
+        segment: &Segment,
+        sender: Side,
+        client: Option<Side>,
+        is_readable: bool,
+    ) -> Option<(Side, TlsEvent)> {
+        // A segment never has two events: after a handshake, both sides have to send something.
+        TlsRecord::all(segment).filter_map(|record| self.0.hear(&record, sender, client, is_readable)).last()
+    }
+
+    /// Whether more records could tell something.
+    pub fn needs_more(&self) -> bool {
+        !matches!(self.0, TlsState::Done)
+    }
+
+    /// The connection ends. Returns the client, and what becomes clear.
+    pub fn end(&mut self) -> Option<(Side, TlsEvent)> {
+        match std::mem::replace(&mut self.0, TlsState::Done) {
+            TlsState::Begun(mut handshake) => handshake.end().map(|event| (handshake.client, event)),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
 enum TlsState {
+    #[default]
     New,
     Begun(Box<Handshake>),
     /// Data is exchanged.
@@ -406,11 +407,16 @@ impl<'a> Rest<'a> {
 }
 
 impl TlsState {
-    fn hear(&mut self, sight: &TlsSegment, record: &TlsRecord) -> Option<(Side, TlsEvent)> {
-        let TlsSegment { sender, is_readable, .. } = *sight;
+    fn hear(
+        &mut self,
+        record: &TlsRecord,
+        sender: Side,
+        client: Option<Side>,
+        is_readable: bool,
+    ) -> Option<(Side, TlsEvent)> {
         if matches!(self, TlsState::New) {
             let is_hello = record.kind == kind::HANDSHAKE && record.body.first() == Some(&message::CLIENT_HELLO);
-            *self = match sight.client {
+            *self = match client {
                 _ if is_hello => TlsState::Begun(Box::new(Handshake::new(sender))),
                 Some(client) => TlsState::Open { client, has_start: false, has_asked: false },
                 None => TlsState::Done,
@@ -436,150 +442,6 @@ impl TlsState {
             }
             _ => None,
         }
-    }
-}
-
-/// The same event, again and again.
-#[derive(Clone, Copy, Debug)]
-pub struct Repetition {
-    /// The server.
-    pub server: SocketAddr,
-    /// The client, unless there are several.
-    pub client: Option<IpAddr>,
-    /// The first time.
-    pub first: Sighting,
-    /// The last time.
-    pub last: Sighting,
-    /// How often it has happened.
-    pub count: u32,
-    /// Whether a handshake of the last client has worked since.
-    pub is_over: bool,
-    /// Who failed last.
-    last_client: IpAddr,
-    /// Whether it was reported, as a note and as a warning.
-    told: [bool; 2],
-}
-
-/// The index of a [`Repetition`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct RepetitionId(u32);
-
-/// What a [`Repetition`] is about: a cause, or encrypted connections without secrets (`None`). The causes that only a client can
-/// remove are counted for each client.
-type RepetitionKey = (SocketAddr, Option<TlsCause>, Option<IpAddr>);
-
-fn subject(server: SocketAddr, client: IpAddr, cause: Option<TlsCause>) -> RepetitionKey {
-    let is_of_client = matches!(cause, Some(TlsCause::ClientCertificate | TlsCause::NoClientCertificate));
-    (server, cause, is_of_client.then_some(client))
-}
-
-/// The maximum number of connections, of repetitions, and of clients whose handshakes fail.
-const MAX: usize = 100_000;
-
-/// All TLS connections of a capture to the ports of Kafka.
-#[derive(Debug, Default)]
-pub struct Handshakes {
-    connections: HashMap<ConnectionId, TlsState>,
-    repetitions: Vec<Repetition>,
-    numbers: HashMap<RepetitionKey, RepetitionId>,
-    has_unreadable: bool,
-    /// How many handshakes of a client with a server have failed in a row.
-    in_a_row: HashMap<(SocketAddr, IpAddr), u32>,
-}
-
-impl Handshakes {
-    /// Reads the records of a segment that begins with one. Returns what becomes clear, and the client.
-    pub fn read(&mut self, sight: &TlsSegment, segment: &Segment) -> Option<(Side, TlsEvent)> {
-        if self.connections.len() >= MAX && !self.connections.contains_key(&sight.connection) {
-            return None;
-        }
-        let state = self.connections.entry(sight.connection).or_insert(TlsState::New);
-        // A segment never has two events: after a handshake, both sides have to send something.
-        TlsRecord::all(segment).filter_map(|record| state.hear(sight, &record)).last()
-    }
-
-    /// Whether more records of a connection could tell something.
-    pub fn needs(&self, connection: ConnectionId) -> bool {
-        !matches!(self.connections.get(&connection), None | Some(TlsState::Done))
-    }
-
-    /// A connection ends. Returns what becomes clear, and the client.
-    pub fn end(&mut self, connection: ConnectionId) -> Option<(Side, TlsEvent)> {
-        let state = self.connections.get_mut(&connection)?;
-        match std::mem::replace(state, TlsState::Done) {
-            TlsState::Begun(mut handshake) => handshake.end().map(|event| (handshake.client, event)),
-            _ => None,
-        }
-    }
-
-    /// A handshake works.
-    pub fn record_success(&mut self, server: SocketAddr, client: IpAddr) {
-        if self.in_a_row.remove(&(server, client)).is_none() {
-            return;
-        }
-        for cause in TlsCause::ALL {
-            let id = self.numbers.get(&subject(server, client, Some(cause)));
-            let repetition = id.and_then(|id| self.repetitions.get_mut(id.0 as usize));
-            if let Some(repetition) = repetition.filter(|repetition| repetition.last_client == client) {
-                repetition.is_over = true;
-            }
-        }
-    }
-
-    /// Counts a handshake that fails, or a connection that cannot be read if there is no cause. Also returns how many handshakes of
-    /// this client have failed in a row.
-    pub fn count(
-        &mut self,
-        server: SocketAddr,
-        client: IpAddr,
-        cause: Option<TlsCause>,
-        at: Sighting,
-    ) -> Option<(RepetitionId, u32)> {
-        self.has_unreadable |= cause.is_none();
-        let subject = subject(server, client, cause);
-        if self.repetitions.len() >= MAX && !self.numbers.contains_key(&subject) || self.in_a_row.len() >= MAX {
-            return None;
-        }
-        let id = *self.numbers.entry(subject).or_insert_with(|| {
-            self.repetitions.push(Repetition {
-                server,
-                client: Some(client),
-                first: at,
-                last: at,
-                count: 0,
-                is_over: false,
-                last_client: client,
-                told: [false; 2],
-            });
-            RepetitionId(self.repetitions.len() as u32 - 1)
-        });
-        let repetition = &mut self.repetitions[id.0 as usize];
-        (repetition.last, repetition.count, repetition.is_over, repetition.last_client) =
-            (at, repetition.count + 1, false, client);
-        repetition.client = repetition.client.filter(|known| *known == client);
-        let in_a_row = match cause {
-            Some(_) => self.in_a_row.entry((server, client)).or_default(),
-            None => return Some((id, 0)),
-        };
-        *in_a_row += 1;
-        Some((id, *in_a_row))
-    }
-
-    /// Whether there are connections that nobody could read.
-    pub fn has_unreadable(&self) -> bool {
-        self.has_unreadable
-    }
-
-    /// An event, with how often it has happened.
-    pub fn repetition(&self, id: RepetitionId) -> Option<&Repetition> {
-        self.repetitions.get(id.0 as usize)
-    }
-
-    /// Marks a repetition as reported, as a note or as a warning. Returns false if it already was.
-    pub fn mark_reported(&mut self, id: RepetitionId, is_grave: bool) -> bool {
-        let told =
-            self.repetitions.get_mut(id.0 as usize).map(|repetition| &mut repetition.told[usize::from(is_grave)]);
-        told.is_some_and(|told| !std::mem::replace(told, true))
     }
 }
 
@@ -627,24 +489,13 @@ mod tests {
         Segment { captured: bytes, length: bytes.len() as u32, sequence: None, max_size: 0 }
     }
 
-    fn sight(sender: Side, is_readable: bool) -> TlsSegment {
-        TlsSegment {
-            connection: ConnectionId(0),
-            sighting: Sighting { frame: 1, time_ns: 0 },
-            sender,
-            client: Some(CLIENT),
-            ends: ["10.0.0.1:9093", "10.0.0.9:40000"].map(|end| end.parse().expect("an address")),
-            is_readable,
-        }
-    }
-
     /// What becomes clear after the hellos: with these segments, and at the end of the connection.
     fn after_hellos(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<TlsEvent> {
-        let mut all = Handshakes::default();
+        let mut reader = TlsReader::default();
         let hellos = [(CLIENT, client_hello()), (SERVER, server_hello(is_1_3))];
-        let read = |(sender, bytes): &(Side, Vec<u8>)| all.read(&sight(*sender, false), &segment(bytes));
+        let read = |(sender, bytes): &(Side, Vec<u8>)| reader.read(&segment(bytes), *sender, Some(CLIENT), false);
         let mut news: Vec<_> = hellos.iter().chain(segments).filter_map(read).collect();
-        news.extend(all.end(ConnectionId(0)));
+        news.extend(reader.end());
         assert!(news.iter().all(|(client, _)| *client == CLIENT));
         news.into_iter().map(|(_, event)| event).collect()
     }
@@ -709,8 +560,9 @@ mod tests {
     fn answers_that_nobody_can_read_are_noticed() {
         let (request, answer, bye) = ((CLIENT, sealed(200)), (SERVER, sealed(300)), sealed(19));
         let last = |segments: &[(Side, Vec<u8>)], is_readable| {
-            let mut all = Handshakes::default();
-            let read = |(sender, bytes): &(Side, Vec<u8>)| all.read(&sight(*sender, is_readable), &segment(bytes));
+            let mut reader = TlsReader::default();
+            let read =
+                |(sender, bytes): &(Side, Vec<u8>)| reader.read(&segment(bytes), *sender, Some(CLIENT), is_readable);
             segments.iter().filter_map(read).map(|(_, event)| event).next()
         };
         let unreadable = |has_start| Some(TlsEvent::Unreadable { has_start });
@@ -740,35 +592,12 @@ mod tests {
             for value in [0, 1, 0x7f, 0xff] {
                 let mut damaged = whole.clone();
                 damaged[at] = value;
-                let mut all = Handshakes::default();
+                let mut reader = TlsReader::default();
                 for (side, end) in [(CLIENT, at + 1), (SERVER, at + 1), (CLIENT, whole.len()), (SERVER, whole.len())] {
-                    all.read(&sight(side, false), &segment(&damaged[..end]));
+                    reader.read(&segment(&damaged[..end]), side, Some(CLIENT), false);
                 }
-                all.end(ConnectionId(0));
+                reader.end();
             }
         }
-    }
-
-    #[test]
-    fn a_working_handshake_ends_a_row_of_failures() {
-        let (server, at) = ("10.0.0.1:9093".parse().expect("an address"), Sighting { frame: 1, time_ns: 0 });
-        let [one, other] = ["10.0.0.8", "10.0.0.9"].map(|ip| ip.parse().expect("an address"));
-        let mut all = Handshakes::default();
-        let mut fail = |client, works| {
-            if works {
-                all.record_success(server, client);
-            }
-            let (id, in_a_row) =
-                all.count(server, client, Some(TlsCause::ServerCertificate), at).expect("there is room");
-            (in_a_row, all.repetition(id).map(|repetition| (repetition.count, repetition.client)))
-        };
-        assert_eq!(fail(one, false), (1, Some((1, Some(one)))));
-        assert_eq!(fail(one, false), (2, Some((2, Some(one)))));
-        assert_eq!(fail(other, false), (1, Some((3, None))));
-        assert_eq!(fail(one, true), (1, Some((4, None))));
-        all.record_success(server, other);
-        assert!(!all.repetitions[0].is_over, "the other client has failed since");
-        all.record_success(server, one);
-        assert!(all.repetitions[0].is_over);
     }
 }

@@ -22,7 +22,7 @@ use crate::schema::{self, Direction, Field, Kind, Message, header};
 /// The maximum number of bytes that are shown for raw data. The rest is replaced by three dots.
 const DATA_WIDTH: usize = 32;
 
-/// Writes the object tree of a PDU that was dissected with [`crate::analysis::dissect`].
+/// Writes the object tree of a PDU that was dissected with [`crate::analysis::Analysis::dissect`].
 pub fn tree(pdu: &Pdu, tape: &Tape, summary: &Summary, out: &mut String) {
     let _ = writeln!(out, "{} [0x0000, {}B]", title(summary), pdu.length);
     let reads = Reads { api: summary.api.unwrap_or((-1, -1)), version: summary.body_version };

@@ -1,5 +1,177 @@
-//! What is shown of a capture: tables, statistics and dumps.
+//! The report: one value that tells what is wrong in a capture. JSON and Wireshark's tables only print it.
 
+mod changes;
 pub mod dump;
+pub mod entry;
+pub mod events;
+pub mod listeners;
+pub mod rows;
+pub mod selection;
 pub mod statistics;
+pub mod story;
 pub mod tables;
+mod verdict;
+
+use std::collections::BTreeMap;
+
+use self::entry::{Entry, prose};
+use self::events::Event;
+use self::rows::Section;
+use self::selection::Selection;
+use self::tables::table::Table;
+
+use crate::analysis::Analysis;
+use crate::bytes::name::Prose;
+use crate::bytes::time::Timestamp;
+use crate::findings::sentence::{Sentence, say};
+use crate::state::State;
+use crate::state::coverage::Coverage;
+
+/// What a capture shows. The names of its fields are a contract: scripts read them in JSON.
+#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+pub struct Report {
+    /// The version of this layout.
+    pub format: u32,
+    /// The version of the plugin.
+    pub version: &'static str,
+    /// The answer in one word.
+    pub verdict: Verdict,
+    /// What was looked at.
+    pub capture: Capture,
+    /// What is wrong at the end, the worst first.
+    pub troubles: Vec<Entry>,
+    /// Troubles that are over, because the same party has reached its purpose.
+    pub earlier: Vec<Entry>,
+    /// Facts that may explain a complaint, but may be intended.
+    pub notes: Vec<Entry>,
+    /// What could hide a trouble, or make numbers too small.
+    pub not_read: Vec<NotRead>,
+    /// What happened, in order.
+    pub events: Vec<Event>,
+    /// The sections of the tables, by name.
+    pub tables: BTreeMap<&'static str, Section>,
+}
+
+/// The answer in one word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Verdict {
+    /// There are troubles.
+    Trouble,
+    /// There are none in what could be read, but that is not all.
+    Incomplete,
+    /// There are no messages.
+    NoKafka,
+    /// All was read, and nothing is wrong at the end.
+    Healthy,
+}
+
+/// What was looked at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct Capture {
+    /// The time of the first frame in the file, if there is one.
+    pub start: Option<Timestamp>,
+    /// The time of the last one.
+    pub end: Option<Timestamp>,
+    /// The number of frames in the file.
+    pub frames: u32,
+    /// The number of requests and responses.
+    pub messages: u64,
+    /// The number of records that producers have sent.
+    pub records_written: u64,
+    /// The number of records that consumers have got. Replication is not reading.
+    pub records_read: u64,
+    /// The number of voters.
+    pub controllers: usize,
+    /// The number of brokers that register, send heartbeats, or are in the metadata log.
+    pub brokers: usize,
+    /// The number of clients. Nodes are clients of each other.
+    pub clients: usize,
+    /// The number of groups.
+    pub groups: usize,
+}
+
+/// Something that was not read.
+#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+pub struct NotRead {
+    /// Why not.
+    pub reason: Reason,
+    /// What it is.
+    pub text: Prose,
+    /// How to read it.
+    pub remedy: &'static str,
+    /// How many there are of it.
+    pub count: u64,
+}
+
+/// Why something was not read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Reason {
+    /// Connections use TLS, and their secrets are missing.
+    Encrypted,
+    /// The capture has more of something than is kept.
+    Limit,
+}
+
+impl Report {
+    /// The report of what has passed a filter, with these tables.
+    pub fn new(analysis: &Analysis, selection: &Selection, tables: &mut [Box<dyn Table>]) -> Report {
+        let [troubles, earlier, notes] = verdict::entries(analysis, selection);
+        let (events, left_out) = events::events(analysis, selection);
+        let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
+        let tables: BTreeMap<&str, Section> = sections.map(|section| (section.name, section)).collect();
+        let of_report =
+            [("lines of the story", left_out), ("rows of tables", tables.values().map(|it| it.left_out).sum())];
+        let not_read = not_read(analysis, of_report);
+        let verdict = match (troubles.is_empty(), not_read.is_empty(), selection.messages) {
+            (false, ..) => Verdict::Trouble,
+            (true, false, _) => Verdict::Incomplete,
+            (true, true, 0) => Verdict::NoKafka,
+            (true, true, _) => Verdict::Healthy,
+        };
+        let (version, capture) = (env!("CARGO_PKG_VERSION"), Capture::of(&analysis.state, selection));
+        Report { format: 1, version, verdict, capture, troubles, earlier, notes, not_read, events, tables }
+    }
+}
+
+impl Capture {
+    fn of(state: &State, selection: &Selection) -> Capture {
+        let Coverage { start, frames, .. } = state.coverage;
+        Capture {
+            start: (frames > 0).then_some(start),
+            end: (frames > 0).then_some(state.now),
+            frames,
+            messages: selection.messages,
+            records_written: selection.records_written,
+            records_read: selection.records_read,
+            controllers: state.quorums.clusters().map(|(_, quorum)| quorum.voters().0.len()).sum(),
+            brokers: state.processes.count_brokers(),
+            clients: state.clients.all.len(),
+            groups: state.groups.len(),
+        }
+    }
+}
+
+fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static str, u64); 2]) -> Vec<NotRead> {
+    let entry = |reason, text: Sentence, remedy, count| NotRead {
+        reason,
+        text: prose(|out| text.write(&state.names, out)),
+        remedy,
+        count,
+    };
+    let encrypted = state.coverage.encrypted.map(|(count, server)| {
+        let text = match count {
+            1 => say!("A connection to {server} is encrypted", server),
+            _ => say!("{count} connections are encrypted, the first one to {server}", count = count as i64, server),
+        };
+        entry(Reason::Encrypted, text, "Record them with their secrets: see docs/traffic.md", count)
+    });
+    let forgotten = state.forgotten().into_iter().chain(journal.forgotten()).chain(of_report);
+    let limits = forgotten.filter(|(_, count)| *count > 0).map(|(what, count)| {
+        let text =
+            say!("The capture has more {what} than the plugin keeps: {count} had no room", what, count = count as i64);
+        entry(Reason::Limit, text, "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)", count)
+    });
+    encrypted.into_iter().chain(limits).collect()
+}

@@ -1,17 +1,18 @@
 //! The statistics tree: which counters a PDU increases, and how long a request took.
 //!
 //! A counter is a path of [`RowLabel`]s below one of [`ROOTS`]. The number of counters is limited, whatever the capture contains.
-//! It depends on the tables of names, the rules, and the number of brokers that [`Memory`] distinguishes.
+//! It depends on the tables of names, the rules, and the number of brokers that [`Analysis`] distinguishes.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 
-use crate::analysis::Summary;
-use crate::analysis::memory::Memory;
+use crate::analysis::{Analysis, Summary};
+use crate::bytes::expert::{ExpertInfo, Severity};
 use crate::bytes::fault;
-use crate::bytes::rule::{Rule, Severity};
+use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::tape::{Event, Tape, View};
-use crate::net::pairing::{ConnectionId, NamedBroker, PduId, PduKind};
+use crate::bytes::time::{Span, Timestamp};
+use crate::net::pdus::{NamedBroker, PduKind};
 use crate::net::recognize::is_one_way;
 use crate::schema::errors::error_codes;
 use crate::schema::values::{self, Names};
@@ -106,11 +107,11 @@ pub struct Tally {
     /// The broker that the request names. A response has the broker of its request.
     broker: Option<NamedBroker>,
     /// The request of a response, and its time.
-    answers: Option<(PduId, i64)>,
+    answers: Option<(PduId, Timestamp)>,
     /// The time from the request to the response. In files with reordered frames, it may be negative.
-    time_ns: Option<i64>,
+    time: Option<Span>,
     /// How much of it the server was allowed to wait for new records.
-    wait_ns: i64,
+    wait: Span,
     /// Whether the request gets no response.
     is_one_way: bool,
     /// The top-level error code of a response; 0 if there is no error.
@@ -165,7 +166,7 @@ const REQUEST_TIMED_OUT: i16 = values::code("REQUEST_TIMED_OUT") as i16;
 
 impl Tally {
     /// The data of a PDU that was just dissected.
-    pub fn of(summary: &Summary, connection: ConnectionId, captured: &[u8], tape: &Tape, memory: &Memory) -> Tally {
+    pub fn of(summary: &Summary, connection: ConnectionId, captured: &[u8], tape: &Tape, analysis: &Analysis) -> Tally {
         let Summary { id, direction, nature, api, request, partner, .. } = *summary;
         let response = summary.body.filter(|_| direction == Direction::Response);
         let view = |message: &Message| View::new(tape.body(), captured, message.id);
@@ -179,10 +180,10 @@ impl Tally {
             direction,
             nature,
             api,
-            broker: id.and_then(|id| memory.conversations.named_broker(id)),
-            answers: request.zip(partner.map(|partner| partner.time_ns)),
-            time_ns: summary.time_ns,
-            wait_ns: api.map_or(0, |(key, _)| memory.offsets.wait_ns(connection, key)),
+            broker: id.and_then(|id| analysis.state.pdus.named_broker(id)),
+            answers: request.zip(partner.map(|partner| partner.time)),
+            time: summary.time,
+            wait: api.map_or(Span::ZERO, |(key, _)| analysis.state.connection(connection).wait_of(key)),
             is_one_way: summary.body.is_some_and(|message| is_one_way(message, || view(message))),
             error,
             errors: distinct_errors(response.map(|message| (message, view(message))).into_iter().chain(inner)),
@@ -191,38 +192,38 @@ impl Tally {
         }
     }
 
-    /// The API key of a response, and the time of its request in nanoseconds since the epoch. `None` if the request is later.
-    pub fn response_to(&self) -> Option<(i16, i64)> {
-        let (_, asked_ns) = self.answers.filter(|_| self.time_ns.is_some_and(|time| time >= 0))?;
-        Some((self.api?.0, asked_ns))
+    /// The API key of a response, and the time of its request. `None` if the request is later.
+    pub fn response_to(&self) -> Option<(i16, Timestamp)> {
+        let (_, asked_at) = self.answers.filter(|_| self.time >= Some(Span::ZERO))?;
+        Some((self.api?.0, asked_at))
     }
 
-    /// The time from the request to the response in nanoseconds, or 0.
-    pub fn time_ns(&self) -> i64 {
-        self.time_ns.unwrap_or(0)
+    /// The time from the request to the response, or 0.
+    pub fn time(&self) -> Span {
+        self.time.unwrap_or_default()
     }
 
-    /// How long the server waited for new records because the client had asked for it, in nanoseconds. The rest of the response time
+    /// How long the server waited for new records because the client had asked for it. The rest of the response time
     /// is its own.
-    pub fn waited_ns(&self) -> i64 {
-        self.time_ns.map_or(0, |time| time.clamp(0, self.wait_ns))
+    pub fn waited(&self) -> Span {
+        self.time().clamp(Span::ZERO, self.wait)
     }
 
     /// Calls `raise` for each path whose counters increase by 1. The second argument is the number of counters at the end of
     /// the path that increase. A path may occur several times.
-    pub fn count(&self, memory: &Memory, raise: &mut dyn FnMut(&[RowLabel], usize)) {
+    pub fn count(&self, analysis: &Analysis, raise: &mut dyn FnMut(&[RowLabel], usize)) {
         match (self.nature, self.direction) {
-            (PduKind::Message, Direction::Request) => self.count_request(memory, raise),
+            (PduKind::Message, Direction::Request) => self.count_request(analysis, raise),
             (PduKind::Message, Direction::Response) => self.count_response(raise),
             (PduKind::SaslToken, _) => raise(&[OTHER, Text("SASL tokens")], 2),
             (PduKind::Stray, _) => raise(&[OTHER, Text("Not part of a known message")], 2),
         }
-        self.findings(memory, &mut |rule, times| {
+        self.findings(analysis, &mut |rule, times| {
             (0..times).for_each(|_| raise(&[FINDINGS, severity(rule.severity), Text(rule.summary)], 3));
         });
     }
 
-    fn count_request(&self, memory: &Memory, raise: &mut dyn FnMut(&[RowLabel], usize)) {
+    fn count_request(&self, analysis: &Analysis, raise: &mut dyn FnMut(&[RowLabel], usize)) {
         let Some((key, version)) = self.api else {
             return raise(&[MESSAGES, Text("Requests with an unreadable header")], 2);
         };
@@ -230,7 +231,7 @@ impl Tally {
         raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Requests")], 4);
         let Some(broker) = self.broker.map(RowLabel::broker) else { return };
         raise(&[BROKERS, broker, api], 3);
-        self.findings(memory, &mut |rule, times| {
+        self.findings(analysis, &mut |rule, times| {
             for (_, label) in OF_BROKERS.into_iter().filter(|(name, _)| *name == rule.name) {
                 (0..times).for_each(|_| raise(&[BROKERS, broker, api, label], 1));
             }
@@ -262,10 +263,10 @@ impl Tally {
     }
 
     /// Calls `each` for each rule with findings, and their number.
-    fn findings(&self, memory: &Memory, each: &mut dyn FnMut(&Rule, u16)) {
+    fn findings(&self, analysis: &Analysis, each: &mut dyn FnMut(&ExpertInfo, u16)) {
         let faults = fault::RULES.iter().zip(self.faults).filter(|(_, times)| *times > 0);
         faults.for_each(|(rule, times)| each(rule, times));
-        let found = self.id.map(|id| memory.findings_of(id)).unwrap_or_default();
+        let found = self.id.map(|id| analysis.journal.findings_of(id)).unwrap_or_default();
         found.iter().for_each(|finding| each(finding.rule, 1));
     }
 }
@@ -340,14 +341,14 @@ impl CountedRequest {
 
 impl Unanswered {
     /// Counts a request. Calls `show` for each changed row with its new value.
-    pub fn ask(&mut self, tally: &Tally, memory: &Memory, show: &mut dyn FnMut(&[RowLabel], u32)) {
+    pub fn ask(&mut self, tally: &Tally, analysis: &Analysis, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let is_request = tally.direction == Direction::Request && tally.nature == PduKind::Message && !tally.is_one_way;
         let Some((id, asked)) = tally.id.filter(|_| is_request).zip(CountedRequest::of(tally)) else { return };
-        let is_one_sided = memory.conversations.is_one_sided(tally.connection);
+        let is_one_sided = analysis.state.connection(tally.connection).is_one_sided();
         if !is_one_sided {
             self.hear(tally.connection, show);
         }
-        match memory.conversations.partner_id(id) {
+        match analysis.state.pdus.partner_id(id) {
             None if self.requests.insert(id) => {
                 if is_one_sided {
                     self.one_sided.entry(tally.connection).or_default().push(asked);
@@ -390,13 +391,13 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::analysis::{Pass, Pdu, dissect};
-    use crate::net::pairing::Sighting;
+    use crate::analysis::{Pass, Pdu};
+    use crate::bytes::pdu::Sighting;
     use crate::net::recognize::Side;
 
     /// A connection and its statistics tree.
     struct CountedTalk {
-        memory: Memory,
+        analysis: Analysis,
         connection: ConnectionId,
         frame: u32,
         tree: BTreeMap<String, u32>,
@@ -405,9 +406,9 @@ mod tests {
 
     impl CountedTalk {
         fn new() -> CountedTalk {
-            let mut memory = Memory::new();
-            let connection = memory.conversations.connect();
-            CountedTalk { memory, connection, frame: 0, tree: BTreeMap::new(), unanswered: Unanswered::default() }
+            let mut analysis = Analysis::new();
+            let connection = analysis.state.connect(None);
+            CountedTalk { analysis, connection, frame: 0, tree: BTreeMap::new(), unanswered: Unanswered::default() }
         }
 
         /// Dissects a message, to which the size prefix is added. A response also updates the unanswered requests.
@@ -418,20 +419,16 @@ mod tests {
             let pdu = Pdu {
                 captured: &bytes,
                 length: bytes.len() as u32,
-                sighting: Sighting { frame: self.frame, time_ns: i64::from(self.frame) * 1000 },
+                sighting: Sighting { frame: self.frame, time: Timestamp(i64::from(self.frame) * 1000) },
                 connection: self.connection,
                 sender,
                 server: Some(Side::B),
-                source: 1,
-                destination: 2,
-                ports: [0; 2],
-                is_local: false,
                 stray: false,
                 records: || crate::decode::message::Wanted::All,
             };
             let mut tape = Tape::new();
-            let summary = dissect(&pdu, Pass::First, &mut self.memory, &mut tape);
-            let tally = Tally::of(&summary, self.connection, &bytes, &tape, &self.memory);
+            let summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
+            let tally = Tally::of(&summary, self.connection, &bytes, &tape, &self.analysis);
             let CountedTalk { tree, unanswered, .. } = self;
             unanswered.answer(&tally, &mut |path, count| _ = tree.insert(written(path), count));
             tally
@@ -447,13 +444,13 @@ mod tests {
         }
 
         fn count(&mut self, tally: &Tally) {
-            let CountedTalk { memory, tree, unanswered, .. } = self;
-            tally.count(memory, &mut |path, raised| {
+            let CountedTalk { analysis, tree, unanswered, .. } = self;
+            tally.count(analysis, &mut |path, raised| {
                 for depth in path.len() - raised..path.len() {
                     *tree.entry(written(&path[..=depth])).or_default() += 1;
                 }
             });
-            unanswered.ask(tally, memory, &mut |path, count| _ = tree.insert(written(path), count));
+            unanswered.ask(tally, analysis, &mut |path, count| _ = tree.insert(written(path), count));
         }
 
         /// The rows of a root, including itself.
@@ -472,7 +469,7 @@ mod tests {
         let mut talk = CountedTalk::new();
         let said = [talk.heartbeat(1, 3), talk.beaten(1, 0, true), talk.heartbeat(2, 3), talk.beaten(2, 77, false)];
         said.iter().for_each(|tally| talk.count(tally));
-        assert_eq!(said[1].response_to(), Some((63, 1000)));
+        assert_eq!(said[1].response_to(), Some((63, Timestamp(1000))));
         assert_eq!(
             talk.rows(MESSAGES),
             [
@@ -528,7 +525,7 @@ mod tests {
         let unwanted = talk.say(Side::A, &[&produce(2, [0, 0])]);
         [wanted, unwanted].iter().for_each(|tally| talk.count(tally));
         assert_eq!(talk.rows(UNANSWERED), ["Requests without response 1", "Requests without response/Produce 1"]);
-        assert_eq!([1, 2].map(|id| talk.memory.conversations.awaits(talk.connection, id)), [true, false]);
+        assert_eq!([1, 2].map(|id| talk.analysis.state.connection(talk.connection).calls.awaits(id)), [true, false]);
     }
 
     #[test]
@@ -537,9 +534,9 @@ mod tests {
         // Fetch v0 that lets the server wait for a millisecond, which is a thousand frames here. The answer takes one.
         talk.say(Side::A, &[&[0, 1, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0xff; 4], &[0, 0, 0, 1], &[0; 8]]);
         let answer = talk.say(Side::B, &[&[0, 0, 0, 1], &[0; 4]]);
-        assert_eq!([answer.time_ns(), answer.waited_ns()], [1000, 1000]);
+        assert_eq!([answer.time().0, answer.waited().0], [1000, 1000]);
         let heartbeat = [talk.heartbeat(2, 3), talk.beaten(2, 0, false)][1];
-        assert_eq!([heartbeat.time_ns(), heartbeat.waited_ns()], [1000, 0]);
+        assert_eq!([heartbeat.time().0, heartbeat.waited().0], [1000, 0]);
     }
 
     const NO_BEAT_WAITS: [&str; 2] = ["Requests without response 0", "Requests without response/BrokerHeartbeat 0"];
@@ -561,13 +558,13 @@ mod tests {
     #[test]
     fn requests_without_captured_server_are_counted_separately() {
         let mut talk = CountedTalk::new();
-        talk.memory.conversations.see(talk.connection, Side::A);
+        talk.analysis.state.connection_mut(talk.connection).seen[Side::A as usize] = true;
         let asked = talk.heartbeat(1, 3);
         talk.count(&asked);
         let one_sided =
             |count| ["", "/BrokerHeartbeat"].map(|api| format!("Requests, server side not captured{api} {count}"));
         assert_eq!((talk.rows(UNANSWERED), talk.rows(ONE_SIDED)), (vec![], one_sided(1).to_vec()));
-        talk.memory.conversations.see(talk.connection, Side::B);
+        talk.analysis.state.connection_mut(talk.connection).seen[Side::B as usize] = true;
         let asked = talk.heartbeat(2, 3);
         talk.count(&asked);
         let two_wait = A_BEAT_WAITS.map(|row| row.replace(" 1", " 2"));
@@ -612,7 +609,7 @@ mod tests {
 
     #[test]
     fn no_row_has_the_name_of_a_root() {
-        let rules = crate::rules::rules().chain(&fault::RULES);
+        let rules = crate::rules::rules().map(|rule| &rule.info).chain(&fault::RULES);
         let names: HashSet<String> =
             rules.map(|rule| rule.name.to_owned()).chain(schema::APIS.iter().map(|api| api.name.to_owned())).collect();
         assert!(ROOTS.iter().all(|root| !names.contains(&root.to_string())));

@@ -1,5 +1,4 @@
-//! Rules that explain messages: the rules themselves, their input and findings, and the state with everything that was
-//! learned from the capture. There is one file per subject.
+//! The rules, with a folder for each subject. This file lists them for the three occasions on which they run.
 
 pub mod broker;
 pub mod client;
@@ -7,33 +6,29 @@ pub mod group;
 pub mod network;
 pub mod quorum;
 pub mod security;
+mod stages;
+pub mod symptoms;
+mod until;
+mod words;
 
-use crate::findings::case::Rules;
-
-use crate::bytes::rule::Rule;
+use crate::findings::check::{EndCheck, EventCheck, Rules};
+use crate::findings::rule::Rule;
 use crate::schema::MESSAGES;
 
-/// The rules of all messages.
-pub static RULES: [&Rules; 57] = [
+/// The rules for messages.
+pub static RULES: [&Rules; 41] = [
     &network::versions::ANSWERED,
-    &broker::LISTENERS,
-    &broker::FEATURES,
-    &broker::ASKED,
-    &broker::PROCESSES,
-    &broker::REFUSED,
-    &broker::ANSWERED,
+    &broker::listeners::ASKED,
+    &broker::features::ASKED,
+    &broker::request::ASKED,
+    &broker::processes::ASKED,
+    &broker::response::REFUSED,
+    &broker::response::ANSWERED,
     &broker::heartbeat::ASKED,
     &broker::heartbeat::ANSWERED,
-    &broker::limits::REGISTERS,
-    &broker::limits::BEATS,
-    &quorum::fetch::FETCHED,
-    &quorum::fetch::SNAPSHOT_FETCHED,
-    &quorum::fetch::VOTED,
-    &quorum::fetch::BEGUN,
-    &quorum::fetch::ENDED,
+    &quorum::fetch::ANSWERED,
     &quorum::voter_refusals::CHANGED,
     &quorum::voter_refusals::REGISTERED,
-    &security::sasl::MECHANISM_ASKED,
     &security::sasl::MECHANISM_ANSWERED,
     &security::sasl::LOGIN_ASKED,
     &security::sasl::LOGIN_ANSWERED,
@@ -41,8 +36,6 @@ pub static RULES: [&Rules; 57] = [
     &network::listener::ANSWERED,
     &broker::metadata_log::FETCHED,
     &network::listener::TAKEN,
-    &crate::state::question::ASKED,
-    &crate::state::question::BROKER_ASKED,
     &quorum::election::VOTED,
     &quorum::election::ENDED,
     &quorum::election::LED,
@@ -54,36 +47,55 @@ pub static RULES: [&Rules; 57] = [
     &quorum::voters::REMOVED,
     &quorum::voters::UPDATED,
     &quorum::voters::REGISTERS,
-    &crate::state::replication::HEARD,
-    &crate::facts::topics::TOLD,
     &quorum::endpoints::NAMED,
-    &quorum::releases::ASKED,
     &quorum::releases::READS,
-    &broker::forwarding::FORWARDED,
     &broker::forwarding::KNOWS_LEADER,
     &broker::migration::WAITS,
     &client::advertised::TOLD,
-    &client::asked::ASKED,
-    &client::topics::TOLD,
-    &client::fencing::BEGUN,
     &client::reading::OLD_MEMBERS,
-    &client::REFUSED,
-    &group::ASKED,
-    &group::REMOVED,
-    &group::ANSWERED,
+    &client::refused::REFUSED,
+    &group::leaving::ASKED,
+    &group::leaving::ANSWERED,
+    &group::joining::ANSWERED,
     &group::lag::READ,
 ];
 
-/// All rules about messages and connections.
+/// The rules for events of connections. The first one that counts an event has it, so those that know more come first.
+pub static OF_EVENTS: [&EventCheck; 19] = [
+    &network::protocol::FOREIGN,
+    &security::tls::FAILS,
+    &security::tls::HIDES,
+    &network::unreached::BOOTSTRAP,
+    &network::unreached::ADVERTISED,
+    &network::unreached::REFUSED,
+    &network::unreached::UNANSWERED,
+    &network::path::ONLY_SMALL,
+    &network::path::DROPPED,
+    &network::path::LOST,
+    &network::brokers::HANGING,
+    &network::brokers::TOO_OLD,
+    &network::brokers::TOO_LARGE,
+    &network::brokers::NO_LOGIN,
+    &network::brokers::USED_ONCE,
+    &network::unanswered::LOGIN,
+    &network::unanswered::NO_TLS,
+    &network::unanswered::CLOSES,
+    &network::unanswered::SILENT,
+];
+
+/// The rules for the end.
+pub static AT_THE_END: [&EndCheck; 5] = [
+    &symptoms::brokers::CANNOT_REGISTER,
+    &symptoms::brokers::SILENT,
+    &symptoms::calls::NEVER_ANSWERED,
+    &symptoms::brokers::NOT_ACCEPTED,
+    &symptoms::brokers::SHUT_DOWN,
+];
+
+/// All rules whose findings are expert items.
 pub fn rules() -> impl Iterator<Item = &'static Rule> {
-    RULES
-        .iter()
-        .flat_map(|rules| rules.checks)
-        .map(|check| &check.rule)
-        .chain(network::controllers::RULES)
-        .chain(network::protocol::RULES)
-        .chain(network::clients::RULES)
-        .chain(security::tls::RULES)
+    let of_events = OF_EVENTS.iter().flat_map(|check| check.rules.iter().copied());
+    RULES.iter().flat_map(|rules| rules.checks).map(|check| &check.rule).chain(of_events)
 }
 
 /// The rules for a message. Those for responses that refuse something are the last ones.

@@ -1,12 +1,11 @@
 //! The addresses at which clients find the brokers, according to Metadata responses.
 
-use std::net::SocketAddr;
+use std::hash::BuildHasher;
 
-use foldhash::HashMap;
+use foldhash::quality::FixedState;
 
-use super::State;
-use super::machine::Machine;
-use super::text::Text;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Dictionary, Machine, Name, NameKind, is_loopback};
 
 /// The maximum number of addresses.
 const MAX_ADDRESSES: usize = 10_000;
@@ -15,13 +14,26 @@ const MAX_ADDRESSES: usize = 10_000;
 #[derive(Debug, Default)]
 pub struct Advertised {
     /// The broker at each host and port.
-    brokers: HashMap<(Text, u16), i32>,
-    /// For each port, the host; `None` if there are several.
-    hosts: HashMap<u16, Option<Text>>,
-    /// All host names, in lower case, and whether a name server has said that it does not exist.
-    names: HashMap<Vec<u8>, bool>,
+    brokers: BoundedMap<Machine, i32, MAX_ADDRESSES>,
+    /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are several.
+    named: BoundedMap<u16, Option<Name>, { 1 << 16 }>,
+    /// All ports.
+    ports: BoundedMap<u16, (), { 1 << 16 }>,
+    /// For a hash of each host name, whether a name server has said that it does not exist.
+    unknown: BoundedMap<u64, bool, MAX_ADDRESSES>,
     /// Whether a connection to any of them has failed.
     pub is_refused: bool,
+}
+
+/// The broker that advertises the address of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Advertiser {
+    /// The address, as it is advertised if that is known.
+    pub address: Machine,
+    /// The broker, unless it may be one of several.
+    pub broker: Option<i32>,
+    /// Whether it is known to be this address. A host name may stand for any.
+    pub is_certain: bool,
 }
 
 impl Advertised {
@@ -30,78 +42,86 @@ impl Advertised {
         self.brokers.is_empty()
     }
 
+    /// Whether any broker advertises a port.
+    pub fn has_port(&self, port: u16) -> bool {
+        self.ports.get(&port).is_some()
+    }
+
+    /// The number of addresses that had to make room.
+    pub fn forgotten(&self) -> u64 {
+        self.brokers.forgotten()
+    }
+
     /// Records that a name server does not know a name. Only those of brokers matter.
     pub fn record_unknown(&mut self, name: &[u8]) {
-        if let Some(is_unknown) = self.names.get_mut(name) {
+        if let Some(is_unknown) = self.unknown.get_mut(&hash(name)) {
             *is_unknown = true;
         }
     }
 
     /// Whether a name server has said that a host does not exist.
     pub fn is_unknown(&self, name: &[u8]) -> bool {
-        self.names.get(&name.to_ascii_lowercase()) == Some(&true)
+        self.unknown.get(&hash(name)) == Some(&true)
     }
 
-    /// Records the address of a broker, and the name of its host. If several have the same one, the first counts.
-    pub fn learn(&mut self, broker: i32, Machine { host, port }: Machine, name: &[u8]) {
-        let is_new = !self.brokers.contains_key(&(host, port));
-        if host == Text::FORGOTTEN || (is_new && self.brokers.len() >= MAX_ADDRESSES) {
+    /// Records the address of a broker. If several have the same one, the first counts.
+    pub fn learn(&mut self, broker: i32, name: &[u8], port: u16, names: &Dictionary) {
+        let address = std::str::from_utf8(name).ok().and_then(|name| name.parse().ok());
+        let host = address.map_or_else(|| names.of(NameKind::Host, name), |address| names.host(address));
+        if !host.is_known() || self.brokers.get_mut(&Machine { host, port }).is_some() {
             return;
         }
-        self.brokers.entry((host, port)).or_insert(broker);
-        if is_new {
-            self.names.entry(name.to_ascii_lowercase()).or_default();
-            self.hosts.entry(port).and_modify(|host| *host = None).or_insert(Some(host));
+        self.brokers.insert(Machine { host, port }, broker);
+        self.ports.insert(port, ());
+        if address.is_none() {
+            self.unknown.entry(hash(name));
+            let only = self.named.get_or(port, || Some(host));
+            *only = only.filter(|only| *only == host);
         }
     }
 
-    /// The broker that advertises the address of a server, and how it does. A host name may stand for any IP address, so if it is not
-    /// known which broker is meant, there is no id.
-    pub fn find(&self, server: SocketAddr, state: &State) -> Option<(Machine, Option<i32>)> {
-        let only = *self.hosts.get(&server.port())?;
-        let machine = Machine::at(server.ip(), server.port(), state);
-        let broker = |host| self.brokers.get(&(host, server.port())).copied();
-        if let Some(id) = broker(machine.host) {
-            return Some((machine, Some(id)));
+    /// The broker that advertises the address of a server, if one does or may do.
+    pub fn find(&self, server: Machine, names: &Dictionary) -> Option<Advertiser> {
+        if let Some(broker) = self.brokers.get(&server) {
+            return Some(Advertiser { address: server, broker: Some(*broker), is_certain: true });
         }
-        match only {
-            Some(host) if is_address(&state.bytes(host)) => None,
-            Some(host) => Some((Machine { host, ..machine }, broker(host))),
-            None => Some((machine, None)),
-        }
+        let Some(host) = *self.named.get(&server.port)? else {
+            return Some(Advertiser { address: server, broker: None, is_certain: false });
+        };
+        let (address, is_certain) = (Machine { host, ..server }, is_loopback(&names.bytes(host)));
+        let is_possible = !is_certain || is_loopback(&names.bytes(server.host));
+        is_possible.then(|| Advertiser { address, broker: self.brokers.get(&address).copied(), is_certain })
     }
 }
 
-/// Whether a host is an IP address, not a name.
-fn is_address(host: &[u8]) -> bool {
-    std::str::from_utf8(host).is_ok_and(|host| host.parse::<std::net::IpAddr>().is_ok())
+/// Host names are the same in upper and in lower case.
+fn hash(name: &[u8]) -> u64 {
+    FixedState::default().hash_one(name.to_ascii_lowercase())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_name_may_stand_for_any_address() {
-        let (state, mut advertised) = (State::default(), Advertised::default());
-        let machine = |host: &str, port| Machine { host: state.text(host.as_bytes()), port };
-        let listed = [("10.0.0.1", 9092), ("10.0.0.2", 9092), ("localhost", 9999), ("10.0.0.3", 9094)];
-        for (id, (host, port)) in (1..).zip(listed) {
-            advertised.learn(id, machine(host, port), host.as_bytes());
-        }
-        let find = |server: &str| advertised.find(server.parse().expect("an address"), &state);
-        assert_eq!(find("10.0.0.2:9092"), Some((machine("10.0.0.2", 9092), Some(2))));
-        assert_eq!(find("127.0.0.1:9999"), Some((machine("localhost", 9999), Some(3))));
-        assert_eq!(find("10.0.0.4:9094"), None, "an address stands for itself");
-        assert_eq!(find("10.0.0.1:80"), None);
+    /// Who advertises a server if brokers 1, 2 and so on advertise these hosts with port 9092, and whether that is certain.
+    fn found(hosts: &[&str], server: &str) -> Option<(Option<i32>, bool)> {
+        let (names, mut advertised) = (Dictionary::default(), Advertised::default());
+        (1..).zip(hosts).for_each(|(id, host)| advertised.learn(id, host.as_bytes(), 9092, &names));
+        advertised.find(names.machine(server.parse().unwrap()), &names).map(|it| (it.broker, it.is_certain))
     }
 
     #[test]
-    fn the_number_of_addresses_is_limited() {
-        let mut advertised = Advertised::default();
-        for i in 0..2 * MAX_ADDRESSES as u32 {
-            advertised.learn(1, Machine { host: Text(i), port: 9092 }, format!("broker-{i}").as_bytes());
-        }
-        assert_eq!([advertised.brokers.len(), advertised.names.len()], [MAX_ADDRESSES; 2]);
+    fn an_ip_address_stands_only_for_itself() {
+        assert_eq!(found(&["10.0.0.1", "0:0:0:0:0:0:0:2"], "[::2]:9092"), Some((Some(2), true)));
+        assert_eq!(found(&["10.0.0.1", "10.0.0.2"], "10.9.9.9:9092"), None);
+        assert_eq!(found(&["10.0.0.1"], "10.0.0.1:9093"), None);
+    }
+
+    #[test]
+    fn a_host_name_may_stand_for_any_address_but_localhost_may_not() {
+        assert_eq!(found(&["kafka"], "10.9.9.9:9092"), Some((Some(1), false)));
+        assert_eq!(found(&["kafka-1", "kafka-2"], "10.9.9.9:9092"), Some((None, false)));
+        assert_eq!(found(&["localhost"], "127.0.0.1:9092"), Some((Some(1), true)));
+        assert_eq!(found(&["localhost"], "10.9.9.9:9092"), None);
     }
 }

@@ -1,31 +1,12 @@
-//! What is known about a broker: its registrations, heartbeats, and requests without response.
+//! What is known about a broker: its registrations and heartbeats.
 
-use smallvec::SmallVec;
-
-use super::journal::BrokerChange;
-use super::machine::Machine;
+use super::changes::BrokerChange;
 use super::pulse::Heartbeats;
-use super::standing::Standing;
-use super::text::Text;
+use crate::bytes::name::Name;
 use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::net::recognize::Side;
-
-/// The maximum number of log directories that are stored per registration or heartbeat.
-pub const MAX_DIRECTORIES: usize = 64;
-/// The maximum number of suspicions that are stored per registration.
-pub const MAX_SUSPICIONS: usize = 16;
-
-/// A hash of an address. It is used only to distinguish addresses.
-pub type Address = u64;
-
-/// Where a registration came from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Origin {
-    /// The first listener of the broker.
-    pub listener: Machine,
-    /// The connection and the broker's side of it; `None` if the registration is only known from the metadata log.
-    pub client: Option<(ConnectionId, Side)>,
-}
+use crate::bytes::time::{Span, Timestamp};
+use crate::facts::client::ClientKey;
+use crate::facts::registration::{Directories, Origin};
 
 /// An accepted registration.
 #[derive(Clone, Copy, Debug)]
@@ -38,9 +19,7 @@ pub struct Accepted {
     pub incarnation: [u8; 16],
     /// The new broker epoch.
     pub epoch: i64,
-    /// The address that the broker registered from.
-    pub address: Address,
-    /// The same for texts.
+    /// Where it came from.
     pub origin: Origin,
 }
 
@@ -49,12 +28,14 @@ pub struct Accepted {
 pub struct Attempt {
     /// The request.
     pub request: PduId,
-    /// When it was sent, in nanoseconds since the epoch.
-    pub time_ns: i64,
+    /// When it was sent.
+    pub time: Timestamp,
     /// The incarnation id of the broker.
     pub incarnation: [u8; 16],
-    /// The time of the first attempt of its series.
-    pub since_ns: i64,
+    /// The first attempt of its series.
+    pub first: PduId,
+    /// The time of that.
+    pub began: Timestamp,
     /// The number of earlier attempts in its series, up to 255.
     pub retries: u8,
     /// Whether it was accepted.
@@ -82,7 +63,7 @@ pub struct Fenced {
     /// The first response that left it fenced.
     pub response: PduId,
     /// The time of that response.
-    pub since_ns: i64,
+    pub began: Timestamp,
     /// The broker epoch.
     pub epoch: i64,
     /// The metadata offset of the broker at that time.
@@ -98,20 +79,20 @@ pub struct Broker {
     pub last: Option<Attempt>,
     /// The last attempt of the previous incarnation that tried to register.
     pub earlier: Option<Attempt>,
+    /// The client that its heartbeats come from.
+    pub client: Option<ClientKey>,
     /// Its last heartbeat.
     pub heartbeat: Option<LastHeartbeat>,
     /// What it is, according to the last answer of a controller, its own request to shut down, or the metadata log.
     pub standing: Standing,
     /// The last answer without an error to a heartbeat, and its time.
-    pub answered: Option<(PduId, i64)>,
+    pub answered: Option<(PduId, Timestamp)>,
+    /// The last time that an answer left it unfenced.
+    pub running_at: Option<Timestamp>,
     /// Set if the broker is fenced and not shutting down.
     pub fenced: Option<Fenced>,
-    /// Whether this was reported.
-    pub fenced_said: bool,
     /// The first heartbeat with a request to shut down, if that is still pending.
-    pub shutting_down: Option<(PduId, i64)>,
-    /// Whether this was reported.
-    pub shutting_down_said: bool,
+    pub shutting_down: Option<(PduId, Timestamp)>,
     /// The epoch in which it was allowed to shut down, and the response that allowed it.
     pub left: Option<(i64, PduId)>,
     /// The failed log directories in the last heartbeat.
@@ -152,10 +133,10 @@ impl Broker {
     }
 
     /// Whether the registered process may still be alive: its session has not timed out, and it has not shut down.
-    pub fn may_live(&self, now_ns: i64, session_ns: i64) -> bool {
+    pub fn may_live(&self, now: Timestamp, session: Span) -> bool {
         let beats =
             self.accepted.zip(self.heartbeat).filter(|(accepted, beat)| accepted.epoch == beat.pulse.last.epoch);
-        self.shut_down().is_none() && beats.is_some_and(|(_, beat)| now_ns - beat.pulse.last.time_ns < session_ns)
+        self.shut_down().is_none() && beats.is_some_and(|(_, beat)| now - beat.pulse.last.time < session)
     }
 
     /// The last heartbeat of the registered process, if it was sent after another process had tried to use the same broker id.
@@ -165,113 +146,55 @@ impl Broker {
         let is_other = accepted.incarnation != last.incarnation;
         self.heartbeat.filter(|beat| {
             let last_beat = beat.pulse.last;
-            is_other && last_beat.epoch == accepted.epoch && last_beat.time_ns > last.since_ns
+            is_other && last_beat.epoch == accepted.epoch && last_beat.time > last.began
         })
     }
 }
 
-/// A possible reason why a request will be refused, from the request itself or from earlier messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Suspicion {
-    /// A finalized feature level is outside the range of the broker.
-    Level {
-        /// The feature and its levels.
-        unsupported: Unsupported,
-        /// The ApiVersions response with the finalized level.
-        seen: PduId,
-    },
-    /// The minimum of a feature is above its maximum.
-    Inverted {
-        /// The feature.
-        feature: Text,
-        /// The lowest and the highest level.
-        range: (i16, i16),
-    },
-    /// There are no log directories.
-    NoDirectory,
-    /// A reserved directory id.
-    ReservedDirectory {
-        /// The id.
-        id: [u8; 16],
-    },
-    /// A directory id occurs twice.
-    DuplicateDirectory {
-        /// The id.
-        id: [u8; 16],
-    },
-    /// A directory belongs to another broker.
-    ForeignDirectory {
-        /// The id.
-        id: [u8; 16],
-        /// The other broker.
-        owner: i32,
-        /// The registration of the other broker.
-        seen: PduId,
-    },
-    /// The security protocol does not exist.
-    UnknownProtocol {
-        /// Its number.
-        id: i64,
-    },
-    /// metadata.version is missing.
-    NoMetadataVersion,
-    /// The broker is migrating from ZooKeeper.
-    Migrating,
+/// The state of a broker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Standing {
+    /// Nothing is known yet.
+    #[default]
+    Unknown,
+    /// It is registered but may not serve clients.
+    Fenced,
+    /// It is fenced and still reads the metadata log.
+    CatchingUp,
+    /// It is unfenced and serves clients.
+    Running,
+    /// It has requested a controlled shutdown.
+    ShuttingDown,
+    /// It has shut down, was unregistered, or has sent no heartbeat for longer than the session timeout.
+    Gone,
 }
 
-/// A finalized feature level that a broker does not support.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unsupported {
-    /// The feature.
-    pub feature: Text,
-    /// The lowest and the highest level that the broker supports.
-    pub range: (i16, i16),
-    /// The finalized level.
-    pub level: i16,
+impl Standing {
+    /// Its name.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Standing::Unknown => "unknown",
+            Standing::Fenced => "fenced",
+            Standing::CatchingUp => "catching up",
+            Standing::Running => "running",
+            Standing::ShuttingDown => "shutting down",
+            Standing::Gone => "gone",
+        }
+    }
 }
 
-/// The suspicions about a request. Most requests have none; two need no extra allocation.
-pub type Suspicions = SmallVec<[Suspicion; 2]>;
-
-/// The log directories of a registration. Up to four need no extra allocation.
-pub type Directories = SmallVec<[[u8; 16]; 4]>;
-
-/// A registration that waits for its response.
-#[derive(Clone, Debug)]
-pub struct PendingRegistration {
-    /// The cluster id in the request.
-    pub cluster: Text,
-    /// The broker.
-    pub broker: i32,
-    /// Its incarnation id.
-    pub incarnation: [u8; 16],
-    /// The address that it registers from.
-    pub address: Address,
-    /// The same for texts.
-    pub origin: Origin,
-    /// Whether it has a rack.
-    pub rack: bool,
-    /// Its log directories.
-    pub directories: Directories,
-    /// Possible reasons for a refusal, most certain first.
-    pub suspicions: Suspicions,
-    /// Whether the request was decoded completely.
-    pub is_whole: bool,
-}
-
-/// A heartbeat that waits for its response.
+/// A node that reads the metadata log but has sent neither a registration nor a heartbeat.
 #[derive(Clone, Copy, Debug)]
-pub struct PendingHeartbeat {
-    /// The cluster of the broker.
-    pub cluster: Text,
-    /// The broker.
-    pub broker: i32,
-    /// The broker epoch in the request.
-    pub epoch: i64,
-    /// The metadata offset of the broker.
-    pub offset: i64,
-    /// Whether the broker asks to be (or stay) fenced.
-    pub wants_fence: bool,
-    /// Whether the broker asks to shut down.
-    pub wants_shutdown: bool,
+pub struct LogReader {
+    /// The first successful response to the node.
+    pub first: PduId,
+    /// The time of that response.
+    pub began: Timestamp,
+}
+
+/// The placeholders for the unknown cluster of a broker's heartbeats. There is one for each connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct UnknownClusters {
+    pub newest: Name,
+    pub is_only: bool,
 }

@@ -1,44 +1,145 @@
 //! What is known of the clients of brokers.
 
-use std::collections::hash_map::Entry;
+use smallvec::SmallVec;
 
-use foldhash::HashMap;
-
-use super::broker::Address;
-use super::text::Text;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Machine, Name};
 use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::net::tcp::Path;
+use crate::bytes::time::{Span, Timestamp};
+use crate::facts::client::ClientKey;
+use crate::facts::group::Limits;
 
-/// The maximum length of a client id in a text.
-pub const MAX_NAME: usize = 64;
 /// The maximum number of clients, and of transactional ids.
-const MAX_CLIENTS: usize = 10_000;
-
-/// A client: its client id, and the address of its machine. Two programs on one machine may share both.
-pub type ClientKey = (Text, Address);
+const MAX_CLIENTS: usize = 100_000;
+/// The number of connections per client that are kept: the last ones.
+const MOST_CONNECTIONS: usize = 8;
 
 /// What is known of a client.
 #[derive(Clone, Debug, Default)]
 pub struct Client {
+    /// Its last connections, the newest first.
+    pub connections: SmallVec<[ConnectionId; MOST_CONNECTIONS]>,
     /// The last topic that it asked for, if it was only one.
-    pub topic: Option<Text>,
+    pub topic: Option<Name>,
     /// The last group whose coordinator it asked for.
-    pub group: Option<Text>,
+    pub sought_group: Option<Name>,
     /// Its transactional id.
-    pub transaction: Option<Text>,
+    pub transaction: Option<Name>,
     /// Its last Metadata requests, without long pauses between them.
     pub search: Option<Search>,
+    /// How it fares in its group, if it is a member of one.
+    pub membership: Option<Membership>,
+    /// If it is a broker: the last request that it has forwarded, if that was refused.
+    pub refused_forward: Option<RefusedForward>,
+}
+
+impl Client {
+    /// It sends a request on a connection for the first time.
+    pub fn connects(&mut self, connection: ConnectionId) {
+        self.connections.truncate(MOST_CONNECTIONS - 1);
+        self.connections.insert(0, connection);
+    }
+
+    /// Its group, if it is a member of exactly one.
+    pub fn group(&self) -> Option<Name> {
+        self.membership?.group
+    }
 }
 
 /// Metadata requests with which a client searches for the brokers.
 #[derive(Clone, Copy, Debug)]
 pub struct Search {
     /// The time of the first response.
-    pub since_ns: i64,
+    pub began: Timestamp,
     /// The time of the last response.
-    pub last_ns: i64,
+    pub last_at: Timestamp,
     /// Their number.
     pub count: u32,
+}
+
+impl Search {
+    /// Whether a response at this time belongs to it. A client that works asks more rarely, to learn of changes.
+    pub fn goes_on(&self, now: Timestamp) -> bool {
+        now - self.last_at <= Span::secs(10)
+    }
+}
+
+/// A request that a broker has forwarded to a controller that does not lead.
+#[derive(Clone, Copy, Debug)]
+pub struct RefusedForward {
+    /// The Envelope request.
+    pub request: PduId,
+    /// The controller that refused it.
+    pub server: Machine,
+    /// When it was refused.
+    pub began: Timestamp,
+}
+
+/// A client as a member of groups. Several processes may be one client.
+#[derive(Clone, Copy, Debug)]
+pub struct Membership {
+    /// Its group; `None` if it has several.
+    group: Option<Name>,
+    /// The connection on which it has left after a long time, without a reason.
+    left: Option<ConnectionId>,
+    /// Whether it has come back on such a connection.
+    has_returned: bool,
+    /// Whether its group lacks something that it needs.
+    is_waiting: bool,
+    /// From when on it is in its group for good, if nothing happens until then.
+    settles_at: Option<Timestamp>,
+}
+
+impl Membership {
+    /// What is known after a request to a group.
+    pub fn of(known: Option<Membership>, group: Name) -> Membership {
+        let new =
+            Membership { group: Some(group), left: None, has_returned: false, is_waiting: false, settles_at: None };
+        known.map_or(new, |known| Membership { group: known.group.filter(|known| *known == group), ..known })
+    }
+
+    /// Whether it leaves and joins again on the same connection, and not for the first time.
+    pub fn goes_in_circles(&self, connection: ConnectionId) -> bool {
+        self.left == Some(connection) && self.has_returned
+    }
+
+    /// It asks to join.
+    pub fn returns(&mut self, connection: ConnectionId) {
+        self.has_returned |= self.left.take_if(|left| *left == connection).is_some();
+    }
+
+    /// It has joined. If it calls `poll()` too late, that shows after one limit.
+    pub fn joins(&mut self, limits: Limits, now: Timestamp) {
+        if !self.is_waiting {
+            self.settles_at = Some(now + limits.poll() * 2);
+        }
+    }
+
+    /// It leaves. `connection` is the one on which it says so, if it has no reason and was a member for long. `is_late` is set if it has not
+    /// called `poll()` in time.
+    pub fn leaves(&mut self, connection: Option<ConnectionId>, is_late: bool, now: Timestamp) {
+        self.left = connection;
+        if is_late || !self.is_settled(now) {
+            self.unsettle();
+        }
+    }
+
+    /// The group has removed it.
+    pub const fn unsettle(&mut self) {
+        self.settles_at = None;
+    }
+
+    /// Records whether its group lacks something that it needs.
+    pub fn wait(&mut self, waits: bool, now: Timestamp) {
+        if self.is_waiting != waits {
+            (self.is_waiting, self.settles_at) = (waits, (!waits).then_some(now));
+        }
+    }
+
+    /// Whether it is in its group for good.
+    pub fn is_settled(&self, now: Timestamp) -> bool {
+        self.settles_at.is_some_and(|settles_at| now >= settles_at)
+    }
 }
 
 /// The last producer that has got a transactional id.
@@ -55,57 +156,34 @@ pub struct Producer {
 /// All clients.
 #[derive(Debug, Default)]
 pub struct Clients {
-    all: HashMap<ClientKey, Client>,
-    producers: HashMap<Text, Producer>,
-    /// For each machine and server, the last request that has not arrived on an idle connection.
-    lost: HashMap<Path, (ConnectionId, PduId)>,
+    /// By host and client id.
+    pub all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
+    /// By transactional id.
+    pub producers: BoundedMap<Name, Producer, MAX_CLIENTS>,
+    /// For each host and server, the last request that has not arrived on an idle connection.
+    pub lost: BoundedMap<(Name, Machine), (ConnectionId, PduId), MAX_CLIENTS>,
+    /// The users that have logged in.
+    pub users: BoundedMap<Name, (), MAX_CLIENTS>,
+    /// Whether any client does more than to look for the brokers, so that it has found one.
+    pub is_any_at_work: bool,
+    /// Whether a forwarded request was ever refused.
+    pub has_refused_forwards: bool,
 }
 
 impl Clients {
     /// What is known of a client.
-    pub fn get(&self, name: ClientKey) -> Option<&Client> {
-        self.all.get(&name)
+    pub fn get(&self, client: ClientKey) -> Option<&Client> {
+        self.all.get(&client)
     }
 
-    /// The number of clients.
-    pub fn count(&self) -> usize {
-        self.all.len()
+    /// How a client fares in its group.
+    pub fn membership(&mut self, client: ClientKey) -> Option<&mut Membership> {
+        self.all.get_mut(&client)?.membership.as_mut()
     }
 
-    /// A client, to update it.
-    pub fn get_mut(&mut self, name: ClientKey) -> Option<&mut Client> {
-        let is_full = self.all.len() >= MAX_CLIENTS;
-        match self.all.entry(name) {
-            Entry::Vacant(_) if is_full || name.0 == Text::FORGOTTEN => None,
-            entry => Some(entry.or_default()),
-        }
-    }
-
-    /// The last request that has not reached a server on an idle connection.
-    pub fn lost(&self, path: Path) -> Option<(ConnectionId, PduId)> {
-        self.lost.get(&path).copied()
-    }
-
-    /// Records such a request, or forgets it.
-    pub fn set_lost(&mut self, path: Path, request: Option<(ConnectionId, PduId)>) {
-        self.lost.remove(&path);
-        if self.lost.len() < MAX_CLIENTS {
-            self.lost.extend(request.map(|request| (path, request)));
-        }
-    }
-
-    /// The last producer with a transactional id.
-    pub fn producer(&self, transaction: Text) -> Option<Producer> {
-        self.producers.get(&transaction).copied()
-    }
-
-    /// Records that a client has got a transactional id.
-    pub fn record_transactional_id(&mut self, transaction: Text, client: ClientKey, seen: PduId) {
-        let before = self.producers.get(&transaction);
-        let again = before.is_some_and(|before| before.client == client);
-        if before.is_some() || self.producers.len() < MAX_CLIENTS {
-            self.producers.insert(transaction, Producer { client, seen, again });
-        }
+    /// The number of entries that had to make room.
+    pub fn forgotten(&self) -> u64 {
+        self.all.forgotten() + self.producers.forgotten() + self.lost.forgotten() + self.users.forgotten()
     }
 }
 
@@ -114,12 +192,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_number_of_clients_is_limited() {
-        let mut clients = Clients::default();
-        for i in 0..2 * MAX_CLIENTS as u32 {
-            clients.get_mut((Text(i), 0));
-            clients.record_transactional_id(Text(i), (Text(i), 0), PduId(i));
-        }
-        assert_eq!((clients.all.len(), clients.producers.len()), (MAX_CLIENTS, MAX_CLIENTS));
+    fn a_member_is_settled_when_it_has_stayed_for_longer_than_poll_may_take() {
+        let (at, limits) = (Timestamp::from_millis, Limits { session: None, poll: Some(Span::millis(20)) });
+        let mut member = Membership::of(None, Name::FIRST);
+        member.joins(limits, at(0));
+        assert!(!member.is_settled(at(39)) && member.is_settled(at(40)));
+        member.leaves(None, false, at(50));
+        assert!(member.is_settled(at(51)), "it may leave in peace");
+        member.joins(limits, at(60));
+        member.leaves(None, false, at(70));
+        assert!(!member.is_settled(at(1000)), "it has not stayed");
+        member.joins(limits, at(1000));
+        member.leaves(None, true, at(2000));
+        assert!(!member.is_settled(at(3000)), "it was late");
     }
 }

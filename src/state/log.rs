@@ -4,111 +4,14 @@
 //! offsets. A node that reads old records later changes nothing. The records of a snapshot describe the state at its end, so
 //! they all count as the last record before the end offset.
 
-use foldhash::HashMap;
-use smallvec::SmallVec;
-
-use super::MAX_FEATURES;
-use super::broker::{Directories, Origin};
-use super::machine::Machine;
-use super::text::Text;
+use super::broker::Standing;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Machine, Name};
 use crate::bytes::pdu::{ConnectionId, PduId};
-
-/// The content of a record.
-#[derive(Clone, Debug, PartialEq)]
-pub enum LogRecord {
-    /// A broker was registered.
-    Registered {
-        /// The broker.
-        broker: i32,
-        /// Its incarnation id.
-        incarnation: [u8; 16],
-        /// Its epoch.
-        epoch: i64,
-        /// Its first listener.
-        listener: Machine,
-        /// Whether it is fenced.
-        fenced: bool,
-        /// Its log directories.
-        directories: Directories,
-    },
-    /// A broker was fenced or unfenced.
-    Fenced {
-        /// The broker.
-        broker: i32,
-        /// Whether it is fenced now.
-        fenced: bool,
-    },
-    /// A broker started a controlled shutdown.
-    ShuttingDown {
-        /// The broker.
-        broker: i32,
-    },
-    /// A broker was unregistered.
-    Unregistered {
-        /// The broker.
-        broker: i32,
-    },
-    /// A feature level was finalized.
-    Level {
-        /// The feature.
-        feature: Text,
-        /// Its level.
-        level: i16,
-    },
-    /// A node won an election. This is the first control record that a new leader writes.
-    Elected {
-        /// The node.
-        leader: i32,
-        /// The voters.
-        voters: Voters,
-        /// The voters that voted for it.
-        granting: Voters,
-    },
-    /// The set of voters changed (a control record).
-    Voters {
-        /// The voters.
-        voters: Voters,
-    },
-    /// The migration from ZooKeeper has reached another step.
-    Migration {
-        /// Whether the controller waits for brokers to register.
-        waits: bool,
-    },
-    /// A topic was created.
-    Topic {
-        /// Its name.
-        name: Text,
-        /// Its id.
-        id: [u8; 16],
-    },
-}
-
-/// The ids of voters.
-pub type Voters = SmallVec<[i32; 8]>;
-
-/// A record and its position.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Entry {
-    /// The content.
-    pub told: LogRecord,
-    /// Its offset in the log.
-    pub offset: i64,
-    /// The epoch of the controller that wrote it.
-    pub epoch: i64,
-    /// When the controller wrote it, in milliseconds since the epoch; -1 if that is unknown.
-    pub time_ms: i64,
-    /// Whether it is in a snapshot.
-    pub in_snapshot: bool,
-}
-
-impl Entry {
-    /// Returns when the record was written, in nanoseconds. Replicas may read it much later, at `seen_ns`. The clock of the
-    /// controller is ignored if it contradicts the capture: the record was written after `after_ns`, and before it was seen.
-    pub fn written_ns(&self, after_ns: i64, seen_ns: i64) -> i64 {
-        let written = self.time_ms.saturating_mul(1_000_000);
-        if (after_ns..=seen_ns).contains(&written) { written } else { seen_ns }
-    }
-}
+use crate::bytes::time::Timestamp;
+use crate::facts::log::{Entry, LogRecord};
+use crate::facts::registration::Origin;
+use crate::facts::versions::MAX_FEATURES;
 
 /// The state of a broker according to the log.
 #[derive(Clone, Debug)]
@@ -168,20 +71,14 @@ pub struct Log {
     /// Which records have been learned.
     pub progress: LogProgress,
     /// Brokers by their ids.
-    pub brokers: HashMap<i32, Logged>,
+    pub brokers: BoundedMap<i32, Logged, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
-    pub levels: HashMap<Text, (i16, PduId)>,
+    pub levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
     /// The record that says that the migration from ZooKeeper waits for brokers, and its time.
-    pub waits_for_migration: Option<(PduId, i64)>,
+    pub waits_for_migration: Option<(PduId, Timestamp)>,
 }
 
 impl Log {
-    /// Whether a level is newer than the known one, or the first for this feature.
-    fn takes_level(&self, feature: Text, is_new: bool) -> bool {
-        let is_known = self.levels.contains_key(&feature);
-        if is_known { is_new } else { self.levels.len() < MAX_FEATURES }
-    }
-
     /// Processes a record.
     pub fn learn(&mut self, entry: &Entry, connection: ConnectionId, seen: PduId) {
         let is_new = self.progress.learn(entry, connection);
@@ -190,7 +87,7 @@ impl Log {
                 let logged = Logged {
                     incarnation: *incarnation,
                     epoch: *epoch,
-                    registered: (Origin { listener: *listener, client: None }, seen),
+                    registered: (Origin { listener: *listener, sender: Machine::UNKNOWN }, seen),
                     fenced: *fenced,
                     shutting_down: false,
                     unregistered: false,
@@ -198,8 +95,8 @@ impl Log {
                     seen,
                 };
                 // An old record is still useful if nothing is known about the broker.
-                if is_new || !self.brokers.contains_key(broker) {
-                    self.remember(*broker, logged);
+                if is_new || self.brokers.get(broker).is_none() {
+                    self.brokers.insert(*broker, logged);
                 }
             }
             LogRecord::Fenced { broker, fenced } if is_new => self.change(*broker, entry.offset, seen, |known| {
@@ -211,16 +108,10 @@ impl Log {
             LogRecord::Unregistered { broker } if is_new => {
                 self.change(*broker, entry.offset, seen, |known| known.unregistered = true);
             }
-            LogRecord::Level { feature, level } if self.takes_level(*feature, is_new) => {
+            LogRecord::Level { feature, level } if is_new || self.levels.get(feature).is_none() => {
                 self.levels.insert(*feature, (*level, seen));
             }
             _ => {}
-        }
-    }
-
-    fn remember(&mut self, broker: i32, logged: Logged) {
-        if self.brokers.len() < MAX_BROKERS || self.brokers.contains_key(&broker) {
-            self.brokers.insert(broker, logged);
         }
     }
 
@@ -228,6 +119,18 @@ impl Log {
         if let Some(known) = self.brokers.get_mut(&broker) {
             change(known);
             (known.offset, known.seen) = (offset, seen);
+        }
+    }
+}
+
+impl Logged {
+    /// The state of the broker.
+    pub fn standing(&self) -> Standing {
+        match self {
+            Logged { unregistered: true, .. } => Standing::Gone,
+            Logged { shutting_down: true, .. } => Standing::ShuttingDown,
+            Logged { fenced: true, .. } => Standing::Fenced,
+            _ => Standing::Running,
         }
     }
 }
@@ -245,11 +148,11 @@ mod tests {
             time_ms,
             in_snapshot: false,
         };
-        let second = 1_000_000_000;
-        assert_eq!(entry(9_000).written_ns(second, 55 * second), 9 * second);
+        let at = Timestamp::from_secs;
+        assert_eq!(entry(9_000).written_at(at(1), at(55)), at(9));
         // A clock that runs ahead or behind, and no time at all.
         for time_ms in [56_000, 500, -1, i64::MAX, i64::MIN] {
-            assert_eq!(entry(time_ms).written_ns(second, 55 * second), 55 * second);
+            assert_eq!(entry(time_ms).written_at(at(1), at(55)), at(55));
         }
     }
 }

@@ -5,11 +5,9 @@
 //! - it opens a connection while another process reads the log. Each process counts its requests over all connections, so the numbers
 //!   show which of them it is.
 
-use foldhash::HashMap;
-
-use super::State;
-use super::quorum::{LogFetch, Node, Role};
-use super::text::Text;
+use super::quorum::{LogFetch, Role};
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::Name;
 
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
 const MAX_MEMBERS: usize = 100_000;
@@ -22,7 +20,7 @@ pub struct MemberNumber(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Member {
     /// Its cluster. The text is empty as long as no cluster id is known.
-    pub cluster: Text,
+    pub cluster: Name,
     /// Its `node.id`.
     pub node: i32,
     /// Whether this is the second process with this `node.id`.
@@ -31,22 +29,11 @@ pub struct Member {
 
 /// How far a second process has read the metadata log.
 #[derive(Clone, Copy, Debug)]
-struct SecondProgress {
-    epoch: i32,
-    offset: i64,
+pub(super) struct SecondProgress {
+    pub epoch: i32,
+    pub offset: i64,
     /// The end of the log at that time.
-    end: Option<i64>,
-}
-
-/// All members.
-#[derive(Debug, Default)]
-pub struct Members {
-    all: Vec<Member>,
-    numbers: HashMap<Member, MemberNumber>,
-    /// Second processes are refused, so little is known about them.
-    seconds: HashMap<MemberNumber, SecondProgress>,
-    /// The last request of each process for records.
-    fetches: HashMap<MemberNumber, LogFetch>,
+    pub end: Option<i64>,
 }
 
 /// What a member is at the end of the capture.
@@ -62,71 +49,78 @@ pub struct MemberState {
     pub lag: Option<i64>,
 }
 
+/// What is kept of a member besides its progress in the quorum.
+#[derive(Clone, Copy, Debug)]
+struct Known {
+    member: Member,
+    /// Its last request for records.
+    fetch: Option<LogFetch>,
+    /// Second processes are refused, so little is known about them.
+    second: Option<SecondProgress>,
+}
+
+/// All members.
+#[derive(Debug, Default)]
+pub struct Members {
+    all: BoundedMap<MemberNumber, Known, MAX_MEMBERS>,
+    numbers: BoundedMap<Member, MemberNumber, MAX_MEMBERS>,
+    /// The number of the next new one.
+    next: u32,
+}
+
 impl Members {
     /// The number of a member, which is added if it is new.
-    pub fn number(&mut self, member: Member) -> Option<MemberNumber> {
-        if let Some(number) = self.numbers.get(&member) {
-            return Some(*number);
-        }
-        if self.all.len() >= MAX_MEMBERS || member.cluster == Text::FORGOTTEN {
-            return None;
-        }
-        let number = MemberNumber(self.all.len() as u32);
-        self.all.push(member);
-        self.numbers.insert(member, number);
-        Some(number)
+    pub fn number(&mut self, member: Member) -> MemberNumber {
+        let number = *self.numbers.get_or(member, || MemberNumber(self.next));
+        self.next += u32::from(number.0 == self.next);
+        self.all.get_or(number, || Known { member, fetch: None, second: None });
+        number
     }
 
     /// The member with this number.
     pub fn get(&self, number: MemberNumber) -> Option<Member> {
-        self.all.get(number.0 as usize).copied()
+        Some(self.all.get(&number)?.member)
     }
 
     /// The number of a node, if it is known.
-    pub fn find(&self, cluster: Text, node: i32) -> Option<MemberNumber> {
+    pub fn find(&self, cluster: Name, node: i32) -> Option<MemberNumber> {
         self.numbers.get(&Member { cluster, node, is_second: false }).copied()
     }
 
     /// The first cluster id becomes known. All members belong to this cluster.
-    pub fn name_cluster(&mut self, cluster: Text) {
-        self.all.iter_mut().for_each(|member| member.cluster = cluster);
-        self.numbers = (0..).zip(&self.all).map(|(number, member)| (*member, MemberNumber(number))).collect();
+    pub fn name_cluster(&mut self, cluster: Name) {
+        for (_, number) in self.numbers.iter() {
+            self.all.get_mut(number).into_iter().for_each(|known| known.member.cluster = cluster);
+        }
+        self.numbers.rekey(|member| Member { cluster, ..member });
     }
 
     /// A process requests records.
     pub fn record_fetch(&mut self, number: MemberNumber, fetch: LogFetch) {
-        self.fetches.insert(number, fetch);
+        self.all.get_mut(&number).into_iter().for_each(|known| known.fetch = Some(fetch));
     }
 
     /// The last request for records of a node, or of the second process with its `node.id`.
     pub fn last_fetch(&self, member: Member) -> Option<LogFetch> {
-        self.fetches.get(self.numbers.get(&member)?).copied()
+        self.all.get(self.numbers.get(&member)?)?.fetch
     }
 
     /// A second process requests records. `end` is the end of the log at this time.
     pub fn second_fetches(&mut self, number: MemberNumber, epoch: i32, offset: i64, end: Option<i64>) {
-        self.seconds.insert(number, SecondProgress { epoch, offset, end });
+        self.all
+            .get_mut(&number)
+            .into_iter()
+            .for_each(|known| known.second = Some(SecondProgress { epoch, offset, end }));
     }
-}
 
-impl State {
-    /// What a member is at the end of the capture.
-    pub fn member_state(&self, number: MemberNumber) -> MemberState {
-        if let Some(SecondProgress { epoch, offset, end }) = self.members.seconds.get(&number) {
-            let lag = end.map(|end| end.saturating_sub(*offset).max(0));
-            return MemberState { role: Role::Duplicate, epoch: Some(*epoch), end: Some(*offset), lag };
-        }
-        let Some(Member { cluster, node, .. }) = self.members.get(number) else {
-            return MemberState { role: Role::Replica, epoch: None, end: None, lag: None };
-        };
-        let (role, known) = (self.quorums.role(cluster, node), self.quorums.node(cluster, node));
-        let fetches = !matches!(role, Role::Leader | Role::Resigned);
-        MemberState {
-            role,
-            epoch: known.map(|known| known.epoch).filter(|epoch| *epoch >= 0),
-            end: known.and_then(|known| known.end),
-            lag: known.and_then(Node::lag).filter(|_| fetches),
-        }
+    /// How far a second process has read.
+    pub(super) fn second(&self, number: MemberNumber) -> Option<SecondProgress> {
+        self.all.get(&number)?.second
+    }
+
+    /// The number of members that had to make room.
+    pub fn forgotten(&self) -> u64 {
+        self.all.forgotten()
     }
 }
 
@@ -136,19 +130,21 @@ mod tests {
 
     #[test]
     fn a_member_keeps_its_number_when_its_cluster_gets_a_name() {
-        let (mut members, unnamed, cluster) = (Members::default(), Text(0), Text(7));
+        let (mut members, unnamed, cluster) = (Members::default(), Name::cluster(0), Name::cluster(7));
         let of = |cluster, node| Member { cluster, node, is_second: false };
         let numbers = [1, 2].map(|node| members.number(of(unnamed, node)));
         members.name_cluster(cluster);
         assert_eq!([1, 2].map(|node| members.number(of(cluster, node))), numbers);
-        assert_eq!([members.find(cluster, 2), members.find(unnamed, 2)], [numbers[1], None]);
+        assert_eq!([members.find(cluster, 2), members.find(unnamed, 2)], [Some(numbers[1]), None]);
     }
 
     #[test]
     fn members_have_a_limit() {
-        let mut members = Members::default();
-        let added = (0..MAX_MEMBERS as i32 + 5)
-            .filter(|node| members.number(Member { cluster: Text(0), node: *node, is_second: false }).is_some());
-        assert_eq!(added.count(), MAX_MEMBERS);
+        let (mut members, cluster) = (Members::default(), Name::cluster(0));
+        (0..MAX_MEMBERS as i32 + 5).for_each(|node| _ = members.number(Member { cluster, node, is_second: false }));
+        assert_eq!(
+            (members.forgotten(), members.find(cluster, 4), members.find(cluster, 5)),
+            (5, None, Some(MemberNumber(5)))
+        );
     }
 }

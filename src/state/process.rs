@@ -1,18 +1,16 @@
 //! The processes of brokers. Each start of a broker is a process of its own, with a new incarnation id. If two brokers have the same
 //! node.id, both have a process here.
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashSet;
 use smallvec::SmallVec;
 
-use super::MAX_WAITING;
-use super::journal::Change;
-use super::machine::Machine;
-use super::text::Text;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Machine, Name};
 use crate::bytes::pdu::PduId;
 use crate::schema::values;
 
 /// The maximum number of processes.
-const MAX_PROCESSES: usize = 100_000;
+pub const MAX_PROCESSES: usize = 5_000;
 /// The number of processes of a broker id that are searched, the newest first.
 const SEARCHED: usize = 64;
 
@@ -22,7 +20,7 @@ pub struct ProcessNumber(u32);
 
 /// What has become of the registration of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Registration {
+pub enum Admission {
     /// It was not captured.
     Unseen,
     /// It was requested. If there was an answer, the broker will try again.
@@ -37,7 +35,7 @@ pub enum Registration {
 #[derive(Clone, Copy, Debug)]
 pub struct Process {
     /// Its cluster, if that is known.
-    pub cluster: Option<Text>,
+    pub cluster: Option<Name>,
     /// The id of the broker.
     pub broker: i32,
     /// Its incarnation id, if its registration or the metadata log was captured.
@@ -47,7 +45,7 @@ pub struct Process {
     /// Its first listener.
     pub listener: Machine,
     /// What has become of its registration.
-    pub registration: Registration,
+    pub registration: Admission,
     /// Whether it has sent a registration or a heartbeat. Otherwise, it is only known from the metadata log, or as a reader of it.
     has_spoken: bool,
     /// The first PDU that shows it.
@@ -59,86 +57,105 @@ pub struct Process {
 /// All processes.
 #[derive(Debug, Default)]
 pub struct Processes {
-    all: Vec<Process>,
-    /// Registrations that wait for their response.
-    waiting: HashMap<PduId, ProcessNumber>,
-    by_broker: HashMap<i32, SmallVec<[ProcessNumber; 2]>>,
+    all: BoundedMap<ProcessNumber, Process, MAX_PROCESSES>,
+    /// The last ones of each broker id, the oldest first.
+    by_broker: BoundedMap<i32, SmallVec<[ProcessNumber; 2]>, MAX_PROCESSES>,
+    /// The number of the next new one.
+    next: u32,
     /// The first two clusters that processes have named.
-    pub(super) first_clusters: SmallVec<[Text; 2]>,
+    pub(super) first_clusters: SmallVec<[Name; 2]>,
 }
 
 /// Whether an error in the response to a registration is final. If the controller was busy or is not the active one, the broker tries
 /// again, possibly with another node.
-fn is_final(error: i64) -> bool {
+pub fn is_final(error: i64) -> bool {
     const RETRIED: [i64; 3] = [values::code("NONE"), values::code("NOT_CONTROLLER"), values::code("REQUEST_TIMED_OUT")];
     !RETRIED.contains(&error)
 }
 
 impl Processes {
-    /// The number of brokers. Several processes with one id count as one.
-    pub fn count_brokers(&self) -> usize {
-        self.all.iter().map(|process| process.broker).collect::<HashSet<i32>>().len()
-    }
-
-    /// The lowest id of the brokers whose newest process has asked to register, and was neither accepted nor refused.
-    pub fn still_registering(&self) -> Option<i32> {
-        let newest = self.by_broker.values().filter_map(|numbers| self.get(*numbers.last()?));
-        newest.filter(|process| process.registration == Registration::Requested).map(|process| process.broker).min()
+    /// The newest process of each broker id.
+    pub fn newest(&self) -> impl Iterator<Item = (ProcessNumber, &Process)> {
+        self.by_broker.values().filter_map(|numbers| numbers.last().and_then(|last| Some((*last, self.get(*last)?))))
     }
 
     /// Whether the newest process of a broker has asked to register, and was neither accepted nor refused.
-    pub fn is_registering(&self, cluster: Text, broker: i32) -> bool {
-        self.search(Some(cluster), broker)
-            .next()
-            .is_some_and(|(_, newest)| newest.registration == Registration::Requested)
+    pub fn is_registering(&self, cluster: Name, broker: i32) -> bool {
+        self.search(Some(cluster), broker).next().is_some_and(|(_, newest)| newest.registration == Admission::Requested)
+    }
+
+    /// The number of processes that had to make room.
+    pub fn forgotten(&self) -> u64 {
+        self.all.forgotten()
+    }
+
+    /// The processes that may belong to a broker, the newest first.
+    fn search(&self, cluster: Option<Name>, broker: i32) -> impl Iterator<Item = (ProcessNumber, &Process)> {
+        let is_possible = move |of: &Process| of.cluster.is_none() || cluster.is_none() || of.cluster == cluster;
+        let numbers = self.by_broker.get(&broker).into_iter().flatten().rev().take(SEARCHED);
+        numbers.filter_map(|number| Some((*number, self.get(*number)?))).filter(move |(_, of)| is_possible(of))
+    }
+
+    fn add(&mut self, cluster: Option<Name>, broker: i32, first: PduId) -> ProcessNumber {
+        let number = ProcessNumber(self.next);
+        self.next += 1;
+        self.all.insert(
+            number,
+            Process {
+                cluster,
+                broker,
+                incarnation: None,
+                epoch: None,
+                listener: Machine::UNKNOWN,
+                registration: Admission::Unseen,
+                has_spoken: false,
+                first,
+                accepted: None,
+            },
+        );
+        self.by_broker.entry(broker).push(number);
+        let is_new = |cluster: &Name| self.first_clusters.len() < 2 && !self.first_clusters.contains(cluster);
+        self.first_clusters.extend(cluster.filter(is_new));
+        number
+    }
+
+    /// The registration of a process is answered with the new epoch or with an error.
+    pub fn answer(&mut self, number: ProcessNumber, answer: Result<i64, i64>, response: PduId) {
+        let Some(process) = self.all.get_mut(&number) else { return };
+        match answer {
+            Ok(epoch) => {
+                (process.registration, process.epoch) = (Admission::Accepted, Some(epoch));
+                process.accepted.get_or_insert((response, epoch));
+            }
+            // A running process may only fail to update its registration.
+            Err(_) if process.registration == Admission::Accepted => {}
+            Err(error) if is_final(error) => process.registration = Admission::Refused,
+            Err(_) => process.registration = Admission::Requested,
+        }
+    }
+
+    /// The number of brokers. Several processes with one id count as one.
+    pub fn count_brokers(&self) -> usize {
+        self.all.values().map(|process| process.broker).collect::<HashSet<i32>>().len()
     }
 
     /// The process with this number.
     pub fn get(&self, number: ProcessNumber) -> Option<&Process> {
-        self.all.get(number.0 as usize)
+        self.all.get(&number)
     }
 
     /// The process of a broker that was accepted last, or else the newest one. Only what was known when `now` was captured counts, so
     /// that the answer is the same in each pass.
-    pub fn of_broker(&self, cluster: Option<Text>, broker: i32, now: PduId) -> Option<ProcessNumber> {
+    pub fn of_broker(&self, cluster: Option<Name>, broker: i32, now: PduId) -> Option<ProcessNumber> {
         let accepted = |process: &Process| process.accepted.filter(|(accepted, _)| *accepted <= now);
         let known = self.search(cluster, broker).filter(|(_, process)| process.first <= now);
         known.max_by_key(|(number, process)| (accepted(process), number.0)).map(|(number, _)| number)
     }
 
-    /// The processes that may belong to a broker, the newest first.
-    fn search(&self, cluster: Option<Text>, broker: i32) -> impl Iterator<Item = (ProcessNumber, &Process)> {
-        let is_possible = move |of: &Process| of.cluster.is_none() || cluster.is_none() || of.cluster == cluster;
-        let numbers = self.by_broker.get(&broker).into_iter().flatten().rev().take(SEARCHED);
-        numbers.map(|number| (*number, &self.all[number.0 as usize])).filter(move |(_, of)| is_possible(of))
-    }
-
-    fn add(&mut self, cluster: Option<Text>, broker: i32, first: PduId) -> Option<ProcessNumber> {
-        if self.all.len() >= MAX_PROCESSES {
-            return None;
-        }
-        let number = ProcessNumber(self.all.len() as u32);
-        self.all.push(Process {
-            cluster,
-            broker,
-            incarnation: None,
-            epoch: None,
-            listener: Machine::UNKNOWN,
-            registration: Registration::Unseen,
-            has_spoken: false,
-            first,
-            accepted: None,
-        });
-        self.by_broker.entry(broker).or_default().push(number);
-        let is_new = |cluster: &Text| self.first_clusters.len() < 2 && !self.first_clusters.contains(cluster);
-        self.first_clusters.extend(cluster.filter(is_new));
-        Some(number)
-    }
-
     /// A process requests registration. If the request was not captured completely, its incarnation id is unknown.
     pub fn register(
         &mut self,
-        (cluster, broker): (Option<Text>, i32),
+        (cluster, broker): (Option<Name>, i32),
         incarnation: Option<[u8; 16]>,
         listener: Machine,
         request: PduId,
@@ -146,51 +163,29 @@ impl Processes {
         let known = self.search(cluster, broker).find(|(_, of)| of.has_spoken && of.incarnation == incarnation);
         // What the metadata log or a refused Fetch request has shown belongs to the first process that registers.
         let known = known.or_else(|| self.search(cluster, broker).find(|(_, of)| !of.has_spoken));
-        let number = known.map(|(number, _)| number).or_else(|| self.add(cluster, broker, request))?;
-        let process = &mut self.all[number.0 as usize];
+        let number = known.map(|(number, _)| number).unwrap_or_else(|| self.add(cluster, broker, request));
+        let process = self.all.get_mut(&number)?;
         (process.cluster, process.incarnation, process.listener) = (cluster, incarnation, listener);
         if !std::mem::replace(&mut process.has_spoken, true) {
-            process.registration = Registration::Requested;
+            process.registration = Admission::Requested;
         }
-        if self.waiting.len() < MAX_WAITING {
-            self.waiting.insert(request, number);
-        }
+
         Some(number)
     }
 
-    /// A registration is answered with the new epoch or with an error.
-    pub fn answer(&mut self, request: PduId, answer: Result<i64, i64>, response: PduId) -> Option<Change> {
-        let number = self.waiting.remove(&request)?;
-        let process = &mut self.all[number.0 as usize];
-        match answer {
-            Ok(epoch) => {
-                (process.registration, process.epoch) = (Registration::Accepted, Some(epoch));
-                process.accepted.get_or_insert((response, epoch));
-            }
-            // A running process may only fail to update its registration.
-            Err(_) if process.registration == Registration::Accepted => {}
-            Err(error) if is_final(error) => process.registration = Registration::Refused,
-            Err(_) => process.registration = Registration::Requested,
-        }
-        match answer {
-            Ok(_) => Some(Change::Accepted(number)),
-            Err(error) => is_final(error).then_some(Change::Refused { process: number, error }),
-        }
-    }
-
     /// A process sends a heartbeat with its epoch.
-    pub fn beat(&mut self, cluster: Option<Text>, broker: i32, epoch: i64, request: PduId) -> Option<ProcessNumber> {
+    pub fn beat(&mut self, cluster: Option<Name>, broker: i32, epoch: i64, request: PduId) -> Option<ProcessNumber> {
         let known = || self.search(cluster, broker);
         let of_epoch = known().find(|(_, of)| of.epoch == Some(epoch));
-        let of_epoch = of_epoch.or_else(|| known().find(|(_, of)| of.registration == Registration::Accepted));
+        let of_epoch = of_epoch.or_else(|| known().find(|(_, of)| of.registration == Admission::Accepted));
         let found = of_epoch.or_else(|| known().find(|(_, of)| !of.has_spoken)).map(|(number, _)| number);
-        let number = found.or_else(|| self.add(cluster, broker, request))?;
-        let process = &mut self.all[number.0 as usize];
+        let number = found.unwrap_or_else(|| self.add(cluster, broker, request));
+        let process = self.all.get_mut(&number)?;
         process.cluster = process.cluster.or(cluster);
         if !std::mem::replace(&mut process.has_spoken, true) {
             // The registration was not captured. What the metadata log says of another epoch is about an earlier process.
             process.incarnation = process.incarnation.filter(|_| process.epoch == Some(epoch));
-            (process.registration, process.epoch) = (Registration::Unseen, Some(epoch));
+            (process.registration, process.epoch) = (Admission::Unseen, Some(epoch));
         }
         Some(number)
     }
@@ -198,38 +193,32 @@ impl Processes {
     /// The metadata log contains the registration of a process.
     pub fn learn_record(
         &mut self,
-        broker: (Option<Text>, i32),
+        broker: (Option<Name>, i32),
         incarnation: [u8; 16],
         epoch: i64,
         listener: Machine,
         seen: PduId,
     ) {
-        let Some(number) = self.record_named_by_log(broker, seen) else { return };
+        let number = self.record_named_by_log(broker, seen);
         let is_known = self.search(broker.0, broker.1).any(|(_, of)| of.incarnation == Some(incarnation));
-        let process = &mut self.all[number.0 as usize];
+        let Some(process) = self.all.get_mut(&number) else { return };
         let is_newer = process.epoch.is_none_or(|known| known <= epoch);
-        if !is_known && is_newer && process.registration == Registration::Unseen {
+        if !is_known && is_newer && process.registration == Admission::Unseen {
             (process.incarnation, process.epoch, process.listener) = (Some(incarnation), Some(epoch), listener);
         }
     }
 
     /// The metadata log names a broker. Returns its newest process.
-    pub fn record_named_by_log(
-        &mut self,
-        (cluster, broker): (Option<Text>, i32),
-        seen: PduId,
-    ) -> Option<ProcessNumber> {
+    pub fn record_named_by_log(&mut self, (cluster, broker): (Option<Name>, i32), seen: PduId) -> ProcessNumber {
         let newest = self.search(cluster, broker).next().map(|(number, _)| number);
-        newest.or_else(|| self.add(cluster, broker, seen))
+        newest.unwrap_or_else(|| self.add(cluster, broker, seen))
     }
 
     /// A controller refuses that a broker reads the metadata log. A broker that has registered keeps its state.
-    pub fn refuse_reader(&mut self, (cluster, broker): (Option<Text>, i32), response: PduId) {
-        if let Some(number) = self.record_named_by_log((cluster, broker), response) {
-            let process = &mut self.all[number.0 as usize];
-            if !process.has_spoken {
-                process.registration = Registration::Refused;
-            }
+    pub fn refuse_reader(&mut self, broker: (Option<Name>, i32), response: PduId) {
+        let number = self.record_named_by_log(broker, response);
+        if let Some(process) = self.all.get_mut(&number).filter(|process| !process.has_spoken) {
+            process.registration = Admission::Refused;
         }
     }
 }
@@ -238,7 +227,7 @@ impl Processes {
 mod tests {
     use super::*;
 
-    const BROKER: (Option<Text>, i32) = (Some(Text(7)), 1);
+    const BROKER: (Option<Name>, i32) = (Some(Name::cluster(7)), 1);
     const ONE: [u8; 16] = [1; 16];
     const TWO: [u8; 16] = [2; 16];
 
@@ -252,28 +241,29 @@ mod tests {
         let mut processes = Processes::default();
         let [one, two] = [(ONE, 1), (TWO, 2)].map(|(id, request)| register(&mut processes, id, request));
         assert_ne!(one, two);
-        let states = |processes: &Processes| [one, two].map(|number| processes.all[number.0 as usize].registration);
-        processes.answer(PduId(1), Ok(6), PduId(3));
-        processes.answer(PduId(2), Err(101), PduId(4));
-        assert_eq!(states(&processes), [Registration::Accepted, Registration::Refused]);
+        let states =
+            |processes: &Processes| [one, two].map(|number| processes.get(number).expect("it is known").registration);
+        processes.answer(one, Ok(6), PduId(3));
+        processes.answer(two, Err(101), PduId(4));
+        assert_eq!(states(&processes), [Admission::Accepted, Admission::Refused]);
         // NOT_CONTROLLER is no refusal, and a process that runs stays accepted.
         assert_eq!([(ONE, 5), (TWO, 6)].map(|(id, request)| register(&mut processes, id, request)), [one, two]);
-        processes.answer(PduId(5), Err(101), PduId(7));
-        processes.answer(PduId(6), Err(41), PduId(8));
-        assert_eq!(states(&processes), [Registration::Accepted, Registration::Requested]);
+        processes.answer(one, Err(101), PduId(7));
+        processes.answer(two, Err(41), PduId(8));
+        assert_eq!(states(&processes), [Admission::Accepted, Admission::Requested]);
     }
 
     #[test]
     fn a_heartbeat_belongs_to_the_process_with_its_epoch() {
         let mut processes = Processes::default();
         let [one, two] = [(ONE, 1), (TWO, 2)].map(|(id, request)| register(&mut processes, id, request));
-        processes.answer(PduId(1), Ok(6), PduId(3));
-        processes.answer(PduId(2), Ok(9), PduId(4));
+        processes.answer(one, Ok(6), PduId(3));
+        processes.answer(two, Ok(9), PduId(4));
         let mut beats = |epoch| processes.beat(None, 1, epoch, PduId(5));
         assert_eq!([beats(6), beats(9)], [Some(one), Some(two)]);
         assert_eq!(processes.of_broker(None, 1, PduId(3)), Some(one), "the other one was not accepted yet");
         assert_eq!(processes.of_broker(None, 1, PduId(4)), Some(two));
-        assert_eq!(processes.of_broker(Some(Text(8)), 1, PduId(9)), None, "that is another cluster");
+        assert_eq!(processes.of_broker(Some(Name::cluster(8)), 1, PduId(9)), None, "that is another cluster");
     }
 
     #[test]
@@ -297,7 +287,7 @@ mod tests {
     #[test]
     fn processes_have_a_limit() {
         let mut processes = Processes::default();
-        let added = (0..MAX_PROCESSES as i32 + 5).filter(|id| processes.beat(None, *id, 7, PduId(0)).is_some());
-        assert_eq!(added.count(), MAX_PROCESSES);
+        (0..MAX_PROCESSES as i32 + 5).for_each(|id| _ = processes.beat(None, id, 7, PduId(0)));
+        assert_eq!((processes.count_brokers(), processes.forgotten()), (MAX_PROCESSES, 5));
     }
 }

@@ -5,19 +5,21 @@
 
 use std::collections::VecDeque;
 
-use foldhash::HashMap;
 use smallvec::SmallVec;
 
-use super::journal::Change;
-use super::text::Text;
+use super::changes::Change;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::Name;
 use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::bytes::time::{Span, Timestamp};
+use crate::facts::quorum::{Vote, VoterChange};
 
 /// A node fetches the log at least twice per second, because the leader responds after 500 ms at the latest. A pause of this
 /// length is not normal.
-pub const LONG_NS: i64 = 8_000_000_000;
+pub const LONG: Span = Span::secs(8);
 
 /// An administrator who removes a controller usually stops it within this time.
-const STOPPED_NS: i64 = 5_000_000_000;
+const STOPPED: Span = Span::secs(5);
 
 /// More refused votes than this are not normal for an election.
 const MANY_REFUSALS: u32 = 4;
@@ -26,8 +28,6 @@ const MANY_REFUSALS: u32 = 4;
 const MAX_QUORUMS: usize = 1000;
 /// The maximum number of nodes in all clusters: controllers, and brokers as observers.
 const MAX_NODES: usize = 100_000;
-/// The maximum number of requests that wait for their response.
-const MAX_ASKED: usize = 100_000;
 /// The number of leaders that are stored per cluster. Older ones are removed.
 const MAX_LEADERS: usize = 64;
 /// The maximum number of voters per cluster.
@@ -44,8 +44,8 @@ pub struct Leader {
     pub node: i32,
     /// The message.
     pub seen: PduId,
-    /// When it was sent, in nanoseconds since 1970.
-    pub since_ns: i64,
+    /// When it was sent.
+    pub began: Timestamp,
 }
 
 /// The result of processing a message that names a leader.
@@ -106,11 +106,11 @@ pub struct NodeProgress {
     /// The last request.
     pub last: PduId,
     /// When that was sent.
-    pub last_ns: i64,
+    pub last_at: Timestamp,
     /// The time of the successful response to the last request; `None` while it waits.
-    pub answered_ns: Option<i64>,
+    pub answered_at: Option<Timestamp>,
     /// The first request for this offset after the log had grown, and its time.
-    pub behind: Option<(PduId, i64)>,
+    pub behind: Option<(PduId, Timestamp)>,
     /// The number of successful responses since then.
     pub answers: u32,
     /// The end of the log at the time of the last request.
@@ -197,7 +197,7 @@ pub struct Node {
     /// Its last message.
     pub seen: PduId,
     /// The time of that message.
-    pub seen_ns: i64,
+    pub seen_at: Timestamp,
     /// Its progress in the log.
     pub reading: Option<NodeProgress>,
     /// The connections on which it reads the log.
@@ -219,29 +219,23 @@ pub struct Node {
     /// The last epoch that it ended with an EndQuorumEpoch request.
     ended: i32,
     /// The snapshot that it is fetching: the end offset, the first request and its time.
-    pub loading: Option<(i64, PduId, i64)>,
+    pub loading: Option<(i64, PduId, Timestamp)>,
     /// How often it has requested the beginning of that snapshot.
     pub beginnings: u32,
-    /// Whether a slow snapshot was reported.
-    pub loading_said: bool,
-    /// Whether a missing progress was reported.
-    pub stall_said: bool,
     /// The request that removed it from the voters, and the time of the response.
-    pub removed: Option<(PduId, i64)>,
-    /// Whether it was reported that it is still running.
-    pub removal_said: bool,
+    pub removed: Option<(PduId, Timestamp)>,
     /// Failed attempts of a controller to register: the first one, their number, and the last error.
     pub registering: Option<(PduId, u32, Option<i64>)>,
 }
 
 impl Node {
-    fn new(seen: PduId, seen_ns: i64) -> Node {
+    fn new(seen: PduId, seen_at: Timestamp) -> Node {
         Node {
             is_candidate: false,
             epoch: -1,
             end: None,
             seen,
-            seen_ns,
+            seen_at,
             reading: None,
             turns: LastLogFetches::default(),
             told_of: None,
@@ -254,17 +248,14 @@ impl Node {
             ended: -1,
             loading: None,
             beginnings: 0,
-            loading_said: false,
-            stall_said: false,
             removed: None,
-            removal_said: false,
             registering: None,
         }
     }
 
     /// Whether it is still running a while after its removal from the voters.
-    pub fn still_runs(&self, now_ns: i64) -> bool {
-        self.removed.is_some_and(|(_, removed_ns)| now_ns - removed_ns >= STOPPED_NS)
+    pub fn still_runs(&self, now: Timestamp) -> bool {
+        self.removed.is_some_and(|(_, removed_at)| now - removed_at >= STOPPED)
     }
 
     /// Whether it has resigned in an epoch.
@@ -300,9 +291,9 @@ impl Node {
     }
 
     /// How long the node has requested the same offset with successful responses, although the log is longer.
-    pub fn stalled_ns(&self, now_ns: i64) -> Option<i64> {
+    pub fn stalled(&self, now: Timestamp) -> Option<Span> {
         let reading = self.reading.filter(|reading| reading.answers > 1)?;
-        reading.behind.map(|(_, since_ns)| now_ns - since_ns)
+        reading.behind.map(|(_, began)| now - began)
     }
 }
 
@@ -312,17 +303,15 @@ pub struct RefusedVotes {
     /// The first refused request.
     pub since: PduId,
     /// The time of the first refusal.
-    pub since_ns: i64,
+    pub began: Timestamp,
     /// The number of refusals.
     pub count: u32,
-    /// Whether this was reported.
-    pub said: bool,
 }
 
 impl RefusedVotes {
     /// Whether the refusals have lasted so long that they should be reported.
-    pub fn is_long(&self, now_ns: i64) -> bool {
-        !self.said && self.count >= MANY_REFUSALS && now_ns - self.since_ns >= LONG_NS
+    pub fn is_long(&self, now: Timestamp) -> bool {
+        self.count >= MANY_REFUSALS && now - self.began >= LONG
     }
 }
 
@@ -332,13 +321,11 @@ pub struct Leaderless {
     /// The first message that shows it.
     pub since: PduId,
     /// The time of that message.
-    pub since_ns: i64,
+    pub began: Timestamp,
     /// The first known epoch without a leader.
     pub first_epoch: i32,
     /// The last one.
     pub last_epoch: i32,
-    /// Whether this was reported.
-    pub said: bool,
 }
 
 /// The state of a quorum as a whole.
@@ -354,10 +341,6 @@ pub struct Quorum {
     /// Nodes that take part in elections. Only needed while the voters are unknown.
     electors: SmallVec<[i32; 8]>,
     leaderless: Option<Leaderless>,
-    /// Whether it was reported that a majority does not fetch.
-    pub silence_said: bool,
-    /// The last epoch with two leaders.
-    pub contradicted: Option<i32>,
     /// The first answer of a controller that failed with UNKNOWN_SERVER_ERROR while there was no leader.
     pub fails: Option<PduId>,
 }
@@ -480,11 +463,11 @@ impl Quorum {
     }
 
     /// Processes a message that shows that an epoch has no leader. Ignored for earlier epochs.
-    pub fn record_no_leader(&mut self, epoch: i32, since: PduId, since_ns: i64) {
+    pub fn record_no_leader(&mut self, epoch: i32, since: PduId, began: Timestamp) {
         if self.leader().is_some_and(|newest| newest.epoch > epoch) {
             return;
         }
-        let new = Leaderless { since, since_ns, first_epoch: epoch, last_epoch: epoch, said: false };
+        let new = Leaderless { since, began, first_epoch: epoch, last_epoch: epoch };
         let known = self.leaderless.get_or_insert(new);
         known.last_epoch = known.last_epoch.max(epoch);
     }
@@ -493,121 +476,72 @@ impl Quorum {
     pub fn end_leaderless(&mut self, epoch: i32) {
         self.leaderless = self.leaderless.filter(|known| known.last_epoch > epoch);
     }
-
-    /// Records that the missing leader was reported.
-    pub fn report_leaderless(&mut self) {
-        self.leaderless = self.leaderless.map(|known| Leaderless { said: true, ..known });
-    }
-}
-
-/// The type of a change of the voters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum VoterChange {
-    /// A voter is added.
-    Add,
-    /// A voter is removed.
-    Remove,
-    /// The endpoints or versions of a voter change.
-    Update,
-}
-
-/// A request for a vote.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Vote {
-    /// The candidate.
-    pub candidate: i32,
-    /// The epoch. For a pre-vote, this is the current epoch, otherwise the new one.
-    pub epoch: i32,
-    /// The voter that is asked (from v1 on).
-    pub voter: Option<i32>,
-    /// The end of the candidate's log.
-    pub end: i64,
-    /// Whether this is a pre-vote.
-    pub pre_vote: bool,
-}
-
-/// A request to the quorum that waits for its response.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct PendingQuorumRequest {
-    /// The node that sent it.
-    pub node: Option<i32>,
-    /// The cluster id in the request.
-    pub cluster: Option<Text>,
-    /// The epoch that the node knows.
-    pub epoch: Option<i64>,
-    /// The voter that the request is for or that it changes, and its log directory.
-    pub voter: Option<(i32, Option<[u8; 16]>)>,
-}
-
-/// A request of the quorum that waits for its response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PendingChange {
-    /// A request for a vote.
-    Vote(Vote),
-    /// A change of a voter.
-    Change(VoterChange, i32),
-    /// The registration of a controller.
-    Registration(i32),
 }
 
 /// All quorums and their nodes.
 #[derive(Debug, Default)]
 pub struct Quorums {
-    quorums: HashMap<Text, Quorum>,
-    /// Each node has its own allocation, like brokers.
-    nodes: HashMap<(Text, i32), Box<Node>>,
-    asked: HashMap<PduId, PendingChange>,
+    quorums: BoundedMap<Name, Quorum, MAX_QUORUMS>,
+    nodes: BoundedMap<(Name, i32), Node, MAX_NODES>,
 }
 
 impl Quorums {
+    /// The quorum of a cluster, to update it.
+    pub fn of_mut(&mut self, cluster: Name) -> &mut Quorum {
+        self.quorums.entry(cluster)
+    }
+
+    /// A node, to update it.
+    pub fn node_mut(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
+        self.nodes.get_or((cluster, node), || Node::new(seen, seen_at))
+    }
+
+    /// Records that a node has sent a message.
+    pub fn record_message(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
+        let known = self.node_mut(cluster, node, seen, seen_at);
+        (known.seen, known.seen_at) = (seen, seen_at);
+        known
+    }
+
+    /// The number of quorums and nodes that had to make room.
+    pub fn forgotten(&self) -> u64 {
+        self.quorums.forgotten() + self.nodes.forgotten()
+    }
+
     /// The quorum of a cluster.
-    pub fn of(&self, cluster: Text) -> Option<&Quorum> {
+    pub fn of(&self, cluster: Name) -> Option<&Quorum> {
         self.quorums.get(&cluster)
     }
 
-    /// The quorum of a cluster, to update it; `None` beyond the limit.
-    pub fn of_mut(&mut self, cluster: Text) -> Option<&mut Quorum> {
-        let is_full = self.quorums.len() >= MAX_QUORUMS && !self.quorums.contains_key(&cluster);
-        if cluster == Text::FORGOTTEN || is_full {
-            return None;
-        }
-        Some(self.quorums.entry(cluster).or_default())
-    }
-
     /// All quorums with their clusters, in no particular order.
-    pub fn clusters(&self) -> impl Iterator<Item = (Text, &Quorum)> {
-        self.quorums.iter().map(|(cluster, quorum)| (*cluster, quorum))
+    pub fn clusters(&self) -> impl Iterator<Item = (Name, &Quorum)> {
+        self.quorums.iter()
     }
 
     /// The only known cluster.
-    pub fn only(&self) -> Option<Text> {
-        self.quorums.keys().copied().next().filter(|_| self.quorums.len() == 1)
+    pub fn only(&self) -> Option<Name> {
+        Some(self.quorums.only()?.0)
     }
 
     /// Assigns what was learned before any cluster id was known to `cluster`, if it is the first one. Returns whether it is.
-    pub fn name(&mut self, unnamed: Text, cluster: Text) -> bool {
-        if self.only() != Some(unnamed) || cluster == unnamed || cluster == Text::FORGOTTEN {
+    pub fn name(&mut self, unnamed: Name, cluster: Name) -> bool {
+        if self.only() != Some(unnamed) || cluster == unnamed || !cluster.is_known() {
             return false;
         }
-        self.quorums = std::mem::take(&mut self.quorums).into_values().map(|quorum| (cluster, quorum)).collect();
-        self.nodes = std::mem::take(&mut self.nodes).into_iter().map(|((_, id), node)| ((cluster, id), node)).collect();
+        self.quorums.rekey(|_| cluster);
+        self.nodes.rekey(|(_, id)| (cluster, id));
         true
     }
 
     /// What is known about a node.
-    pub fn node(&self, cluster: Text, node: i32) -> Option<&Node> {
-        self.nodes.get(&(cluster, node)).map(|node| &**node)
-    }
-
-    /// The nodes of a cluster, in no particular order.
-    pub fn nodes(&self, cluster: Text) -> impl Iterator<Item = (i32, &Node)> {
-        self.nodes.iter().filter(move |((of, _), _)| *of == cluster).map(|((_, node), known)| (*node, &**known))
+    pub fn node(&self, cluster: Name, node: i32) -> Option<&Node> {
+        self.nodes.get(&(cluster, node))
     }
 
     /// Whether a voter may still be starting: one has not been seen yet, or the voters are unknown. Also true if there are too many
     /// clusters to look.
     pub fn awaits_voter(&self) -> bool {
-        let is_complete = |(cluster, quorum): (Text, &Quorum)| {
+        let is_complete = |(cluster, quorum): (Name, &Quorum)| {
             !quorum.voters.is_empty() && quorum.voters.iter().all(|voter| self.node(cluster, *voter).is_some())
         };
         self.quorums.len() > SEARCHED || !self.clusters().all(is_complete)
@@ -615,7 +549,7 @@ impl Quorums {
 
     /// The role of a node. Who leads is decided by the quorum, not by the node: after an election or without a majority, a former
     /// leader may never say that it has resigned.
-    pub fn role(&self, cluster: Text, node: i32) -> Role {
+    pub fn role(&self, cluster: Name, node: i32) -> Role {
         let Some(quorum) = self.of(cluster) else { return Role::Replica };
         let (known, has_leader) = (self.node(cluster, node), quorum.leaderless.is_none());
         match quorum.leader().filter(|leader| leader.node == node) {
@@ -632,67 +566,56 @@ impl Quorums {
         }
     }
 
-    /// A node, to update it; `None` beyond the limit.
-    pub fn node_mut(&mut self, cluster: Text, node: i32, seen: PduId, seen_ns: i64) -> Option<&mut Node> {
-        let key = (cluster, node);
-        if cluster == Text::FORGOTTEN || (self.nodes.len() >= MAX_NODES && !self.nodes.contains_key(&key)) {
-            return None;
-        }
-        Some(self.nodes.entry(key).or_insert_with(|| Box::new(Node::new(seen, seen_ns))))
-    }
-
-    /// Records that a node has sent a message.
-    pub fn record_message(&mut self, cluster: Text, node: i32, seen: PduId, seen_ns: i64) -> Option<&mut Node> {
-        let known = self.node_mut(cluster, node, seen, seen_ns)?;
-        (known.seen, known.seen_ns) = (seen, seen_ns);
-        Some(known)
-    }
-
     /// Processes a message that names a leader.
-    pub fn leads(&mut self, cluster: Text, leader: Leader) -> Option<Change> {
-        let Leader { node, epoch, seen, since_ns } = leader;
-        let quorum = self.of_mut(cluster)?;
+    pub fn leads(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
+        let Leader { node, epoch, seen, began } = leader;
+        let quorum = self.of_mut(cluster);
         let before = quorum.leader().map(|before| before.node).filter(|before| *before != node);
         if quorum.leads(leader) != LeaderNews::Change {
             return None;
         }
         quorum.elects(node);
-        if let Some(known) = self.node_mut(cluster, node, seen, since_ns) {
-            known.is_candidate = false;
-            known.reach_epoch(epoch);
-        }
+        let known = self.node_mut(cluster, node, seen, began);
+        known.is_candidate = false;
+        known.reach_epoch(epoch);
         Some(Change::Leads { node, epoch, before })
     }
 
     /// Records that a leader has resigned, or is no longer the leader.
-    pub fn gives_up(&mut self, cluster: Text, (node, epoch): (i32, i32), says_so: bool, seen: PduId, seen_ns: i64) {
-        let Some(known) = self.record_message(cluster, node, seen, seen_ns) else { return };
+    pub fn gives_up(
+        &mut self,
+        cluster: Name,
+        (node, epoch): (i32, i32),
+        says_so: bool,
+        seen: PduId,
+        seen_at: Timestamp,
+    ) {
+        let known = self.record_message(cluster, node, seen, seen_at);
         known.reach_epoch(epoch);
         *if says_so { &mut known.ended } else { &mut known.gave_up } = epoch;
-        let Some(quorum) = self.of_mut(cluster) else { return };
+        let quorum = self.of_mut(cluster);
         if quorum.leader().is_none_or(|leader| (leader.node, leader.epoch) == (node, epoch)) {
-            quorum.record_no_leader(epoch, seen, seen_ns);
+            quorum.record_no_leader(epoch, seen, seen_at);
         }
     }
 
     /// Records a request for a vote.
-    pub fn asks(&mut self, cluster: Text, vote: Vote, seen: PduId, seen_ns: i64) -> Option<Change> {
-        let known = self.record_message(cluster, vote.candidate, seen, seen_ns)?;
+    pub fn asks(&mut self, cluster: Name, vote: Vote, seen: PduId, seen_at: Timestamp) -> Option<Change> {
+        let known = self.record_message(cluster, vote.candidate, seen, seen_at);
         known.end = Some(vote.end);
         known.is_candidate = true;
         known.reach_epoch(vote.epoch);
         if !vote.pre_vote {
             known.candidacy = Some((vote.epoch, seen));
         }
-        if let Some(quorum) = self.of_mut(cluster) {
-            quorum.record_no_leader(vote.epoch, seen, seen_ns);
-            [Some(vote.candidate), vote.voter].into_iter().flatten().for_each(|node| quorum.elects(node));
-        }
+        let quorum = self.of_mut(cluster);
+        quorum.record_no_leader(vote.epoch, seen, seen_at);
+        [Some(vote.candidate), vote.voter].into_iter().flatten().for_each(|node| quorum.elects(node));
         Some(Change::Canvasses(vote.into()))
     }
 
     /// Records a granted vote.
-    pub fn grants(&mut self, cluster: Text, vote: Vote) {
+    pub fn grants(&mut self, cluster: Name, vote: Vote) {
         let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
         known.refused_votes = None;
         let before = known.votes(vote.epoch, vote.pre_vote);
@@ -700,7 +623,7 @@ impl Quorums {
     }
 
     /// Records a refused vote. The voter may follow another leader.
-    pub fn refuses(&mut self, cluster: Text, vote: Vote, request: PduId, time_ns: i64, follows: bool) {
+    pub fn refuses(&mut self, cluster: Name, vote: Vote, request: PduId, time: Timestamp, follows: bool) {
         let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
         if let Some(voter) = vote.voter {
             known.refused.retain(|(of, ..)| *of != voter);
@@ -710,13 +633,9 @@ impl Quorums {
             }
         }
         if follows {
-            let refused_votes = known.refused_votes.get_or_insert(RefusedVotes {
-                since: request,
-                since_ns: time_ns,
-                count: 0,
-                said: false,
-            });
-            refused_votes.said |= refused_votes.is_long(time_ns);
+            let refused_votes =
+                known.refused_votes.get_or_insert(RefusedVotes { since: request, began: time, count: 0 });
+
             refused_votes.count = refused_votes.count.saturating_add(1);
         }
     }
@@ -724,78 +643,55 @@ impl Quorums {
     /// Records a Fetch request. Only the first one of a node is a change.
     pub fn fetches(
         &mut self,
-        cluster: Text,
+        cluster: Name,
         (node, offset, epoch): (i32, i64, i32),
         seen: PduId,
-        seen_ns: i64,
+        seen_at: Timestamp,
     ) -> Option<Change> {
-        let quorum = self.of_mut(cluster);
-        let end_then = quorum.as_ref().and_then(|quorum| quorum.end);
-        let has_leader = quorum.as_ref().is_none_or(|quorum| quorum.leaderless.is_none());
-        if let Some(quorum) = quorum {
-            quorum.silence_said &= !quorum.voters.contains(&node);
-        }
-        let known = self.record_message(cluster, node, seen, seen_ns)?;
+        let end_then = self.of_mut(cluster).end;
+        let known = self.record_message(cluster, node, seen, seen_at);
         let is_first = known.end.is_none();
         (known.is_candidate, known.end) = (false, Some(offset));
         known.reach_epoch(epoch);
-        known.removal_said |= known.still_runs(seen_ns);
-        known.stall_said |= known.stalled_ns(seen_ns).is_some_and(|stalled| stalled >= LONG_NS && has_leader);
+
         let is_behind = end_then.is_some_and(|end| end > offset);
         let new = NodeProgress {
             offset,
             since: seen,
             last: seen,
-            last_ns: seen_ns,
-            answered_ns: None,
-            behind: is_behind.then_some((seen, seen_ns)),
+            last_at: seen_at,
+            answered_at: None,
+            behind: is_behind.then_some((seen, seen_at)),
             answers: 0,
             end_then,
         };
         let reading = known.reading.get_or_insert(new);
         if reading.offset != offset {
-            (*reading, known.stall_said) = (new, false);
+            *reading = new;
         }
         if is_behind && reading.behind.is_none() {
-            (reading.behind, reading.answers) = (Some((seen, seen_ns)), 0);
+            (reading.behind, reading.answers) = (Some((seen, seen_at)), 0);
         }
-        (reading.last, reading.last_ns) = (seen, seen_ns);
-        (reading.answered_ns, reading.end_then) = (None, end_then);
+        (reading.last, reading.last_at) = (seen, seen_at);
+        (reading.answered_at, reading.end_then) = (None, end_then);
         is_first.then_some(Change::Fetches { node, offset })
     }
 
     /// Updates the connections of a node.
-    pub fn takes_turn(&mut self, cluster: Text, node: i32, turn: LogFetch) {
+    pub fn takes_turn(&mut self, cluster: Name, node: i32, turn: LogFetch) {
         if let Some(known) = self.nodes.get_mut(&(cluster, node)) {
             known.turns.take(turn);
         }
     }
 
     /// Records a successful response to a node.
-    pub fn fetched(&mut self, cluster: Text, node: i32, time_ns: i64) {
+    pub fn fetched(&mut self, cluster: Name, node: i32, time: Timestamp) {
         let Some(known) = self.nodes.get_mut(&(cluster, node)) else { return };
         known.refused_votes = None;
         if let Some(reading) = &mut known.reading {
-            reading.answered_ns = Some(time_ns);
+            reading.answered_at = Some(time);
             reading.answers = reading.answers.saturating_add(1);
         }
-    }
-
-    /// Adds a request that waits for its response.
-    pub fn ask(&mut self, request: PduId, asked: PendingChange) {
-        if self.asked.len() < MAX_ASKED {
-            self.asked.insert(request, asked);
-        }
-    }
-
-    /// The request that waits for this response.
-    pub fn asked(&self, request: PduId) -> Option<PendingChange> {
-        self.asked.get(&request).copied()
-    }
-
-    /// Removes a request after its response.
-    pub fn answered(&mut self, request: PduId) -> Option<PendingChange> {
-        self.asked.remove(&request)
     }
 }
 
@@ -810,19 +706,20 @@ impl NodeProgress {
 mod tests {
     use super::*;
 
-    const CLUSTER: Text = Text(7);
+    const CLUSTER: Name = Name::cluster(7);
 
     fn leader(epoch: i32, node: i32) -> Leader {
-        Leader { epoch, node, seen: PduId(epoch as u32), since_ns: 0 }
+        Leader { epoch, node, seen: PduId(epoch as u32), began: Timestamp(0) }
     }
 
-    fn fetches(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time_ns: i64) {
-        quorums.fetches(CLUSTER, (node, offset, 7), PduId(pdu), time_ns);
-        quorums.fetched(CLUSTER, node, time_ns);
+    fn fetches(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time: i64) {
+        let time = Timestamp(time);
+        quorums.fetches(CLUSTER, (node, offset, 7), PduId(pdu), time);
+        quorums.fetched(CLUSTER, node, time);
     }
 
     fn reaches(quorums: &mut Quorums, offset: i64) {
-        quorums.of_mut(CLUSTER).expect("there is room").reaches(offset);
+        quorums.of_mut(CLUSTER).reaches(offset);
     }
 
     #[test]
@@ -867,13 +764,13 @@ mod tests {
         reaches(&mut quorums, 100);
         fetches(&mut quorums, 2, 100, 2, 0);
         fetches(&mut quorums, 2, 100, 4, 5);
-        let stalled = |quorums: &Quorums, now| quorums.node(CLUSTER, 2).and_then(|node| node.stalled_ns(now));
+        let stalled = |quorums: &Quorums, now| quorums.node(CLUSTER, 2).and_then(|node| node.stalled(Timestamp(now)));
         assert_eq!(stalled(&quorums, 50), None, "the log has not grown");
         reaches(&mut quorums, 120);
         fetches(&mut quorums, 2, 100, 6, 60);
         assert_eq!(stalled(&quorums, 60), None, "one answer may have been on its way");
         fetches(&mut quorums, 2, 100, 8, 69);
-        assert_eq!(stalled(&quorums, 69), Some(9), "only the time since the log grew counts");
+        assert_eq!(stalled(&quorums, 69), Some(Span(9)), "only the time since the log grew counts");
         let lag = |quorums: &Quorums, node| quorums.node(CLUSTER, node).and_then(Node::lag);
         assert_eq!([2, 3].map(|node| lag(&quorums, node)), [Some(20), None]);
         fetches(&mut quorums, 2, 110, 9, 70);
@@ -885,19 +782,19 @@ mod tests {
     fn a_node_without_responses_is_not_stalled() {
         let mut quorums = Quorums::default();
         reaches(&mut quorums, 100);
-        (0..9).for_each(|time| _ = quorums.fetches(CLUSTER, (2, 5, 7), PduId(0), time));
-        assert_eq!(quorums.node(CLUSTER, 2).and_then(|node| node.stalled_ns(9)), None);
+        (0..9).for_each(|time| _ = quorums.fetches(CLUSTER, (2, 5, 7), PduId(0), Timestamp(time)));
+        assert_eq!(quorums.node(CLUSTER, 2).and_then(|node| node.stalled(Timestamp(9))), None);
     }
 
     #[test]
     fn an_old_leader_does_not_lead_a_later_epoch() {
         let mut quorum = Quorum::default();
         quorum.leads(leader(3, 1));
-        quorum.record_no_leader(2, PduId(1), 1);
+        quorum.record_no_leader(2, PduId(1), Timestamp(1));
         assert_eq!(quorum.leaderless(), None, "epoch 2 is over");
-        quorum.record_no_leader(3, PduId(2), 2);
-        quorum.record_no_leader(6, PduId(3), 3);
-        let since = Leaderless { since: PduId(2), since_ns: 2, first_epoch: 3, last_epoch: 6, said: false };
+        quorum.record_no_leader(3, PduId(2), Timestamp(2));
+        quorum.record_no_leader(6, PduId(3), Timestamp(3));
+        let since = Leaderless { since: PduId(2), began: Timestamp(2), first_epoch: 3, last_epoch: 6 };
         assert_eq!(quorum.leaderless(), Some(since));
         quorum.leads(leader(5, 2));
         assert_eq!(quorum.leaderless(), Some(since), "epoch 6 has begun since");
@@ -910,7 +807,7 @@ mod tests {
         let mut quorums = Quorums::default();
         let vote = |epoch, pre_vote| Vote { candidate: 1, epoch, voter: Some(2), end: 9, pre_vote };
         for (epoch, pre_vote) in [(3, true), (4, false), (4, false)] {
-            quorums.asks(CLUSTER, vote(epoch, pre_vote), PduId(0), 0);
+            quorums.asks(CLUSTER, vote(epoch, pre_vote), PduId(0), Timestamp(0));
             quorums.grants(CLUSTER, vote(epoch, pre_vote));
         }
         let node = quorums.node(CLUSTER, 1).expect("it has asked");
@@ -926,12 +823,12 @@ mod tests {
         quorums.leads(CLUSTER, leader(3, 1));
         (1..=3).chain([7]).for_each(|node| fetches(&mut quorums, node, 0, 0, 0));
         assert_eq!(roles(&quorums), [Leader, Replica, Replica, Replica], "the voters are not known yet");
-        quorums.of_mut(CLUSTER).expect("there is room").set_voters(1..=3, PduId(5));
+        quorums.of_mut(CLUSTER).set_voters(1..=3, PduId(5));
         assert_eq!(roles(&quorums), [Leader, Follower, Follower, Observer]);
         // Nobody says that the leader has resigned, but the next epoch has none.
-        quorums.of_mut(CLUSTER).expect("there is room").record_no_leader(4, PduId(6), 6);
+        quorums.of_mut(CLUSTER).record_no_leader(4, PduId(6), Timestamp(6));
         assert_eq!(roles(&quorums), [Voter, Voter, Voter, Observer]);
-        quorums.gives_up(CLUSTER, (1, 3), true, PduId(7), 7);
+        quorums.gives_up(CLUSTER, (1, 3), true, PduId(7), Timestamp(7));
         assert_eq!(roles(&quorums), [Resigned, Voter, Voter, Observer]);
         quorums.leads(CLUSTER, leader(5, 2));
         assert_eq!(roles(&quorums), [Follower, Leader, Follower, Observer]);
@@ -939,13 +836,13 @@ mod tests {
 
     #[test]
     fn the_first_named_cluster_gets_earlier_facts() {
-        let (mut quorums, unnamed) = (Quorums::default(), Text(3));
-        quorums.of_mut(unnamed).expect("there is room").leads(leader(3, 1));
-        quorums.record_message(unnamed, 1, PduId(0), 0);
+        let (mut quorums, unnamed) = (Quorums::default(), Name::cluster(3));
+        quorums.of_mut(unnamed).leads(leader(3, 1));
+        quorums.record_message(unnamed, 1, PduId(0), Timestamp(0));
         quorums.name(unnamed, CLUSTER);
         assert_eq!(quorums.of(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
         assert_eq!((quorums.node(CLUSTER, 1).is_some(), quorums.only()), (true, Some(CLUSTER)));
-        quorums.name(unnamed, Text(4));
+        quorums.name(unnamed, Name::cluster(4));
         assert_eq!(quorums.only(), Some(CLUSTER), "it has a name");
     }
 
@@ -967,14 +864,8 @@ mod tests {
     fn nodes_and_clusters_have_a_limit() {
         let mut quorums = Quorums::default();
         (0..MAX_NODES as i32 + 2).for_each(|node| fetches(&mut quorums, node, 1, 0, 0));
-        assert_eq!(quorums.nodes(CLUSTER).count(), MAX_NODES);
-        fetches(&mut quorums, 0, 2, 1, 1);
-        assert_eq!(quorums.node(CLUSTER, 0).and_then(|node| node.end), Some(2), "who is known stays known");
-        (0..MAX_QUORUMS as u32 + 2).for_each(|cluster| {
-            let _ = quorums.of_mut(Text(cluster));
-        });
-        assert_eq!(quorums.clusters().count(), MAX_QUORUMS);
-        (0..MAX_ASKED as u32 + 2).for_each(|request| quorums.ask(PduId(request), PendingChange::Registration(1)));
-        assert_eq!(quorums.asked.len(), MAX_ASKED);
+        assert_eq!([1, 2].map(|node| quorums.node(CLUSTER, node).is_some()), [false, true]);
+        (0..MAX_QUORUMS + 2).for_each(|cluster| _ = quorums.of_mut(Name::cluster(cluster)));
+        assert_eq!((quorums.clusters().count(), quorums.forgotten()), (MAX_QUORUMS, 4));
     }
 }

@@ -603,8 +603,8 @@ impl RecordSummary<'_, '_> {
     /// The name of a topic, or its id if the capture does not contain the name.
     fn topic(&mut self, ord: u16) {
         let Some(id) = self.view.uuid(ord) else { return };
-        match self.state.topics.name(id) {
-            Some((name, _)) => write_short(&self.state.bytes(name), self.out),
+        match self.state.names.topic(id) {
+            Some((name, _)) => write_short(&self.state.names.bytes(name), self.out),
             None => write_id(id, self.out),
         }
     }

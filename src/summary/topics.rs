@@ -18,15 +18,15 @@ const BEFORE_FIRST_ID: usize = 64;
 /// Replaces the id of the first topic by the name of the topic in the summary of a message, which begins at `start`. The capture must
 /// contain the name. Newer versions of Fetch and Produce send only ids.
 pub fn write_name(events: &[Event], pdu: &[u8], state: &State, start: usize, out: &mut String) {
-    if state.topics.is_empty() {
+    if !state.names.has_topics() {
         return;
     }
     let Some(id) = first_id(events, pdu) else { return };
-    let Some((name, _)) = state.topics.name(id) else { return };
+    let Some((name, _)) = state.names.topic(id) else { return };
     let id = kafka_uuid(id);
     let Some(at) = out[start..].find(&*id) else { return };
     let mut shown = String::new();
-    words::write_short(&state.bytes(name), &mut shown);
+    words::write_short(&state.names.bytes(name), &mut shown);
     let at = start + at;
     out.replace_range(at..at + id.len(), &shown);
 }

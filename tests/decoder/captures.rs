@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use kraft::bytes::rule::Severity;
+use kraft::bytes::expert::Severity;
 use kraft::bytes::tape::{Event, Tape};
 use kraft::schema::Direction;
 

@@ -26,8 +26,9 @@ fn decoding_into_a_used_tape_allocates_nothing() {
 }
 
 #[test]
-fn a_conversation_allocates_only_as_it_grows() {
+fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits() {
     let mut exchange = Exchange::new(10, &load::request(), &load::response());
+    (exchange.shares_directories, exchange.refused_of_ten) = (false, 0);
     let mut converse = |numbers: std::ops::Range<i32>| {
         numbers.for_each(|number| {
             exchange.ask(number);
@@ -36,7 +37,7 @@ fn a_conversation_allocates_only_as_it_grows() {
     };
     converse(0..PAIRS);
     let info = allocation_counter::measure(|| converse(PAIRS..2 * PAIRS));
-    assert!(info.count_total <= GROWTH, "{} allocations of {PAIRS} pairs", info.count_total);
+    assert!(info.count_total <= PAIRS as u64 + GROWTH, "{} allocations of {PAIRS} pairs", info.count_total);
 }
 
 /// What is remembered of a capture: every PDU, its partner, and the findings about it. In this load, most PDUs have some.
@@ -48,6 +49,7 @@ fn a_pdu_needs_no_more_than_a_hundred_bytes() {
     let mut exchange = None;
     let info = allocation_counter::measure(|| {
         let exchange = exchange.insert(Exchange::new(10, &request, &response));
+        exchange.shares_directories = false;
         (0..PAIRS).for_each(|number| {
             exchange.ask(number);
             exchange.answer(number);
@@ -55,6 +57,19 @@ fn a_pdu_needs_no_more_than_a_hundred_bytes() {
     });
     let per_pdu = info.bytes_current / (2 * i64::from(PAIRS));
     assert!((1..=100).contains(&per_pdu), "{per_pdu} bytes");
+}
+
+#[test]
+fn troubles_that_open_and_end_all_the_time_have_a_limit() {
+    let mut exchange = Exchange::new(10, &load::request(), &load::response());
+    let counts = [0..PAIRS, PAIRS..2 * PAIRS].map(|numbers| {
+        numbers.for_each(|number| {
+            exchange.ask(number);
+            exchange.answer(number);
+        });
+        exchange.analysis.journal.troubles().len()
+    });
+    assert!(counts[0] > 10_000 && counts[1] == counts[0], "{counts:?}");
 }
 
 #[test]

@@ -5,8 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu};
 use kraft::bytes::tape::{Event, MOST_EVENTS, Tape};
 use kraft::net::recognize::Side;
 use kraft::schema::{self, Direction, Message};
@@ -202,15 +201,15 @@ fn name(i: u16) -> [u8; 4] {
 /// Dissects a message on its own, twice: a request, or an answer to a request of this key and version. Gives the number of its
 /// events.
 fn dissected(answers: Option<[u8; 2]>, bytes: &[u8]) -> usize {
-    let (mut memory, mut tape) = (Memory::new(), Tape::new());
-    let pdu = pdu(bytes, memory.conversations.connect(), if answers.is_some() { Side::B } else { Side::A }, 1);
+    let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
+    let pdu = pdu(bytes, analysis.state.connect(None), if answers.is_some() { Side::B } else { Side::A }, 1);
     if let (Some([key, version]), Some(id)) = (answers, bytes.get(4..8)) {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
         let request = Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu };
-        dissect(&request, Pass::First, &mut memory, &mut tape);
+        analysis.dissect(&request, Pass::First, &mut tape);
     }
-    let summary = dissect(&pdu, Pass::First, &mut memory, &mut tape);
+    let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
     sound::sound(&pdu, &tape);
-    dissect(&pdu, Pass::Again(summary.id), &mut memory, &mut tape);
+    analysis.dissect(&pdu, Pass::Again(summary.id), &mut tape);
     tape.events().len()
 }

@@ -3,10 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu};
+use kraft::bytes::expert::Severity;
 use kraft::bytes::fault::Fault;
-use kraft::bytes::rule::Severity;
 use kraft::bytes::tape::{Event, FieldId, Tape};
 use kraft::decode::compression::{Bound, Codec, Limit, Outcome, ZSTD_WINDOW, decompress};
 use kraft::decode::message::MAX_EVENTS;
@@ -135,13 +134,13 @@ fn fetched(holder: u8, records: &[u8]) -> Tape {
 
 /// A message, read on its own.
 fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
-    let (mut memory, mut tape) = (Memory::new(), Tape::new());
-    let pdu = pdu(bytes, memory.conversations.connect(), if answers.is_some() { Side::B } else { Side::A }, 1);
+    let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
+    let pdu = pdu(bytes, analysis.state.connect(None), if answers.is_some() { Side::B } else { Side::A }, 1);
     if let Some([key, version]) = answers {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version][..], &bytes[4..8], &[0xff, 0xff]].concat();
-        dissect(&Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu }, Pass::First, &mut memory, &mut tape);
+        analysis.dissect(&Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu }, Pass::First, &mut tape);
     }
-    dissect(&pdu, Pass::First, &mut memory, &mut tape);
+    analysis.dissect(&pdu, Pass::First, &mut tape);
     sound::sound(&pdu, &tape);
     tape
 }
@@ -336,16 +335,16 @@ fn damaged_batches_do_not_affect_the_next_message() {
         for number in (0..talk.len()).filter(|number| !each_batch(&talk[*number].tape).is_empty()).take(60) {
             let next = next_pair(talk, number);
             for _ in 0..COPIES {
-                let mut memory = remembering_nothing_of(talk.iter().map(|said| &said.read));
+                let mut analysis = remembering_nothing_of(talk.iter().map(|said| &said.read));
                 let mut tape = Tape::new();
                 if let Some(asked) = request_of(talk, &talk[number]) {
-                    look(&asked.read, Pass::First, &mut memory, &mut tape);
+                    look(&asked.read, Pass::First, &mut analysis, &mut tape);
                 }
                 let mut changed = talk[number].read.clone();
                 (changed.bytes, changed.length) = damaged(&changed.bytes, &talk[number].tape, &mut random);
-                look(&changed, Pass::First, &mut memory, &mut tape);
+                look(&changed, Pass::First, &mut analysis, &mut tape);
                 for next in &next {
-                    look(&next.read, Pass::First, &mut memory, &mut tape);
+                    look(&next.read, Pass::First, &mut analysis, &mut tape);
                     assert_eq!(tape.events(), next.tape.events(), "{}, frame {}", capture.display(), next.read.frame);
                 }
                 copies += 1;

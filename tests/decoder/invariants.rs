@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::iter;
 
-use kraft::analysis::{Pass, Pdu, Summary, dissect};
+use kraft::analysis::{Pass, Pdu, Summary};
 use kraft::bytes::fault::StopReason;
 use kraft::bytes::tape::{Event, Tape, Value};
 use kraft::decode::message::MAX_EVENTS;
@@ -46,7 +46,7 @@ fn every_pdu_of_every_capture_gives_a_sound_tape() {
 #[test]
 fn decoding_a_message_again_gives_the_same_tape() {
     for capture in captures() {
-        let Conversation { talk, mut memory } = conversation(&capture);
+        let Conversation { talk, mut analysis } = conversation(&capture);
         let mut anew = remembering_nothing_of(talk.iter().map(|said| &said.read));
         let mut tape = Tape::new();
         for Dissected { read, tape: later, .. } in &talk {
@@ -54,7 +54,7 @@ fn decoding_a_message_again_gives_the_same_tape() {
             assert_eq!(tape.events(), later.events(), "{} frame {}, first look", name(&capture), read.frame);
         }
         for Dissected { read, tape: before, summary } in talk.iter().rev() {
-            look(read, Pass::Again(summary.id), &mut memory, &mut tape);
+            look(read, Pass::Again(summary.id), &mut analysis, &mut tape);
             assert_eq!(tape.events(), before.events(), "{} frame {}, backwards", name(&capture), read.frame);
         }
     }
@@ -66,7 +66,7 @@ fn decoding_a_message_again_gives_the_same_tape() {
 fn a_truncated_message_gives_the_beginning_of_its_tape() {
     let mut alike = HashMap::new();
     for capture in captures() {
-        let Conversation { talk, mut memory } = conversation(&capture);
+        let Conversation { talk, mut analysis } = conversation(&capture);
         for said in &talk {
             let is_request = said.summary.direction == Direction::Request;
             let count = alike.entry((said.summary.api, is_request, said.read.length)).or_insert(0);
@@ -79,7 +79,7 @@ fn a_truncated_message_gives_the_beginning_of_its_tape() {
                 let whole = as_sent(&said.read);
                 let pdu = Pdu { captured: &whole.captured[..cut], ..whole };
                 let mut tape = Tape::new();
-                dissect(&pdu, again, &mut memory, &mut tape);
+                analysis.dissect(&pdu, again, &mut tape);
                 sound(&pdu, &tape);
                 begins(tape.events(), said.tape.events(), cut as u32);
             }
@@ -180,16 +180,16 @@ fn lengthless(event: &Event) -> Event {
 
 /// Dissects a PDU as if nothing else had been captured but, for a response, the header of its request.
 fn alone(read: &reader::Pdu, original: &Summary) -> (Tape, Summary) {
-    let (mut memory, mut tape) = (remembering_nothing_of([read]), Tape::new());
+    let (mut analysis, mut tape) = (remembering_nothing_of([read]), Tape::new());
     if let (Direction::Response, Some((key, version)), Some(id)) =
         (original.direction, original.api, read.bytes.get(4..8))
     {
         let bytes = [&[0, 0, 0, 10][..], &key.to_be_bytes(), &version.to_be_bytes(), id, &[0, 0]].concat();
         let (source, destination, length) = (read.destination, read.source, bytes.len() as u32);
         let request = reader::Pdu { bytes, length, source, destination, ..read.clone() };
-        look(&request, Pass::First, &mut memory, &mut tape);
+        look(&request, Pass::First, &mut analysis, &mut tape);
     }
-    let summary = look(read, Pass::First, &mut memory, &mut tape);
+    let summary = look(read, Pass::First, &mut analysis, &mut tape);
     (tape, summary)
 }
 

@@ -10,7 +10,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use kraft::bytes::rule::Severity;
+use kraft::bytes::expert::Severity;
 use kraft::bytes::tape::Event;
 use kraft::schema::{APIS, Direction, METADATA_RECORDS, Versions};
 use serde_json::Value;

@@ -11,10 +11,9 @@ use kafka_protocol::messages::{
     JoinGroupRequest, RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Summary, dissect};
+use kraft::analysis::{Analysis, Pass, Summary};
+use kraft::bytes::pdu::ConnectionId;
 use kraft::bytes::tape::Tape;
-use kraft::net::pairing::ConnectionId;
 use kraft::net::recognize::Side;
 use kraft::report::dump;
 
@@ -25,7 +24,7 @@ const ENVELOPE: i16 = 58;
 const CREATE_TOPICS: i16 = 19;
 
 struct Talk {
-    memory: Memory,
+    analysis: Analysis,
     connection: ConnectionId,
     frame: u32,
 }
@@ -45,18 +44,18 @@ impl Dissected {
 
 impl Talk {
     fn new() -> Talk {
-        let mut memory = Memory::new();
-        Talk { connection: memory.conversations.connect(), memory, frame: 0 }
+        let mut analysis = Analysis::new();
+        Talk { connection: analysis.state.connect(None), analysis, frame: 0 }
     }
 
     fn say(&mut self, sender: Side, captured: &[u8]) -> Dissected {
         self.frame += 1;
         let pdu = pdu(captured, self.connection, sender, self.frame);
         let mut tape = Tape::new();
-        let first: Summary = dissect(&pdu, Pass::First, &mut self.memory, &mut tape);
+        let first: Summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
         let (mut info, mut dump) = (String::new(), String::new());
         // A later look says the same.
-        let again = dissect(&pdu, Pass::Again(first.id), &mut self.memory, &mut tape);
+        let again = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
         assert_eq!(again.inner, first.inner);
         again.write_info(captured, &tape, &mut info);
         dump::tree(&pdu, &tape, &again, &mut dump);

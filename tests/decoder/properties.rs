@@ -12,12 +12,11 @@ use kafka_protocol::messages::{
     RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu};
+use kraft::bytes::pdu::ConnectionId;
 use kraft::bytes::reader::Reader;
 use kraft::bytes::tape::{Event, FieldId, Tape};
 use kraft::decode::message::{Stopped, decode};
-use kraft::net::pairing::ConnectionId;
 use kraft::net::recognize::Side;
 use kraft::schema::{self, Api, Direction, Message, header};
 use proptest::collection::{btree_map, vec};
@@ -203,15 +202,15 @@ fn filled_registration() -> BrokerRegistrationRequest {
 
 /// One connection, on which the client has made itself known.
 struct Talk {
-    memory: Memory,
+    analysis: Analysis,
     connection: ConnectionId,
     frame: u32,
 }
 
 impl Talk {
     fn new() -> Talk {
-        let mut memory = Memory::new();
-        let mut talk = Talk { connection: memory.conversations.connect(), memory, frame: 0 };
+        let mut analysis = Analysis::new();
+        let mut talk = Talk { connection: analysis.state.connect(None), analysis, frame: 0 };
         let hello = RequestHeader::default().with_request_api_key(KEY).with_client_id(Some("client".into()));
         talk.said(Side::A, &frame(&hello, REQUEST_HEADER, &BrokerRegistrationRequest::default(), 0));
         talk
@@ -222,7 +221,7 @@ impl Talk {
         self.frame += 1;
         let pdu = Pdu { server: None, ..pdu(captured, self.connection, sender, self.frame) };
         let mut tape = Tape::new();
-        dissect(&pdu, Pass::First, &mut self.memory, &mut tape);
+        self.analysis.dissect(&pdu, Pass::First, &mut tape);
         assert_eq!(tiled(tape.events()), pdu.length);
         assert_eq!(tape.stop(), None);
         assert!(!tape.events().iter().any(|event| matches!(event, Event::Note { .. })), "{:?}", tape.events());

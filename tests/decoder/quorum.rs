@@ -11,14 +11,13 @@ type Node = (i32, Role, Option<i64>, Option<i64>);
 /// What is known of the only cluster of a capture: leaders by epoch, voters, nodes.
 fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
     let path = captures().into_iter().find(|path| name(path) == capture).expect("the capture is there");
-    let Conversation { memory, .. } = conversation(&path);
-    let quorums = &memory.state.quorums;
+    let Conversation { analysis, .. } = conversation(&path);
+    let quorums = &analysis.state.quorums;
     let cluster = quorums.only().expect("there is one cluster");
-    assert_eq!(memory.state.bytes(cluster).len(), 22, "{capture} names its cluster");
+    assert_eq!(analysis.state.names.bytes(cluster).len(), 22, "{capture} names its cluster");
     let quorum = quorums.of(cluster).expect("it is known");
     let node = |(id, node): (i32, &kraft::state::quorum::Node)| (id, quorums.role(cluster, id), node.end, node.lag());
-    let mut nodes: Vec<Node> = quorums.nodes(cluster).map(node).collect();
-    nodes.sort_by_key(|node| node.0);
+    let nodes = (0..4000).filter_map(|id| Some((id, quorums.node(cluster, id)?))).map(node).collect();
     let leaders = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     (leaders, quorum.voters().0.to_vec(), nodes)
 }

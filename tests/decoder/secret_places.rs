@@ -9,11 +9,10 @@ use crate::support::batches;
 use crate::support::encoder::{encoded, varint};
 use crate::support::told::told;
 use data_encoding::HEXLOWER;
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu};
+use kraft::bytes::pdu::ConnectionId;
 use kraft::bytes::tape::{Event, Tape, Value, View, hides, node};
 use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, Wanted};
-use kraft::net::pairing::ConnectionId;
 use kraft::net::recognize::Side;
 use kraft::report::dump;
 use kraft::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
@@ -293,24 +292,24 @@ fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> W
 
 /// All texts about a message: the object tree, the Info column, the labels and values in the tree, and the findings.
 fn texts(case: &Case, captured: usize, records: fn() -> Wanted) -> String {
-    let (mut memory, mut tape, mut out) = (Memory::new(), Tape::new(), String::new());
-    assert_eq!(memory.conversations.connect(), CONNECTION);
-    memory.conversations.expect_client(CONNECTION, Side::A);
+    let (mut analysis, mut tape, mut out) = (Analysis::new(), Tape::new(), String::new());
+    assert_eq!(analysis.state.connect(None), CONNECTION);
+    analysis.state.connection_mut(CONNECTION).expected = Some(Side::A);
     if let Some(asked) = &case.asked {
-        dissect(&pdu(asked, asked.len(), Side::A, 1, records), Pass::First, &mut memory, &mut tape);
+        analysis.dissect(&pdu(asked, asked.len(), Side::A, 1, records), Pass::First, &mut tape);
     }
     let pdu = pdu(&case.bytes[..captured], case.bytes.len(), case.sender, 2, records);
-    let found = dissect(&pdu, Pass::First, &mut memory, &mut tape);
+    let found = analysis.dissect(&pdu, Pass::First, &mut tape);
     dump::tree(&pdu, &tape, &found, &mut out);
-    found.write_line(pdu.captured, &tape, &memory, &mut out);
-    items(&tape, pdu.captured, &memory, &mut out);
-    let findings = found.id.map(|id| told(&memory, id)).unwrap_or_default();
+    found.write_line(pdu.captured, &tape, &analysis, &mut out);
+    items(&tape, pdu.captured, &analysis, &mut out);
+    let findings = found.id.map(|id| told(&analysis, id)).unwrap_or_default();
     findings.iter().for_each(|finding| out.push_str(&finding.text));
     out
 }
 
 /// The labels of all structs, and the bytes of all values that are not hidden.
-fn items(tape: &Tape, pdu: &[u8], memory: &Memory, out: &mut String) {
+fn items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
     let mut bytes = vec![pdu];
     let hex = |bytes: &[u8], at: u32, len: u32| HEXLOWER.encode(&bytes[at as usize..(at + len) as usize]);
     for (i, event) in tape.events().iter().enumerate() {
@@ -318,7 +317,7 @@ fn items(tape: &Tape, pdu: &[u8], memory: &Memory, out: &mut String) {
             Event::Open { field, at, len, .. } => {
                 let here = *bytes.last().expect("the PDU is open");
                 let view = View::new(node(&tape.events()[i..]), here, field.message);
-                if !summary::records::write_item(field, &view, &memory.state, out) {
+                if !summary::records::write_item(field, &view, &analysis.state, out) {
                     summary::write_label(field, &view, None, out);
                 }
                 out.push('\n');

@@ -5,10 +5,9 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest, RequestHeader, TopicName};
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu};
+use kraft::bytes::pdu::ConnectionId;
 use kraft::bytes::tape::Tape;
-use kraft::net::pairing::ConnectionId;
 use kraft::net::recognize::Side;
 use kraft::report::dump;
 
@@ -63,12 +62,13 @@ pub fn of_an_unknown_version() -> Vec<u8> {
 
 /// A PDU that the client sends.
 fn pdu(bytes: &[u8]) -> Pdu<'_> {
-    alone::pdu(bytes, ConnectionId(1), Side::A, 1)
+    alone::pdu(bytes, ConnectionId(0), Side::A, 1)
 }
 
 fn dumped(pdu: &Pdu) -> String {
-    let (mut memory, mut tape, mut out) = (Memory::new(), Tape::new(), String::new());
-    let summary = dissect(pdu, Pass::First, &mut memory, &mut tape);
+    let (mut analysis, mut tape, mut out) = (Analysis::new(), Tape::new(), String::new());
+    analysis.state.connect(None);
+    let summary = analysis.dissect(pdu, Pass::First, &mut tape);
     dump::tree(pdu, &tape, &summary, &mut out);
     out
 }

@@ -7,8 +7,8 @@ use std::iter;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use kraft::bytes::expert::Severity;
 use kraft::bytes::fault::Fault;
-use kraft::bytes::rule::Severity;
 use kraft::bytes::tape::Event;
 use kraft::schema::Direction;
 use serde_json::Value;

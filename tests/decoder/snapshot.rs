@@ -9,8 +9,7 @@ use data_encoding::BASE64URL_NOPAD;
 use kafka_protocol::messages::fetch_snapshot_response::{PartitionSnapshot, SnapshotId, TopicSnapshot};
 use kafka_protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
 use kafka_protocol::protocol::StrBytes;
-use kraft::analysis::Pass;
-use kraft::analysis::memory::Memory;
+use kraft::analysis::{Analysis, Pass};
 use kraft::bytes::fault::{Fault, Part};
 use kraft::bytes::pdu::{ConnectionId, PduId};
 use kraft::bytes::tape::{self, Event, Tape};
@@ -218,19 +217,19 @@ fn reassembled_snapshots_have_their_own_buffer() {
 /// said so.
 type Known = (BTreeMap<String, (i16, PduId)>, BTreeMap<i32, (i64, PduId)>);
 
-fn known(memory: &Memory, connection: ConnectionId) -> Known {
-    let register = &memory.state;
-    let cluster = register.cluster_of(connection).unwrap_or_else(|| register.text(b""));
+fn known(analysis: &Analysis, connection: ConnectionId) -> Known {
+    let register = &analysis.state;
+    let cluster = register.cluster_of_log(connection);
     let Some(log) = register.log(cluster) else { return Known::default() };
-    let name = |text| String::from_utf8(register.bytes(text).to_vec()).expect("a feature is text");
-    let levels = log.levels.iter().map(|(feature, known)| (name(*feature), *known));
+    let name = |text| String::from_utf8(register.names.bytes(text).to_vec()).expect("a feature is text");
+    let levels = log.levels.iter().map(|(feature, known)| (name(feature), *known));
     let brokers = log.brokers.iter().filter(|(_, logged)| !logged.unregistered);
-    let brokers = brokers.map(|(broker, logged)| (*broker, (logged.epoch, logged.seen)));
+    let brokers = brokers.map(|(broker, logged)| (broker, (logged.epoch, logged.seen)));
     (levels.collect(), brokers.collect())
 }
 
 fn known_to(talk: &Talk) -> Known {
-    known(&talk.memory, ConnectionId(0))
+    known(&talk.analysis, ConnectionId(0))
 }
 
 fn one_batch(offset: i64, value: Vec<u8>) -> Vec<u8> {
@@ -315,9 +314,9 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
         let last = all.iter().rfind(|said| is_snapshot(said.summary.body)).expect("a snapshot");
         let stream = last.read.stream;
         let until = all.iter().filter(|said| said.read.stream == stream && said.read.frame <= last.read.frame);
-        let mut memory = remembering_nothing_of(all.iter().map(|said| &said.read));
+        let mut analysis = remembering_nothing_of(all.iter().map(|said| &said.read));
         for said in until {
-            look(&said.read, Pass::First, &mut memory, &mut Tape::new());
+            look(&said.read, Pass::First, &mut analysis, &mut Tape::new());
         }
         let (mut told, mut told_topics) = ((BTreeMap::new(), BTreeMap::new()), 0);
         for record in records_of(name) {
@@ -328,14 +327,14 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
                 "REGISTER_BROKER_RECORD" => drop(told.1.insert(number("brokerId"), number("brokerEpoch"))),
                 "TOPIC_RECORD" => {
                     let id = BASE64URL_NOPAD.decode(text("topicId").as_bytes()).expect("an id");
-                    let known = memory.state.topics.name(id.try_into().expect("16 bytes")).expect("a known topic");
-                    assert_eq!(&*memory.state.bytes(known.0), text("name").as_bytes());
+                    let known = analysis.state.names.topic(id.try_into().expect("16 bytes")).expect("a known topic");
+                    assert_eq!(&*analysis.state.names.bytes(known.0), text("name").as_bytes());
                     told_topics += 1;
                 }
                 _ => {}
             }
         }
-        let (levels, logged) = known(&memory, ConnectionId(stream));
+        let (levels, logged) = known(&analysis, ConnectionId(stream));
         let levels = levels.into_iter().map(|(feature, (level, _))| (feature, Some(i64::from(level)))).collect();
         let logged = logged.into_iter().map(|(broker, (epoch, _))| (Some(i64::from(broker)), Some(epoch))).collect();
         assert_eq!((levels, logged), told, "{name}");

@@ -1,10 +1,9 @@
 //! Golden test: the two sample messages on the specification page of API key 62 must result in exactly the object tree on that
 //! page, including all offsets.
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, dissect};
+use kraft::analysis::{Analysis, Pass};
+use kraft::bytes::pdu::ConnectionId;
 use kraft::bytes::tape::Tape;
-use kraft::net::pairing::ConnectionId;
 use kraft::net::recognize::Side;
 use kraft::report::dump;
 
@@ -22,10 +21,10 @@ fn bytes(hex: &str) -> Vec<u8> {
     data_encoding::HEXLOWER.decode(hex.replace(' ', "").as_bytes()).expect("the samples are hex")
 }
 
-fn object_tree(captured: &[u8], sender: Side, frame: u32, connection: ConnectionId, memory: &mut Memory) -> String {
+fn object_tree(captured: &[u8], sender: Side, frame: u32, connection: ConnectionId, analysis: &mut Analysis) -> String {
     let pdu = pdu(captured, connection, sender, frame);
     let mut tape = Tape::new();
-    let summary = dissect(&pdu, Pass::First, memory, &mut tape);
+    let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
     let mut text = String::new();
     dump::tree(&pdu, &tape, &summary, &mut text);
     text
@@ -33,10 +32,10 @@ fn object_tree(captured: &[u8], sender: Side, frame: u32, connection: Connection
 
 #[test]
 fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
-    let mut memory = Memory::new();
-    let connection = memory.conversations.connect();
-    let request = object_tree(&bytes(REQUEST), Side::A, 1, connection, &mut memory);
-    let response = object_tree(&bytes(RESPONSE), Side::B, 2, connection, &mut memory);
+    let mut analysis = Analysis::new();
+    let connection = analysis.state.connect(None);
+    let request = object_tree(&bytes(REQUEST), Side::A, 1, connection, &mut analysis);
+    let response = object_tree(&bytes(RESPONSE), Side::B, 2, connection, &mut analysis);
     assert_eq!(request, without_descriptions(include_str!("specification/request.txt")));
     assert_eq!(response, without_descriptions(include_str!("specification/response.txt")));
 }

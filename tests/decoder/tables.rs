@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{FetchRequest, ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use kraft::analysis::memory::Memory;
+use kraft::analysis::Analysis;
 use kraft::bytes::pdu::PduId;
 use kraft::net::recognize::Side;
-use kraft::report::tables::rows::Cell;
-use kraft::report::tables::{ALL, Item, Tables};
-use kraft::state::journal::Change;
+use kraft::report::Report;
+use kraft::report::listeners::{Listener, Listeners, STORY};
+use kraft::report::rows::Cell;
+use kraft::state::changes::Change;
 
 use super::findings::group::reads;
 use super::findings::messages::{accepted, alive, heartbeat, incarnation, refused, registration};
@@ -23,14 +24,17 @@ type Row = BTreeMap<&'static str, String>;
 
 /// The rows of a table for which `passes` chooses the messages, by their frames.
 fn rows(talk: &Talk, name: &str, passes: impl Fn(u32) -> bool) -> Vec<Row> {
-    // The story begins with what is wrong at its end.
-    rows_of_section(talk, name, usize::from(name == "story"), passes)
+    rows_of_section(talk, name, if name == "story" { 4 } else { 0 }, passes)
+}
+
+/// The report of all messages, without tables.
+pub fn report(talk: &Talk) -> Report {
+    listener(talk, STORY, |_| true).report(&talk.analysis)
 }
 
 /// The rules of what is wrong at the end.
 pub fn troubles(talk: &Talk) -> Vec<String> {
-    let rows = rows_of_section(talk, "story", 0, |_| true);
-    rows.iter().filter_map(|row| Some(row.get("Filter")?.replace("kraft.expert.", ""))).collect()
+    report(talk).troubles.iter().map(|entry| entry.rule.to_owned()).collect()
 }
 
 /// What happened.
@@ -38,33 +42,37 @@ pub fn story(talk: &Talk) -> Vec<String> {
     cells(&rows(talk, "story", |_| true), &["What happened"])
 }
 
-fn rows_of_section(talk: &Talk, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
-    let number = ALL.iter().position(|new| new().name() == name).expect("there is such a table");
-    let columns = ALL[number]().sections()[0].columns();
-    let mut tables = Tables::default();
-    tables.open(number);
+/// A listener that has counted the messages that `passes` chooses.
+fn listener(talk: &Talk, number: usize, passes: impl Fn(u32) -> bool) -> Listener {
+    let mut listeners = Listeners::default();
     for said in &talk.said {
         let seen = talk.seen(said);
-        tables.begin_packet();
         let frame = seen.at.frame;
-        let item = tables.add(Item::Pdu(seen), &talk.memory);
+        listeners.begin_packet();
+        listeners.add(seen, &talk.analysis);
         if passes(frame) {
-            tables.count(number, item, &talk.memory);
+            listeners.count(number, frame, &talk.analysis);
         }
     }
-    let mut rows: BTreeMap<usize, Row> = BTreeMap::new();
-    tables.show(number, &talk.memory, &mut String::new(), |place, cell| {
-        let cell = match cell {
-            Cell::Text(text) => text.to_owned(),
-            Cell::Number(number) => number.to_string(),
-            Cell::Count(count) => count.to_string(),
-            Cell::Seconds(seconds) => seconds.to_string(),
-        };
-        if place.section == section {
-            rows.entry(place.row).or_default().insert(columns[place.column].0, cell);
-        }
-    });
-    rows.into_values().collect()
+    let mut listener = Listener::new(number);
+    if let Some(counted) = listeners.get_mut(number) {
+        std::mem::swap(counted, &mut listener);
+    }
+    listener
+}
+
+fn rows_of_section(talk: &Talk, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
+    let number = (0..=STORY).find(|number| Listener::new(*number).names().0 == name).expect("there is such a table");
+    let section = listener(talk, number, passes).sections(&talk.analysis).swap_remove(section);
+    let shown = |cell: Cell| match cell {
+        Cell::Unknown => String::new(),
+        Cell::Text(prose) => prose.text,
+        Cell::Number(number) => number.to_string(),
+        Cell::Seconds(seconds) => seconds.to_string(),
+    };
+    let row =
+        |cells: Vec<Cell>| section.columns.iter().map(|(name, _)| *name).zip(cells.into_iter().map(shown)).collect();
+    section.rows.into_iter().map(row).collect()
 }
 
 /// Some cells of all rows.
@@ -140,10 +148,10 @@ fn attempts(pause: i64, answers: &[Option<i16>]) -> Talk {
 fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
     const NOT_CONTROLLER: Option<i16> = Some(41);
     let cases: [(&[Option<i16>], &[&str]); 10] = [
-        (&[NOT_CONTROLLER, NOT_CONTROLLER, None], &["not_controller"]),
-        (&[NOT_CONTROLLER, None, None], &["retry"]),
-        (&[None, None, None], &["retry"]),
-        (&[NOT_CONTROLLER, NOT_CONTROLLER], &["not_controller"]),
+        (&[NOT_CONTROLLER, NOT_CONTROLLER, None], &["cannot_register"]),
+        (&[NOT_CONTROLLER, None, None], &["cannot_register"]),
+        (&[None, None, None], &["cannot_register"]),
+        (&[NOT_CONTROLLER, NOT_CONTROLLER], &["cannot_register"]),
         (&[NOT_CONTROLLER, Some(31)], &["not_authorized"]),
         (&[Some(31), NOT_CONTROLLER], &["not_authorized"]),
         (&[None], &[]),
@@ -154,12 +162,15 @@ fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
     for (answers, expected) in cases {
         assert_eq!(troubles(&attempts(1000, answers)), expected, "{answers:?}");
     }
+    let why = |answers| report(&attempts(1000, answers)).troubles.swap_remove(0).text.text;
+    assert!(why(&[NOT_CONTROLLER; 3]).contains("active controller"));
+    assert!(why(&[None; 3]).contains("tries to register again"));
 }
 
 #[test]
 fn a_short_search_for_the_active_controller_is_no_trouble() {
     assert!(troubles(&attempts(50, &[Some(41), Some(41), None])).is_empty());
-    assert_eq!(troubles(&attempts(50, &[Some(41); 6])), ["not_controller"]);
+    assert_eq!(troubles(&attempts(50, &[Some(41); 6])), ["cannot_register"]);
 }
 
 #[test]
@@ -306,19 +317,16 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
 }
 
 #[test]
-fn the_story_says_in_its_last_row_how_many_changes_are_missing() {
-    let mut memory = Memory::new();
+fn the_report_says_how_many_changes_are_missing() {
+    let mut analysis = Analysis::new();
     for node in 0.. {
-        memory.state.journal.note(PduId(node as u32), Some(Change::Fetches { node, offset: 0 }));
-        if memory.state.journal.missing() == 3 {
+        analysis.state.changes.note(PduId(node as u32), Some(Change::Fetches { node, offset: 0 }));
+        if analysis.state.changes.forgotten() == 3 {
             break;
         }
     }
-    let story = ALL.iter().position(|new| new().name() == "story").expect("there is a story");
-    let (mut tables, mut last) = (Tables::default(), String::new());
-    tables.open(story);
-    tables.show(story, &memory, &mut String::new(), |_, cell| last = format!("{cell:?}"));
-    assert!(last.contains("3 later events"), "{last}");
+    let not_read = Listener::new(STORY).report(&analysis).not_read;
+    assert!(matches!(&not_read[..], [only] if only.count == 3 && only.text.text.contains("events")), "{not_read:?}");
 }
 
 #[test]

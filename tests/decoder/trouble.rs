@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::bytes::rule::Severity;
+use kraft::bytes::expert::Severity;
 use kraft::schema::Direction;
 use serde_json::Value;
 
 use crate::support::conversation::{Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, files, is_capture, name};
-use crate::support::told::{Told, of_connection, told};
+use crate::support::told::{Told, of_connections, told};
 
 /// A cause in the words of the controller's log, and in those of the finding beside it.
 struct Cause {
@@ -280,8 +280,8 @@ fn no_active_controller_is_reported_after_all_have_refused() {
 /// What a rule says in a capture, in order.
 fn spoken(capture: &str, rule: &str) -> Vec<String> {
     let path = captures().into_iter().find(|path| name(path) == capture).expect("the capture is there");
-    let Conversation { talk, memory } = conversation(&path);
-    let told = talk.iter().flat_map(|said| told(&memory, said.summary.id.expect("it is recorded")));
+    let Conversation { talk, analysis } = conversation(&path);
+    let told = talk.iter().flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
     told.filter(|told| told.rule.name == rule).map(|told| told.text).collect()
 }
 
@@ -302,8 +302,7 @@ fn failed_connections_are_reported_once() {
 
 /// What is said of the connections in a capture.
 fn said_of_connections(capture: &Path) -> Vec<Told> {
-    let memory = conversation(capture).memory;
-    memory.connection_findings.iter().map(|said| of_connection(&memory, said).1).collect()
+    of_connections(&conversation(capture).analysis).into_iter().map(|(_, told)| told).collect()
 }
 
 #[test]
@@ -313,7 +312,7 @@ fn every_refusal_is_explained_as_the_controller_explains_it() {
         let talk = conversation(&capture);
         for (registration, reason) in refusals(&log(&capture)) {
             let answer = answer(&talk, &registration);
-            let told = told(&talk.memory, answer.summary.id.expect("it is recorded"));
+            let told = told(&talk.analysis, answer.summary.id.expect("it is recorded"));
             let is_it =
                 |(_, cause): &(usize, &Cause)| cause.capture == name(&capture) && cause.tells(&reason, &told, &talk);
             let cause = CAUSES.iter().enumerate().find(is_it);
@@ -346,7 +345,7 @@ impl Named {
         let lines =
             log["quotes"].as_array().expect("a log has quotes").iter().filter_map(|quote| quote["line"].as_str());
         let words = lines.filter_map(|line| words(line, self.log)).next().expect("the log says so");
-        let told = talk.talk.iter().flat_map(|said| told(&talk.memory, said.summary.id.expect("it is recorded")));
+        let told = talk.talk.iter().flat_map(|said| told(&talk.analysis, said.summary.id.expect("it is recorded")));
         let spoken: Vec<Told> = told.filter(|told| told.rule.name == self.rule).collect();
         let [told] = &spoken[..] else { panic!("{}: {} times", name(capture), spoken.len()) };
         let cluster = log["cluster_id"].as_str().expect("a log has a cluster id");
@@ -404,12 +403,12 @@ fn a_repeated_cause_has_the_same_text() {
     const MOST: usize = 3;
     let mut many = Vec::new();
     for capture in trouble() {
-        let Conversation { talk, memory } = conversation(&capture);
+        let Conversation { talk, analysis } = conversation(&capture);
         let mut texts: BTreeMap<(&str, String), BTreeSet<String>> = BTreeMap::new();
         for said in &talk {
             let id = said.summary.id.expect("it is recorded");
-            for told in told(&memory, id).into_iter().filter(|told| told.rule.severity > Severity::Chat) {
-                let about = format!("{:?}", memory.conversations.named_broker(id));
+            for told in told(&analysis, id).into_iter().filter(|told| told.rule.severity > Severity::Chat) {
+                let about = format!("{:?}", analysis.state.pdus.named_broker(id));
                 texts.entry((told.rule.name, about)).or_default().insert(told.text);
             }
         }
@@ -557,9 +556,9 @@ fn answer<'a>(talk: &'a Conversation, registration: &Value) -> &'a Dissected {
 
 /// What is said above a note in a capture.
 fn worrying(capture: &Path, counts: impl Fn(&Told) -> bool) -> Vec<String> {
-    let Conversation { talk, memory } = conversation(capture);
-    let told = talk.iter().flat_map(|said| told(&memory, said.summary.id.expect("it is recorded")));
-    let of_connections = memory.connection_findings.iter().map(|said| of_connection(&memory, said).1);
+    let Conversation { talk, analysis } = conversation(capture);
+    let told = talk.iter().flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
+    let of_connections = of_connections(&analysis).into_iter().map(|(_, told)| told);
     let worrying = told.chain(of_connections).filter(|told| told.rule.severity > Severity::Note && counts(told));
     worrying.map(|told| format!("{}: {told}", name(capture))).collect()
 }

@@ -4,11 +4,10 @@
 use crate::support::conversation::{PORTS, as_sent, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
 use crate::support::reader;
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu};
 use kraft::bytes::tape::Tape;
 use kraft::decode::message::Wanted;
-use kraft::findings::finding::Finding;
+use kraft::findings::trouble::Finding;
 
 #[test]
 fn lines_and_findings_are_the_same_whoever_looks() {
@@ -19,8 +18,8 @@ fn lines_and_findings_are_the_same_whoever_looks() {
         let mut memories = looks.map(|_| remembering_nothing_of(&capture.pdus));
         for read in &capture.pdus {
             let mut shown = Vec::new();
-            for (records, memory) in looks.into_iter().zip(&mut memories) {
-                shown.push(look(&Pdu { records, ..as_sent(read) }, memory));
+            for (records, analysis) in looks.into_iter().zip(&mut memories) {
+                shown.push(look(&Pdu { records, ..as_sent(read) }, analysis));
             }
             let [(line, findings, events), others @ ..] = &shown[..] else { unreachable!() };
             for (other_line, other_findings, other_events) in others {
@@ -33,10 +32,10 @@ fn lines_and_findings_are_the_same_whoever_looks() {
 }
 
 /// The text of the Info column, the findings, and the number of events.
-fn look(pdu: &Pdu, memory: &mut Memory) -> (String, Vec<Finding>, usize) {
+fn look(pdu: &Pdu, analysis: &mut Analysis) -> (String, Vec<Finding>, usize) {
     let (mut tape, mut line) = (Tape::new(), String::new());
-    let summary = dissect(pdu, Pass::First, memory, &mut tape);
-    summary.write_line(pdu.captured, &tape, memory, &mut line);
-    let findings = summary.id.map(|id| memory.findings_of(id).to_vec()).unwrap_or_default();
+    let summary = analysis.dissect(pdu, Pass::First, &mut tape);
+    summary.write_line(pdu.captured, &tape, analysis, &mut line);
+    let findings = summary.id.map(|id| analysis.journal.findings_of(id).to_vec()).unwrap_or_default();
     (line, findings, tape.len())
 }

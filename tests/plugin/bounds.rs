@@ -5,11 +5,13 @@
 //! take ten times the bound, so it does not matter that times vary. A release build is measured. The bound for memory is so much
 //! larger than what is taken without a reason that a build without optimization would have the same.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
 
 use crate::support::started::Cost;
 use crate::support::tshark::{Tshark, release, statistics};
-use crate::support::worst::{ALL, SIZE, TREES, Talk, Worst};
+use crate::support::worst::{ALL, FULL_LAST_FRAME, SIZE, TREES, Talk, Worst};
 
 /// What the plugin may take for a capture of [`SIZE`], in addition to what tshark takes without it.
 const TIME: Duration = Duration::from_secs(2);
@@ -21,6 +23,15 @@ fn no_capture_costs_more_than_its_size_allows() {
     let bare = Tshark::with_plugin("bare", &[]);
     let too_much: Vec<String> = ALL.iter().flat_map(|worst| measured(worst, &bare, release())).collect();
     assert!(too_much.is_empty(), "too much:\n{}", too_much.concat());
+}
+
+#[test]
+fn a_window_draws_its_rows_once_however_many_messages_the_last_frame_has() {
+    let (tshark, file) = (release(), release().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make)));
+    let began = Instant::now();
+    let [_, story] = tshark.sharkd([("load", json!({"file": file})), ("tap", json!({"tap0": "nstat:kraft,story"}))]);
+    assert_eq!(story["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(9600));
+    assert!(began.elapsed() < 10 * TIME, "{:?}", began.elapsed());
 }
 
 /// What a line of a printed tree may take, in addition. Most lines take a tenth of that.

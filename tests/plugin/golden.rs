@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
-use kraft::report::tables::ALL;
+use kraft::report::listeners::{Listener, STORY};
 
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::printed::{table, totals};
@@ -60,7 +60,7 @@ fn findings(capture: &Path) -> String {
 /// The tables of the plugin, without the spaces that align them: a longer cell changes only its line.
 fn tables(capture: &Path) -> String {
     let mut text = String::new();
-    for title in ALL.iter().rev().map(|new| new().title()) {
+    for title in (0..=STORY).rev().map(|number| Listener::new(number).names().1) {
         text += &format!("\n{title}:\n");
         for line in table(&totals(capture).statistics, title) {
             text += &format!("{}\n", line.split_whitespace().collect::<Vec<_>>().join(" "));

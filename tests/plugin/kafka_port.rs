@@ -181,7 +181,8 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
 #[test]
 fn one_name_finds_a_topic_an_error_and_a_client_in_all_messages() {
     let file = tshark().readable(&case(CLIENTS));
-    let count = |filter| frames(tshark(), &file, &["-Y", filter]).len();
+    // Not by `-T fields`, with which Wireshark 4.0 builds the whole tree.
+    let count = |filter| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
     assert_eq!(count("kraft.api_key == 0 and not kraft.topic.name"), 0);
     assert_eq!(count("kraft.api_key == 0 and not kraft.partition_id"), 0);
     assert_eq!(count("kraft.response_to and not kraft.client_id"), 0);

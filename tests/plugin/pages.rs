@@ -9,16 +9,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::{env, fs, iter};
 
+use kraft::bytes::expert::ExpertInfo;
+use kraft::bytes::expert::{Group, Severity};
 use kraft::bytes::fault;
-use kraft::bytes::rule::{Group, Rule, Severity};
-use kraft::rules::network::{controllers, protocol};
-use kraft::rules::security::tls;
 use kraft::schema::{self, Class, Filter, Message, Versions, header};
 
 use crate::decoder::findings::pairs;
 use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{self, captures, name};
-use crate::support::told::{of_connection, told};
+use crate::support::told::{of_connections, told};
 use crate::support::tshark::tshark;
 
 /// What the dissector calls itself in the tree.
@@ -92,10 +91,12 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
         let texts = in_sentences.chain(in_blocks.filter(|line| line.starts_with("tshark -"))).filter(is_option);
         // These stand for many.
         let texts = texts.filter(|text| !["NAME", "...", "\n"].iter().any(|part| text.contains(part)));
+        // What a shell does with the output is not tshark's.
+        let texts = texts.filter_map(|text| text.split(" | ").next()?.split(" > ").next());
         asked.extend(texts.map(|text| text.trim_start_matches("tshark ").replace("FILTER", "kraft")));
     }
     for text in &asked {
-        let text = text.replace("kraft.pcap", &capture).replace("FILE", &capture);
+        let text = text.replace("kraft.pcap", &capture).replace("FILE", &capture).replace("\"$file\"", &capture);
         let file: &[&str] = if text.contains("-r ") { &[] } else { &["-r", &capture] };
         let arguments = [file, &text.split(' ').collect::<Vec<_>>()].concat();
         assert!(!tshark().run(&arguments).is_empty(), "tshark {text} prints nothing");
@@ -163,6 +164,7 @@ fn as_it_is(page: &str) -> String {
                 "preferences" => preferences(&mut out),
                 "fields" => fields(&mut out),
                 "findings" => findings(&mut out),
+                "conclusions" => conclusions(&mut out),
                 _ => panic!("no table is called {name}"),
             }
             let _ = writeln!(out, "{END}");
@@ -376,44 +378,42 @@ fn findings(out: &mut String) {
     }
 }
 
-fn filter(rule: &Rule) -> String {
+/// The rules for the end of the capture.
+fn conclusions(out: &mut String) {
+    head(out, &["rule", "meaning"]);
+    kraft::rules::AT_THE_END.iter().for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
+}
+
+fn filter(rule: &ExpertInfo) -> String {
     format!("kraft.expert.{}", rule.name)
 }
 
 /// The rules of messages in the order of Kafka's APIs, of connections, then of bytes. Checks that Wireshark has the same.
-fn rules() -> Vec<&'static Rule> {
-    static INTERNAL_ERROR: Rule = Rule::new(
+fn rules() -> Vec<&'static ExpertInfo> {
+    static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
         "internal_error",
         Severity::Error,
         Group::Undecoded,
         "A bug of this dissector: please report it with the capture",
     );
-    let of_messages = schema::MESSAGES.iter().flat_map(|message| kraft::rules::of(message.id).iter());
-    let of_messages = of_messages.flat_map(|rules| rules.checks).map(|check| &check.rule);
-    let of_connections = controllers::RULES
-        .iter()
-        .chain(&protocol::RULES)
-        .chain(&tls::RULES)
-        .chain(&kraft::rules::network::clients::RULES)
-        .copied();
-    let all = of_messages.chain(of_connections).chain(&fault::RULES).chain([&INTERNAL_ERROR]);
+    let all = kraft::rules::rules().map(|rule| &rule.info).chain(&fault::RULES).chain([&INTERNAL_ERROR]);
     // Some rules are about several messages.
     let mut names = BTreeSet::new();
-    let rules: Vec<&Rule> = all.filter(|rule| names.insert(filter(rule))).collect();
+    let rules: Vec<&ExpertInfo> = all.filter(|rule| names.insert(filter(rule))).collect();
     let registered = registered().into_keys().filter(|name| name.starts_with("kraft.expert."));
     assert_eq!(registered.collect::<BTreeSet<_>>(), names);
     rules
 }
 
 /// What the rules say in the captures, by name: recordings of real trouble first, and nothing with absurd values.
-fn examples(rules: &[&'static Rule]) -> BTreeMap<&'static str, String> {
+fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     let mut captures: Vec<PathBuf> = captures().into_iter().filter(|capture| !is_extreme(capture)).collect();
     captures.sort_by_key(|capture| !name(capture).starts_with("trouble-"));
     let mut examples = BTreeMap::new();
     for capture in captures {
-        let Conversation { talk, memory } = conversation(&capture);
-        let of_messages = talk.iter().flat_map(|said| told(&memory, said.summary.id.expect("it is recorded")));
-        let of_connections = memory.connection_findings.iter().map(|said| of_connection(&memory, said).1);
+        let Conversation { talk, analysis } = conversation(&capture);
+        let of_messages = talk.iter().flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
+        let of_connections = of_connections(&analysis).into_iter().map(|(_, told)| told);
         for told in of_messages.chain(of_connections) {
             examples.entry(told.rule.name).or_insert(told.text);
         }
@@ -442,7 +442,8 @@ fn is_extreme(capture: &Path) -> bool {
 /// The troubles in golden text, each with the name of its rule: `|Warning, broker 3: Log directory ... |kraft.expert.log_dir_offline |`.
 fn troubles_in(text: &str) -> Vec<(String, String)> {
     let trouble = |line: &str| {
-        let (rest, name) = line.trim_end_matches([' ', '|']).rsplit_once(" |kraft.expert.")?;
+        let (rest, filter) = line.rsplit_once(" |kraft.expert.")?;
+        let name = filter.split(' ').next()?;
         let (introduction, text) = rest.rsplit('|').next()?.split_once(": ")?;
         let is_introduced = introduction.starts_with("Warning") || introduction.starts_with("Error");
         is_introduced.then(|| (name.to_owned(), text.to_owned()))

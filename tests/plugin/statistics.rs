@@ -10,7 +10,8 @@ use std::sync::LazyLock;
 
 use expect_test::expect_file;
 use kraft::bytes::fault;
-use kraft::rules::network::controllers;
+use kraft::rules::OF_EVENTS;
+use kraft::rules::network::protocol::FOREIGN;
 use kraft::schema;
 use kraft::schema::values::{Names, is_ordinary};
 
@@ -276,8 +277,9 @@ static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
 fn shown(capture: &Path) -> Vec<Pdu> {
     let frames = printed(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
-    // What is said of connections stands in frames without messages.
-    let of_connections: Vec<&str> = controllers::RULES.iter().map(|rule| rule.name).collect();
+    // What is said of connections stands in frames without messages. Only an answer in another protocol is a PDU.
+    let rules = OF_EVENTS.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
+    let of_connections: Vec<&str> = rules.map(|rule| rule.name).collect();
     pdus.filter(|pdu| !pdu.rules().any(|rule| of_connections.contains(&rule))).collect()
 }
 
@@ -379,11 +381,15 @@ fn brokers(shown: &[Pdu]) -> HashMap<(Option<u32>, Option<i32>), i32> {
 
 /// The row of each rule: what Wireshark calls its severity, and its summary.
 fn findings() -> HashMap<&'static str, (&'static str, &'static str)> {
-    let named = |rule: &kraft::bytes::rule::Rule| match rule.severity {
-        kraft::bytes::rule::Severity::Chat => "Chat",
-        kraft::bytes::rule::Severity::Note => "Note",
-        kraft::bytes::rule::Severity::Warn => "Warning",
-        kraft::bytes::rule::Severity::Error => "Error",
+    let named = |rule: &kraft::bytes::expert::ExpertInfo| match rule.severity {
+        kraft::bytes::expert::Severity::Chat => "Chat",
+        kraft::bytes::expert::Severity::Note => "Note",
+        kraft::bytes::expert::Severity::Warn => "Warning",
+        kraft::bytes::expert::Severity::Error => "Error",
     };
-    kraft::rules::rules().chain(&fault::RULES).map(|rule| (rule.name, (named(rule), rule.summary))).collect()
+    kraft::rules::rules()
+        .map(|rule| &rule.info)
+        .chain(&fault::RULES)
+        .map(|rule| (rule.name, (named(rule), rule.summary)))
+        .collect()
 }

@@ -54,10 +54,12 @@ fn a_filter_chooses_which_repetitions_are_counted() {
         for passes in [&[][..], &["-2"]] {
             let [.., story] = tables(&recording, passes, filter);
             let rows = rows(&story);
-            let error =
-                rows.iter().find(|row| row["What happened"].starts_with("Error: Node 2 is connected to a broker"));
-            let error = error.unwrap_or_else(|| panic!("{filter}: {story:#?}"));
-            assert_eq!(["Frame", "Count", "Last frame"].map(|column| &*error[column]), expected, "{filter}");
+            let errors =
+                rows.iter().filter(|row| row["What happened"].starts_with("Error: Node 2 is connected to a broker"));
+            let errors: Vec<_> =
+                errors.map(|row| ["Frame", "Count", "Last frame"].map(|column| &*row[column])).collect();
+            // The trouble comes first. It is what it is at the end, whatever the filter.
+            assert_eq!(errors, [["127", "380", "900"], expected], "{filter}");
         }
     }
 }

@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::rules::network::controllers;
-use kraft::rules::security::tls;
+use kraft::rules::OF_EVENTS;
+use kraft::rules::network::protocol::FOREIGN;
 
 use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
 use crate::support::conversation::conversation;
 use crate::support::corpus::{captures, in_parallel, name, some_of};
-use crate::support::told::of_connection;
+use crate::support::told::of_connections;
 use crate::support::tshark::tshark;
 
-/// A filter for all that is said of connections.
+/// A filter for all that is said of connections in frames without messages.
 fn filter() -> String {
-    let rules = controllers::RULES.iter().chain(&tls::RULES).chain(&kraft::rules::network::clients::RULES);
+    let rules = OF_EVENTS.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
     rules.map(|rule| format!("kraft.expert.{}", rule.name)).collect::<Vec<_>>().join(" || ")
 }
 
@@ -41,8 +41,8 @@ fn findings_about_connections_are_the_same_in_wireshark() {
     let captures: Vec<PathBuf> = captures().into_iter().filter(|path| !is_left_out(path)).collect();
     let in_all_forms = some_of(captures.clone(), 3);
     let rules = in_parallel(&captures, |path| {
-        let memory = conversation(path).memory;
-        let told: Vec<_> = memory.connection_findings.iter().map(|said| of_connection(&memory, said)).collect();
+        let analysis = conversation(path).analysis;
+        let told = of_connections(&analysis);
         if told.is_empty() {
             return Vec::new();
         }

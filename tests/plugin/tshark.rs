@@ -5,14 +5,15 @@ use std::fmt::Write;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
-use kraft::analysis::memory::Memory;
-use kraft::bytes::rule::Evidence;
+use kraft::analysis::Analysis;
 use kraft::bytes::tape::{Event, FieldId, Place, Value, hides, node};
 use kraft::bytes::text;
+use kraft::bytes::time::Span;
 use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use kraft::decode::sasl::{self, TokenClaims};
-use kraft::findings::finding::{Finding, FindingsOfPdu};
-use kraft::net::pairing::NamedBroker;
+use kraft::findings::rule::Evidence;
+use kraft::findings::trouble::Finding;
+use kraft::net::pdus::NamedBroker;
 use kraft::schema::values::Names;
 use kraft::schema::{self, Class, Direction, Field, Kind, Style};
 
@@ -64,9 +65,9 @@ fn the_protocol_tree_agrees_with_the_tape() {
     let wrong = in_parallel(&captures, |capture| {
         let tree = in_two_passes(capture);
         let mut expected = Pdus::new();
-        let Conversation { talk, memory } = conversation(capture);
+        let Conversation { talk, analysis } = conversation(capture);
         for said in &talk {
-            expected.entry(said.read.frame).or_default().push(Drawing::items(said, &memory));
+            expected.entry(said.read.frame).or_default().push(Drawing::items(said, &analysis));
         }
         let frames = expected.keys().chain(tree.keys()).collect::<std::collections::BTreeSet<_>>();
         let differences = frames.into_iter().filter_map(|frame| {
@@ -153,8 +154,8 @@ fn a_column_with_details_shows_both_forms_of_an_id() {
 /// What a PDU should be shown with.
 struct Drawing<'a> {
     said: &'a Dissected,
-    memory: &'a Memory,
-    findings: FindingsOfPdu<'a>,
+    analysis: &'a Analysis,
+    findings: &'a [Finding],
     /// For each open node, the bytes that offsets are in.
     open: Vec<&'a [u8]>,
     /// How much is open where the offsets of other bytes begin.
@@ -164,10 +165,10 @@ struct Drawing<'a> {
 
 impl<'a> Drawing<'a> {
     /// The items that a PDU should be shown with, generated ones and expert items included.
-    fn items(said: &'a Dissected, memory: &'a Memory) -> Vec<Item> {
-        let findings = said.summary.id.map(|id| memory.findings_of(id)).unwrap_or_default();
+    fn items(said: &'a Dissected, analysis: &'a Analysis) -> Vec<Item> {
+        let findings = said.summary.id.map(|id| analysis.journal.findings_of(id)).unwrap_or_default();
         let mut drawing =
-            Drawing { said, memory, findings, open: vec![&said.read.bytes], unpacked: None, items: Vec::new() };
+            Drawing { said, analysis, findings, open: vec![&said.read.bytes], unpacked: None, items: Vec::new() };
         let events = said.tape.events();
         for (i, event) in events.iter().enumerate() {
             match *event {
@@ -197,8 +198,8 @@ impl<'a> Drawing<'a> {
                 }
             }
         }
-        drawing.items.extend(generated(said, memory));
-        let links = drawing.findings.iter().filter_map(|finding| link(finding, memory));
+        drawing.items.extend(generated(said, analysis));
+        let links = drawing.findings.iter().filter_map(|finding| link(finding, analysis));
         drawing.items.extend(links.collect::<Vec<_>>());
         drawing.findings_at(Place::WHOLE);
         drawing.items
@@ -214,7 +215,7 @@ impl<'a> Drawing<'a> {
 
     fn findings_at(&mut self, place: Place) {
         let at_place = self.findings.iter().filter(|finding| finding.place == place);
-        self.items.extend(at_place.flat_map(|finding| found(finding, self.memory)));
+        self.items.extend(at_place.flat_map(|finding| found(finding, self.analysis)));
     }
 
     fn opened(&mut self, field: &Field, at: u32, len: u32, prefix: u8, count: u32, node: &[Event]) {
@@ -268,12 +269,12 @@ impl<'a> Drawing<'a> {
         if field.names != Names::TopicIds {
             return;
         }
-        let register = &self.memory.state;
-        match register.topics.name(id) {
+        let names = &self.analysis.state.names;
+        match names.topic(id) {
             Some((name, seen)) => {
-                let name = String::from_utf8_lossy(&register.bytes(name)).into_owned();
+                let name = String::from_utf8_lossy(&names.bytes(name)).into_owned();
                 self.add("kraft.topic.name", 0, 0, name);
-                let seen = self.memory.conversations.sighting(seen).expect("it was seen");
+                let seen = self.analysis.state.pdus.sighting(seen).expect("it was seen");
                 self.add("kraft.evidence", 0, 0, seen.frame.to_string());
             }
             None if id == METADATA_TOPIC_ID => {
@@ -307,38 +308,38 @@ fn payload_of(pdu: &[u8], at: u32, len: u32, value: Value) -> &[u8] {
 }
 
 /// What a rule has found: an expert item, its evidence if that explains it, and its repetitions.
-fn found(finding: &Finding, memory: &Memory) -> Vec<Item> {
+fn found(finding: &Finding, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
     let evidence =
-        finding.evidence.filter(|_| rule.evidence == Evidence::Cause).and_then(|id| memory.conversations.sighting(id));
+        finding.evidence.filter(|_| rule.evidence == Evidence::Cause).and_then(|id| analysis.state.pdus.sighting(id));
     let expert = item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new());
     let evidence = evidence.map(|seen| item("kraft.evidence", 0, 0, seen.frame.to_string()));
-    let repeated = memory.times(finding).filter(|(times, _)| *times > 1).map(|(times, last)| {
-        [("kraft.occurrences", times), ("kraft.last_occurrence", last)]
+    let repeated = analysis.repetitions(finding).map(|streak| {
+        [("kraft.occurrences", streak.count), ("kraft.last_occurrence", streak.last.frame)]
             .map(|(name, number)| item(name, 0, 0, number.to_string()))
     });
     [expert].into_iter().chain(evidence).chain(repeated.into_iter().flatten()).collect()
 }
 
 /// The link to another message of the same broker that a finding gives.
-fn link(finding: &Finding, memory: &Memory) -> Option<Item> {
+fn link(finding: &Finding, analysis: &Analysis) -> Option<Item> {
     let filter = match finding.rule.evidence {
         Evidence::RetryOf => "kraft.retry_of",
         Evidence::PreviousRegistration => "kraft.previous_registration",
         Evidence::Cause => return None,
     };
-    Some(item(filter, 0, 0, memory.conversations.sighting(finding.evidence?)?.frame.to_string()))
+    Some(item(filter, 0, 0, analysis.state.pdus.sighting(finding.evidence?)?.frame.to_string()))
 }
 
 /// What is not in the bytes of the PDU.
-fn generated(said: &Dissected, memory: &Memory) -> Vec<Item> {
+fn generated(said: &Dissected, analysis: &Analysis) -> Vec<Item> {
     let summary = &said.summary;
     let mut items = Vec::new();
     if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
         let names_broker = schema::api(key).is_some_and(|api| api.request.top_level("BrokerId").is_some());
-        let named = summary.id.filter(|_| names_broker).and_then(|id| memory.conversations.named_broker(id));
+        let named = summary.id.filter(|_| names_broker).and_then(|id| analysis.state.pdus.named_broker(id));
         if let Some(NamedBroker::Id(id)) = named {
             items.push(item("kraft.broker_id", 0, 0, id.to_string()));
         }
@@ -350,7 +351,7 @@ fn generated(said: &Dissected, memory: &Memory) -> Vec<Item> {
         };
         items.push(item(link, 0, 0, partner.frame.to_string()));
     }
-    if let Some(ns) = summary.time_ns {
+    if let Some(Span(ns)) = summary.time {
         let sign = if ns < 0 { "-" } else { "" };
         let (ns, second) = (ns.unsigned_abs(), 1_000_000_000);
         items.push(item("kraft.time", 0, 0, format!("{sign}{}.{:09}", ns / second, ns % second)));

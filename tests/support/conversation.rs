@@ -1,16 +1,16 @@
 //! Dissects a whole capture with [`kraft::analysis`] like Wireshark: first every PDU in order, then all of them again.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::collections::BTreeMap;
 use std::iter;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, Summary, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::bytes::pdu::{ConnectionId, Sighting};
 use kraft::bytes::tape::Tape;
-use kraft::net::pairing::{ConnectionId, Sighting};
+use kraft::bytes::time::Timestamp;
 use kraft::net::recognize::Side;
-use kraft::net::tcp::TcpFrame;
+use kraft::net::tcp::{TcpFrame, seen};
 
 use super::corpus::PerCapture;
 use super::reader;
@@ -23,7 +23,7 @@ pub struct Conversation {
     /// All PDUs in the order of delivery, as a later look shows them: requests know their answers.
     pub talk: Vec<Dissected>,
     /// What is remembered of them.
-    pub memory: Memory,
+    pub analysis: Analysis,
 }
 
 /// One PDU of a capture, dissected.
@@ -42,34 +42,38 @@ pub fn pdus_of(path: &Path) -> &'static [Dissected] {
     PDUS.of(path, || conversation(path).talk).as_slice()
 }
 
-/// Dissects a capture file anew, for tests that need the memory, which threads cannot share.
+/// Dissects a capture file anew, for tests that need the analysis, which threads cannot share.
 pub fn conversation(path: &Path) -> Conversation {
     let capture = reader::read(path, &PORTS).unwrap_or_else(|error| panic!("{error}"));
-    let pdus = &capture.pdus;
-    let mut conversation = Conversation { talk: Vec::new(), memory: remembering_nothing_of(pdus) };
-    let memory = &mut conversation.memory;
-    let (mut segments, mut firsts) = (capture.segments.iter().peekable(), Vec::new());
-    for read in pdus {
-        // Wireshark shows a frame of TCP to us when all that is sent in it was read.
-        while let Some(segment) = segments.next_if(|segment| segment.frame < read.frame) {
-            see(segment, &capture.times, memory);
+    let ends = capture.segments.iter().map(|segment| (segment.stream, segment.source, segment.destination));
+    let mut conversation = Conversation { talk: Vec::new(), analysis: connected(ends) };
+    let analysis = &mut conversation.analysis;
+    let (mut pdus, mut segments) = (capture.pdus.iter().peekable(), capture.segments.iter().peekable());
+    let mut firsts = Vec::new();
+    for (frame, time) in iter::zip(1.., &capture.times) {
+        let at = Sighting { frame, time: Timestamp(*time) };
+        analysis.see_frame(at, Timestamp(capture.times[0]));
+        while let Some(read) = pdus.next_if(|read| read.frame == frame) {
+            firsts.push(look(read, Pass::First, analysis, &mut Tape::new()));
         }
-        firsts.push(look(read, Pass::First, memory, &mut Tape::new()));
+        // Wireshark shows a frame of TCP to us when all that is sent in it was read.
+        if let Some(segment) = segments.next_if(|segment| segment.frame == frame) {
+            see(segment, at, analysis);
+        }
     }
-    segments.for_each(|segment| see(segment, &capture.times, memory));
     let pdus = capture.pdus;
     for (read, first) in iter::zip(pdus, firsts) {
         let mut tape = Tape::new();
-        let summary = look(&read, Pass::Again(first.id), memory, &mut tape);
+        let summary = look(&read, Pass::Again(first.id), analysis, &mut tape);
         conversation.talk.push(Dissected { read, tape, summary });
     }
     conversation
 }
 
 /// Tells what TCP knows after a segment, as Wireshark's analysis would.
-fn see(segment: &reader::Seen, times: &[i64], memory: &mut Memory) {
+fn see(segment: &reader::Seen, sighting: Sighting, analysis: &mut Analysis) {
     let (sender, connection) = (side(segment.source, segment.destination), ConnectionId(segment.stream));
-    let client = segment.client.map(|client| if client == segment.source { sender } else { other(sender) });
+    let client = segment.client.map(|client| if client == segment.source { sender } else { sender.other() });
     let (source, destination) = ((segment.source, segment.sent[0]), (segment.destination, segment.sent[1]));
     let [(a, sent_by_a), (b, sent_by_b)] =
         if sender == Side::A { [source, destination] } else { [destination, source] };
@@ -77,48 +81,43 @@ fn see(segment: &reader::Seen, times: &[i64], memory: &mut Memory) {
     let sight = TcpFrame {
         stream: segment.stream,
         bits: segment.bits,
-        sighting: Sighting { frame: segment.frame, time_ns: times[segment.frame as usize - 1] },
+        sighting,
         sender,
         client,
         ends: [a, b],
         is_controllers_port: client.is_some() && server.port() == PORTS[0],
         is_tls: segment.is_tls,
-        is_kafka: memory.conversations.client(connection).is_some(),
-        is_greeted: memory.conversations.is_greeted(connection),
-        asks_versions: false,
-        login: None,
+
         sent: [sent_by_a, sent_by_b],
         unacknowledged: [None; 2],
         lost: [0; 2],
+        follows_gap: false,
     };
-    if memory.transport.is_relevant(sight.stream, sight.bits) {
-        memory.see(&sight, Some(connection));
+    let is_read = sight.has(seen::DATA) && [a, b].iter().any(|end| PORTS.contains(&end.port()));
+    if analysis.state.streams.is_relevant(sight.stream, sight.bits) {
+        analysis.see_tcp(&sight, is_read.then_some(connection));
     }
 }
 
-fn other(of: Side) -> Side {
-    if of == Side::A { Side::B } else { Side::A }
+/// An analysis that knows the connections of these PDUs and nothing else.
+pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a reader::Pdu>) -> Analysis {
+    connected(pdus.into_iter().map(|pdu| (pdu.stream, pdu.source, pdu.destination)))
 }
 
-/// A memory that knows the connections of these PDUs and nothing else.
-pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a reader::Pdu>) -> Memory {
-    let mut memory = Memory::new();
-    let pdus: Vec<&reader::Pdu> = pdus.into_iter().collect();
-    let connections = pdus.iter().map(|pdu| pdu.stream + 1).max().unwrap_or(0);
-    for _ in 0..connections {
-        memory.conversations.connect();
+/// An analysis in which each stream is the connection with its number.
+fn connected(streams: impl Iterator<Item = (u32, SocketAddr, SocketAddr)>) -> Analysis {
+    let in_order = |one, other| if side(one, other) == Side::A { [one, other] } else { [other, one] };
+    let ends: BTreeMap<_, _> = streams.map(|(stream, one, other)| (stream, in_order(one, other))).collect();
+    let mut analysis = Analysis::new();
+    for stream in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
+        analysis.state.connect(ends.get(&stream).copied());
     }
-    for pdu in pdus {
-        let ends = [pdu.source, pdu.destination];
-        let ends = if side(ends[0], ends[1]) == Side::A { ends } else { [ends[1], ends[0]] };
-        memory.transport.record_addresses(ConnectionId(pdu.stream), ends);
-    }
-    memory
+    analysis
 }
 
 /// Dissects a PDU.
-pub fn look(read: &reader::Pdu, look: Pass, memory: &mut Memory, tape: &mut Tape) -> Summary {
-    dissect(&as_sent(read), look, memory, tape)
+pub fn look(read: &reader::Pdu, look: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
+    analysis.dissect(&as_sent(read), look, tape)
 }
 
 /// A PDU as `dissect` takes it.
@@ -126,25 +125,13 @@ pub fn as_sent(read: &reader::Pdu) -> Pdu<'_> {
     Pdu {
         captured: &read.bytes,
         length: read.length,
-        sighting: Sighting { frame: read.frame, time_ns: read.time_ns },
+        sighting: Sighting { frame: read.frame, time: Timestamp(read.time_ns) },
         connection: ConnectionId(read.stream),
         sender: side(read.source, read.destination),
         server: server(read),
-        source: address(read.source),
-        destination: address(read.destination),
-        ports: [read.source.port(), read.destination.port()],
-        is_local: read.source.ip() == read.destination.ip()
-            || (read.source.ip().is_loopback() && read.destination.ip().is_loopback()),
         stray: false,
         records: || kraft::decode::message::Wanted::All,
     }
-}
-
-/// A number that tells addresses apart.
-fn address(of: SocketAddr) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    of.ip().hash(&mut hasher);
-    hasher.finish()
 }
 
 /// Side A is the end with the lower port, or with the lower address if both have the same.

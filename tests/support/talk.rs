@@ -6,17 +6,19 @@ use std::net::{Ipv6Addr, SocketAddr};
 use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, Summary, dissect};
+use kraft::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::bytes::pdu::{ConnectionId, Sighting};
 use kraft::bytes::tape::{Event, Place, Tape};
+use kraft::bytes::time::Timestamp;
 use kraft::net::framing::Segment;
-use kraft::net::pairing::{ConnectionId, Sighting};
 use kraft::net::recognize::Side;
 use kraft::net::tcp::{TcpFrame, seen};
-use kraft::report::tables::CountedPdu;
-use kraft::state::broker::Address;
+use kraft::report::selection::CountedPdu;
 
 use super::told::{Told, told};
+
+/// A machine, by the last bytes of its IPv6 address.
+pub type Address = u64;
 
 /// The machine of the controller.
 pub const CONTROLLER: Address = 0;
@@ -34,7 +36,7 @@ const BEGINNING_NS: i64 = 1_700_000_000_000_000_000;
 /// [`Talk::pause`].
 pub struct Talk {
     /// What is remembered of it.
-    pub memory: Memory,
+    pub analysis: Analysis,
     /// All messages so far.
     pub said: Vec<Dissected>,
     /// What clients call themselves from now on.
@@ -71,7 +73,7 @@ pub struct Dissected {
 impl Talk {
     /// Silence.
     pub fn new() -> Talk {
-        Talk { memory: Memory::new(), said: Vec::new(), client: "broker", lines: Vec::new(), time_ns: BEGINNING_NS }
+        Talk { analysis: Analysis::new(), said: Vec::new(), client: "broker", lines: Vec::new(), time_ns: BEGINNING_NS }
     }
 
     /// A connection from a machine.
@@ -81,15 +83,14 @@ impl Talk {
 
     /// A connection from a machine to that of a controller.
     pub fn connect_to(&mut self, client: Address, server: Address) -> Line {
-        let id = self.memory.conversations.connect();
-        self.memory.transport.record_addresses(id, ends(client, server));
+        let id = self.analysis.state.connect(Some(ends(client, server)));
         self.lines.push(Connection { id, client, server, correlation_id: -1, version: 0 });
         Line(self.lines.len() - 1)
     }
 
     /// One side ends a connection.
     pub fn close(&mut self, line: Line, by: Side) {
-        self.memory.conversations.close(self.lines[line.0].id, by);
+        self.analysis.state.connection_mut(self.lines[line.0].id).close(by);
     }
 
     /// TCP sees a frame without a message. `bits` tell what was seen of the connection up to it; `unacknowledged` is the number of bytes
@@ -104,21 +105,20 @@ impl Talk {
         let sight = TcpFrame {
             stream: id.0,
             bits,
-            sighting: Sighting { frame: self.said.len() as u32, time_ns: self.time_ns },
+            sighting: Sighting { frame: self.said.len() as u32, time: Timestamp(self.time_ns) },
             sender,
             client: (bits & seen::SYN != 0).then_some(Side::A),
             ends: ends(client, server),
             is_controllers_port: false,
             is_tls: false,
-            is_kafka: true,
-            is_greeted: self.memory.conversations.is_greeted(id),
-            asks_versions: false,
-            login: None,
+
             sent: [Some(100); 2],
             unacknowledged: [Some(unacknowledged), Some(0)],
             lost,
+            follows_gap: false,
         };
-        self.memory.see(&sight, Some(id));
+        self.analysis.see_frame(sight.sighting, Timestamp(BEGINNING_NS));
+        self.analysis.see_tcp(&sight, Some(id));
     }
 
     /// The last message.
@@ -162,7 +162,7 @@ impl Talk {
     pub fn begin_answer(&mut self, line: Line, size: u32) {
         let (captured, sequence) = (&size.to_be_bytes(), Some((1, 5)));
         let segment = Segment { captured, length: 4, sequence, max_size: 1 << 20 };
-        self.memory.conversations.begins_pdu(self.lines[line.0].id, Side::B, &segment);
+        self.analysis.state.connection_mut(self.lines[line.0].id).begins_pdu(Side::B, &segment);
     }
 
     /// The answer to the last request of the line, in the version of that.
@@ -203,26 +203,19 @@ impl Talk {
     /// What is said of a message: of its bytes, and by its rules.
     pub fn told(&self, said: &Dissected) -> Vec<Told> {
         let id = said.summary.id.expect("every message is recorded");
-        said.tape.events().iter().filter_map(of_the_bytes).chain(told(&self.memory, id)).collect()
+        said.tape.events().iter().filter_map(of_the_bytes).chain(told(&self.analysis, id)).collect()
     }
 
     /// A message as tables take it.
     pub fn seen(&self, said: &Dissected) -> CountedPdu {
-        let since_start_ns = said.about.sighting.time_ns - BEGINNING_NS;
-        CountedPdu::of(
-            &said.summary,
-            &Pdu { captured: &said.bytes, ..said.about },
-            &said.tape,
-            &self.memory,
-            since_start_ns,
-        )
-        .expect("every message is recorded")
+        let pdu = Pdu { captured: &said.bytes, ..said.about };
+        CountedPdu::of(&said.summary, &pdu, &said.tape, &self.analysis.state).expect("every message is recorded")
     }
 
     /// Looks again at the message at this place.
     pub fn look_again(&mut self, index: usize) -> Tape {
         let (Dissected { bytes, summary, about, .. }, mut tape) = (&self.said[index], Tape::new());
-        dissect(&Pdu { captured: bytes, ..*about }, Pass::Again(summary.id), &mut self.memory, &mut tape);
+        self.analysis.dissect(&Pdu { captured: bytes, ..*about }, Pass::Again(summary.id), &mut tape);
         tape
     }
 
@@ -240,19 +233,13 @@ impl Talk {
 
     /// The next message of a line, without its bytes and its length.
     fn about(&self, line: Line, sender: Side) -> Pdu<'static> {
-        let Connection { id, client, server, .. } = self.lines[line.0];
-        let (source, destination) = if sender == Side::A { (client, server) } else { (server, client) };
         Pdu {
             captured: &[],
             length: 0,
-            sighting: Sighting { frame: self.said.len() as u32 + 1, time_ns: self.time_ns },
-            connection: id,
+            sighting: Sighting { frame: self.said.len() as u32 + 1, time: Timestamp(self.time_ns) },
+            connection: self.lines[line.0].id,
             sender,
             server: Some(Side::B),
-            source,
-            destination,
-            ports: [0; 2],
-            is_local: client == server,
             stray: false,
             records: || kraft::decode::message::Wanted::All,
         }
@@ -262,7 +249,8 @@ impl Talk {
     fn put(&mut self, bytes: Vec<u8>, about: Pdu<'static>) {
         let about = Pdu { length: about.length.max(bytes.len() as u32), ..about };
         let mut tape = Tape::new();
-        let summary = dissect(&Pdu { captured: &bytes, ..about }, Pass::First, &mut self.memory, &mut tape);
+        self.analysis.see_frame(about.sighting, Timestamp(BEGINNING_NS));
+        let summary = self.analysis.dissect(&Pdu { captured: &bytes, ..about }, Pass::First, &mut tape);
         self.said.push(Dissected { bytes, tape, summary, about });
     }
 }

@@ -2,17 +2,17 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use kraft::analysis::memory::Memory;
-use kraft::bytes::rule::{Evidence, Rule};
+use kraft::analysis::Analysis;
+use kraft::bytes::expert::ExpertInfo;
+use kraft::bytes::pdu::PduId;
 use kraft::bytes::tape::Place;
-use kraft::findings::finding::Finding;
-use kraft::net::pairing::PduId;
-use kraft::rules::network::controllers::ConnectionFinding;
+use kraft::findings::rule::Evidence;
+use kraft::findings::trouble::{Finding, Site};
 
 /// One remark on a PDU.
 pub struct Told {
     /// The rule that speaks.
-    pub rule: &'static Rule,
+    pub rule: &'static ExpertInfo,
     /// What it says.
     pub text: String,
     /// The bytes it speaks of.
@@ -20,30 +20,32 @@ pub struct Told {
     /// What proves it: what that is to the message, and its frame.
     pub evidence: Option<(Evidence, u32)>,
     /// How often the same was found, if more than once.
+    #[allow(dead_code, reason = "fuzz targets do not need it")]
     pub times: Option<u32>,
 }
 
 /// What the rules of its message say of a recorded PDU.
-pub fn told(memory: &Memory, pdu: PduId) -> Vec<Told> {
-    memory.findings_of(pdu).iter().map(|finding| tell(memory, finding)).collect()
+pub fn told(analysis: &Analysis, pdu: PduId) -> Vec<Told> {
+    analysis.journal.findings_of(pdu).iter().map(|finding| tell(analysis, finding)).collect()
 }
 
-/// What is said in a frame of its connection, and the frame.
+/// What is said of connections, each with its frame.
 #[allow(dead_code, reason = "not all tests look at connections")]
-pub fn of_connection(memory: &Memory, said: &ConnectionFinding) -> (u32, Told) {
-    let text = memory.text(said.rule, said.wording).to_owned();
-    let first = said.evidence(&memory.transport).filter(|first| *first != said.frame);
-    let evidence = first.map(|frame| (Evidence::Cause, frame));
-    let times = said.times(&memory.transport).map(|(times, _)| times).filter(|times| *times > 1);
-    (said.frame, Told { rule: said.rule, text, place: Place::WHOLE, evidence, times })
+pub fn of_connections(analysis: &Analysis) -> Vec<(u32, Told)> {
+    let with_frame = |finding: &Finding| match finding.site {
+        Site::Frame(frame) => Some((frame, tell(analysis, finding))),
+        Site::Pdu(_) => None,
+    };
+    analysis.journal.of_connections().iter().filter_map(with_frame).collect()
 }
 
-fn tell(memory: &Memory, finding: &Finding) -> Told {
-    let text = memory.text(finding.rule, finding.wording).to_owned();
-    let frame = finding.evidence.map(|pdu| memory.frame(pdu).expect("evidence is recorded"));
-    let times = memory.times(finding).map(|(times, _)| times).filter(|times| *times > 1);
-    let evidence = frame.map(|frame| (finding.rule.evidence, frame));
-    Told { rule: finding.rule, text, place: finding.place, evidence, times }
+fn tell(analysis: &Analysis, finding: &Finding) -> Told {
+    let mut text = String::new();
+    analysis.write(finding, &mut text);
+    let evidence = analysis.evidence(finding).map(|frame| (finding.rule.evidence, frame));
+    assert!(evidence.is_some() || finding.evidence.is_none(), "evidence is recorded");
+    let times = analysis.repetitions(finding).map(|streak| streak.count);
+    Told { rule: &finding.rule.info, text, place: finding.place, evidence, times }
 }
 
 impl Display for Told {

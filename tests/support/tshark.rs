@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::{env, process};
 
-use kraft::report::tables::ALL;
+use kraft::report::listeners::{Listener, STORY};
 use serde_json::{Value, json};
 
 use super::started::{Cost, Started};
@@ -73,7 +73,7 @@ fn build_release() -> PathBuf {
 
 /// All statistics of the plugin, as arguments of tshark.
 pub fn statistics() -> Vec<String> {
-    let tables = ALL.iter().map(|new| new().name());
+    let tables = (0..=STORY).map(|number| Listener::new(number).names().0);
     let names = ["tree", "srt"].into_iter().chain(tables);
     names.flat_map(|name| ["-z".to_owned(), format!("kraft,{name}")]).collect()
 }

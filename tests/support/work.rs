@@ -1,13 +1,15 @@
 //! The work that benchmarks measure: decoding messages, and processing whole conversations like the plugin in its first pass.
 //! Uses only the decoder, so that it can run without Wireshark.
 
-use kraft::analysis::memory::Memory;
-use kraft::analysis::{Pass, Pdu, Summary, dissect};
+use std::net::{Ipv4Addr, SocketAddr};
+
+use kraft::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::bytes::pdu::{ConnectionId, Sighting};
 use kraft::bytes::reader::Reader;
 use kraft::bytes::tape::Tape;
+use kraft::bytes::time::Timestamp;
 use kraft::decode::message::{Context, Wanted, decode, decode_in};
 use kraft::net::framing::Segment;
-use kraft::net::pairing::{ConnectionId, Sighting};
 use kraft::net::recognize::Side;
 use kraft::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::schema::{self, Direction};
@@ -26,6 +28,8 @@ const PAUSE_NS: i64 = 100_000;
 /// client id of the request has eight bytes.
 const REQUEST_PLACES: [usize; 2] = [8, 23];
 const RESPONSE_PLACES: [usize; 3] = [4, 13, 15];
+/// Where its two log directories begin.
+const DIRECTORIES: [usize; 2] = [248, 264];
 /// The error of refused registrations: DUPLICATE_BROKER_REGISTRATION.
 const REFUSED: i16 = 101;
 /// Brokers that register in turn.
@@ -66,11 +70,13 @@ pub fn fetched_to_tape(bytes: &[u8], records: fn() -> Wanted, tape: &mut Tape) {
 /// A controller and those that register with it.
 pub struct Exchange {
     /// What is remembered of it.
-    pub memory: Memory,
+    pub analysis: Analysis,
     /// The message that was dissected last.
     pub tape: Tape,
     /// How many of ten registrations are refused.
     pub refused_of_ten: i32,
+    /// Whether all brokers name the same log directories. Then each accepted registration opens troubles and ends them.
+    pub shares_directories: bool,
     connections: Vec<Connection>,
     request: Vec<u8>,
     response: Vec<u8>,
@@ -86,11 +92,20 @@ struct Connection {
 impl Exchange {
     /// So many connections. What goes over them are copies of these two messages, with other numbers in them.
     pub fn new(connections: usize, request: &[u8], response: &[u8]) -> Exchange {
-        let mut memory = Memory::new();
-        let connections =
-            (0..connections).map(|_| Connection { id: memory.conversations.connect(), next: [1, 1] }).collect();
+        let mut analysis = Analysis::new();
+        let connect = |number| Connection { id: analysis.state.connect(Some(ends(number))), next: [1, 1] };
+        let connections = (0..connections).map(connect).collect();
         let (request, response) = (request.to_vec(), response.to_vec());
-        Exchange { memory, tape: Tape::new(), refused_of_ten: 1, connections, request, response, frame: 0 }
+        Exchange {
+            analysis,
+            tape: Tape::new(),
+            refused_of_ten: 1,
+            shares_directories: true,
+            connections,
+            request,
+            response,
+            frame: 0,
+        }
     }
 
     /// The request number `number`. They go over the connections in turn.
@@ -98,6 +113,9 @@ impl Exchange {
         let [correlation, broker] = REQUEST_PLACES;
         put(&mut self.request, correlation, number.to_be_bytes());
         put(&mut self.request, broker, (number % BROKERS).to_be_bytes());
+        if !self.shares_directories {
+            DIRECTORIES.into_iter().for_each(|at| put(&mut self.request, at, (number % BROKERS).to_be_bytes()));
+        }
         self.hear(number, Side::A)
     }
 
@@ -120,33 +138,32 @@ impl Exchange {
         let first = next[sender as usize];
         next[sender as usize] = first.wrapping_add(length);
         let sequence = Some((first, next[sender as usize]));
-        let begins = self.memory.conversations.begins_pdu(
-            *id,
-            sender,
-            &Segment { captured, length, sequence, max_size: MAX_SIZE },
-        );
+        let begins = self
+            .analysis
+            .state
+            .connection_mut(*id)
+            .begins_pdu(sender, &Segment { captured, length, sequence, max_size: MAX_SIZE });
         self.frame += 1;
+        let sighting = Sighting { frame: self.frame, time: Timestamp(BEGINNING_NS + i64::from(self.frame) * PAUSE_NS) };
+        self.analysis.see_frame(sighting, Timestamp(BEGINNING_NS));
         let pdu = Pdu {
             captured,
             length,
-            sighting: Sighting { frame: self.frame, time_ns: BEGINNING_NS + i64::from(self.frame) * PAUSE_NS },
+            sighting,
             connection: *id,
             sender,
             server: Some(Side::B),
-            source: address(turn, sender),
-            destination: address(turn, if sender == Side::A { Side::B } else { Side::A }),
-            ports: [0; 2],
-            is_local: false,
             stray: !begins,
             records: || kraft::decode::message::Wanted::All,
         };
-        dissect(&pdu, Pass::First, &mut self.memory, &mut self.tape)
+        self.analysis.dissect(&pdu, Pass::First, &mut self.tape)
     }
 }
 
 /// Brokers have an address each, the controller has one.
-fn address(connection: usize, side: Side) -> u64 {
-    if side == Side::A { connection as u64 + 1 } else { 0 }
+fn ends(connection: usize) -> [SocketAddr; 2] {
+    let end = |host: usize, port| SocketAddr::from((Ipv4Addr::from(0x0a00_0001 + host as u32), port));
+    [end(connection + 1, 40_000), end(0, 9093)]
 }
 
 fn put<const N: usize>(message: &mut [u8], at: usize, value: [u8; N]) {

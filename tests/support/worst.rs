@@ -22,6 +22,17 @@ const fn worst(what: &'static str, make: fn(&mut Talk)) -> Worst {
 /// The size of each capture in bytes.
 pub const SIZE: usize = 1_000_000;
 
+/// A window takes its rows after the last frame.
+pub const FULL_LAST_FRAME: Worst = worst("9,600 troubles, then 2,000 messages in the last frame", |talk| {
+    for first in (0..9600).step_by(16) {
+        let denied = |i: u32| [&[0, 29][..], &text(format!("{i:x}").as_bytes()), &[0, 1, 0, 0, 0, 0, 0]].concat();
+        let topics: Vec<u8> = (first..first + 16).flat_map(denied).collect();
+        talk.ask(3, 9, vec![1, 0, 0, 0, 0]);
+        talk.answer(&[&[0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 17][..], &topics, &[0; 5]].concat());
+    }
+    (0..2000).for_each(|_| talk.ask(3, 9, vec![1, 0, 0, 0, 0]));
+});
+
 /// All of them.
 pub const ALL: &[Worst] = &[
     worst("registrations that nobody answers, after 2,000 finalized features", |talk| {
@@ -56,6 +67,32 @@ pub const ALL: &[Worst] = &[
         let fences: Vec<Vec<u8>> = (0..38_000).map(|i| record(i, &fence(i, 7))).collect();
         talk.fetch(METADATA, &batch(0, 0, &fences));
     }),
+    worst("refused JoinGroup requests, after 3,000 members have fallen silent", |talk| {
+        for member in 0..3000 {
+            talk.ask(
+                12,
+                4,
+                [&text(b"g")[..], &[0, 0, 0, 1], &text(format!("{member:x}").as_bytes()), &[0, 0]].concat(),
+            );
+            talk.answer(&[0; 7]);
+        }
+        talk.flush();
+        talk.pause(60_000);
+        let listed = [&[0, 0, 0, 0, 0, 27, 0, 0, 0, 1, 1, 1, 1, 2][..], &text(b"z"), &[0, 1, 0, 0]].concat();
+        talk.repeat(|talk, _| {
+            talk.ask(11, 6, [&text(b"g")[..], &[0; 8], &[1, 0, 1, 1, 0]].concat());
+            talk.answer(&listed);
+        });
+    }),
+    worst("clients with long ids that write to 8,000 topics", |talk| {
+        let topic = |i: u32| [&text(format!("{i:x}").as_bytes())[..], &[2, 0, 0, 0, 0, 2, 0, 0, 0]].concat();
+        let body = [vec![0; 7], varint(8001), (0..8000).flat_map(topic).collect(), vec![0]].concat();
+        talk.repeat(|talk, client| {
+            let head = [&[0, 0, 0, 9, 0, 0, 0, 1, 0x7d, 0][..], &[b'0' + client as u8], &[0xff; 0x7cff], &[0]].concat();
+            talk.send(End::Client, &sized(&[&head[..], &body].concat()));
+        });
+    }),
+    FULL_LAST_FRAME,
     worst("a message of nothing but nulls", |talk| {
         talk.ask(62, 4, registration(1, b"x", &[0; 7].repeat(140_000)));
     }),

@@ -1,15 +1,17 @@
 /*
- * Finds the connection of a packet, and collects what TCP knows about it. src/rules/network/controllers.rs explains why it is done
- * like this.
+ * Finds the connection of a packet, and collects what TCP knows about it.
+ *
+ * Wireshark calls the dissector only for segments with data, so it never sees a refused SYN. There are three ways to see such frames. A
+ * listener on the tap `tcp` is called too late to add items to a frame, and not at all in the first of tshark's two passes. A postdissector
+ * is called for every frame of every protocol, which costs time. The dissector of TCP's MSS option is called for each SYN. This file
+ * combines the last two.
  */
 #include "parts.h"
 
 #include <string.h>
 
 #include <epan/conversation.h>
-#include <epan/expert.h>
 #include <epan/proto_data.h>
-#include <epan/tap.h>
 
 /* The controller ports from the preference. */
 static range_t *controller_ports;
@@ -50,8 +52,8 @@ kraft_source_is_b(packet_info *pinfo)
 static dissector_handle_t transport_handle;
 static gboolean is_watching;
 
-static void
-watch(void)
+void
+kraft_watch(void)
 {
     if (is_watching || !transport_handle)
         return;
@@ -59,14 +61,20 @@ watch(void)
     register_postdissector(transport_handle);
 }
 
+static gint64
+nanoseconds(const nstime_t *time)
+{
+    return (gint64)time->secs * 1000000000 + time->nsecs;
+}
+
 /* The addresses and ports of a packet. */
-static kraft_sight
-ends_of(packet_info *pinfo)
+kraft_sight
+kraft_ends_of(packet_info *pinfo)
 {
     gboolean is_b = kraft_source_is_b(pinfo);
     kraft_sight sight = { .frame = pinfo->num, .sender_is_b = is_b, .client = -1 };
 
-    sight.time_ns = (gint64)pinfo->abs_ts.secs * 1000000000 + pinfo->abs_ts.nsecs;
+    sight.time_ns = nanoseconds(&pinfo->abs_ts);
     sight.addresses[is_b] = (const guint8 *)pinfo->src.data;
     sight.address_lengths[is_b] = pinfo->src.len;
     sight.ports[is_b] = pinfo->srcport;
@@ -76,22 +84,10 @@ ends_of(packet_info *pinfo)
     return sight;
 }
 
-/* 127.0.0.0/8 (RFC 1122) and ::1 (RFC 4291). */
-static gboolean
-is_loopback(const address *addr)
-{
-    static const guint8 ip6_loopback[16] = { [15] = 1 };
-
-    if (addr->type == AT_IPv4)
-        return addr->len == 4 && *(const guint8 *)addr->data == 127;
-    return addr->type == AT_IPv6 && addr->len == 16 && memcmp(addr->data, ip6_loopback, 16) == 0;
-}
-
 /* One side of a connection. It must still be valid after the packet. */
 typedef struct {
     int type, length;       /* of the address; -1 if the address is too long to be stored */
     guint8 bytes[16];
-    guint32 hash;           /* of the address */
     guint32 port;
 } kept_end;
 
@@ -109,7 +105,6 @@ keep_end(kept_end *kept, const address *addr, guint32 port)
     kept->length = addr->len <= (int)sizeof kept->bytes ? addr->len : -1;
     if (kept->length > 0)
         memcpy(kept->bytes, addr->data, (size_t)kept->length);
-    kept->hash = add_address_to_hash(0, addr);
     kept->port = port;
 }
 
@@ -123,7 +118,6 @@ typedef struct {
     guint32 connection;     /* from kraft_connect() */
     gboolean is_current;    /* whether it was looked up on the first pass */
     guint32 streams;        /* number of TCP streams at that time */
-    gboolean is_local;      /* both addresses belong to the same machine */
     kept_end ends[2];       /* A and B, as in kraft_pdu */
 } kept_connection;
 
@@ -160,7 +154,6 @@ keep(packet_info *pinfo, conversation_t *conversation, guint32 connection)
     here->streams = get_tcp_stream_count();
     keep_end(&here->ends[is_b], &pinfo->src, pinfo->srcport);
     keep_end(&here->ends[!is_b], &pinfo->dst, pinfo->destport);
-    here->is_local = addresses_equal(&pinfo->src, &pinfo->dst) || (is_loopback(&pinfo->src) && is_loopback(&pinfo->dst));
     return here;
 }
 
@@ -215,13 +208,12 @@ connection_of(packet_info *pinfo)
     conversation = find_or_create_conversation(pinfo);
     connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
     if (connection == 0) {
-        kraft_sight sight = ends_of(pinfo);
+        kraft_sight sight = kraft_ends_of(pinfo);
 
-        connection = sight.connection = kraft_connect();
         sight.client = client_of(pinfo, conversation, sight.sender_is_b);
+        connection = kraft_connect(&sight);
         conversation_add_proto_data(conversation, proto_kraft, GUINT_TO_POINTER(connection));
-        kraft_meet(&sight);
-        watch();
+        kraft_watch();
     }
     return keep(pinfo, conversation, connection);
 }
@@ -254,14 +246,14 @@ server_by_port(packet_info *pinfo, gboolean source_is_b)
 kraft_sight
 kraft_sight_of(packet_info *pinfo)
 {
-    kraft_sight sight = ends_of(pinfo);
+    kraft_sight sight = kraft_ends_of(pinfo);
 
     sight.connection = kraft_connection_of(pinfo);
     sight.client = client_of(pinfo, find_or_create_conversation(pinfo), sight.sender_is_b);
     return sight;
 }
 
-/* Sets the connection, addresses and ports of a PDU. */
+/* Sets the connection of a PDU, and its sides. */
 void
 kraft_note_ends(kraft_pdu *pdu)
 {
@@ -272,11 +264,6 @@ kraft_note_ends(kraft_pdu *pdu)
     pdu->connection = here->connection;
     pdu->sender_is_b = is_b;
     pdu->server = server_by_port(pinfo, is_b);
-    pdu->source = here->ends[is_b].hash;
-    pdu->destination = here->ends[!is_b].hash;
-    pdu->source_port = (guint16)pinfo->srcport;
-    pdu->destination_port = (guint16)pinfo->destport;
-    pdu->is_local = here->is_local;
 }
 
 /* Connections of the previous file are no longer valid. */
@@ -350,6 +337,15 @@ repeats(const tcp_flow_t *flow)
     return last && last->next && last->next->seq == last->seq;
 }
 
+/* Whether TCP's analysis finds that segments before this one were not captured: of this side, or of the other one. */
+static gboolean
+follows_gap(const struct tcp_analysis *tcp)
+{
+    const guint lost = 0x0002 | 0x0004; /* TCP_A_LOST_PACKET and TCP_A_ACK_LOST_PACKET of packet-tcp.c */
+
+    return tcp->ta && (tcp->ta->flags & lost) != 0;
+}
+
 /* In the first pass, passes the changes after a frame to Rust. */
 static void
 note_transport(packet_info *pinfo)
@@ -358,12 +354,12 @@ note_transport(packet_info *pinfo)
     const struct tcp_analysis *tcp = conversation ? get_tcp_conversation_data(conversation, pinfo) : NULL;
     kraft_sight sight;
 
-    if (!tcp || !(kraft_moves(tcp->stream, tcp->conversation_completeness) || repeats(tcp->fwd)))
+    if (!tcp || !(kraft_moves(tcp->stream, tcp->conversation_completeness) || repeats(tcp->fwd) || follows_gap(tcp)))
         return;
     /* An ICMP error contains the headers of a packet, but it is not a part of the connection. */
     if (proto_is_frame_protocol(pinfo->layers, "icmp") || proto_is_frame_protocol(pinfo->layers, "icmpv6"))
         return;
-    sight = ends_of(pinfo);
+    sight = kraft_ends_of(pinfo);
     sight.stream = tcp->stream;
     sight.bits = tcp->conversation_completeness;
     sight.client = opened_by(tcp, pinfo, sight.sender_is_b);
@@ -376,63 +372,27 @@ note_transport(packet_info *pinfo)
     sight.unacknowledged[!sight.sender_is_b] = unacknowledged_by(tcp->rev, tcp->fwd);
     sight.lost[sight.sender_is_b] = lost_by(tcp->fwd);
     sight.lost[!sight.sender_is_b] = lost_by(tcp->rev);
+    sight.follows_gap = follows_gap(tcp);
     kraft_see(&sight);
-}
-
-/* Shows a finding: a protocol item with an expert item, and a short text in the Info column. */
-static void
-say(const kraft_saying *saying, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
-{
-    proto_item *item =
-        proto_tree_add_protocol_format(tree, proto_kraft, tvb, 0, 0, "Apache Kafka (KRaft), %s", saying->title);
-
-    expert_add_info_format(pinfo, item, saying->expert, "%s", saying->text);
-    for (guint i = 0; i < G_N_ELEMENTS(saying->numbers); i++) {
-        const kraft_number *number = &saying->numbers[i];
-
-        if (number->value != 0) {
-            proto_tree *below = proto_item_add_subtree(item, saying->subtree);
-
-            proto_item_set_generated(proto_tree_add_uint(below, number->field, tvb, 0, 0, number->value));
-        }
-    }
-    col_append_fstr(pinfo->cinfo, COL_INFO, " [%s]", saying->title);
-}
-
-/* The tap that the tables listen to. */
-static int tables_tap;
-
-/* Passes a finding about the connection to the tables, if one is open. The number counts the findings of the frame from 0. */
-static void
-tell_tables(packet_info *pinfo, guint32 number)
-{
-    const nstime_t *since_start = &pinfo->rel_ts;
-    guint32 *told;
-
-    kraft_note_counted(pinfo);
-    if (!have_tap_listener(tables_tap))
-        return;
-    told = wmem_new(pinfo->pool, guint32);
-    if (kraft_tell_connection(pinfo->num, number, (gint64)since_start->secs * 1000000000 + since_start->nsecs, told))
-        tap_queue_packet(tables_tap, pinfo, told);
-    kraft_show_windows(pinfo->num);
 }
 
 static int
 dissect_transport(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
 {
-    kraft_saying saying;
+    gboolean has_findings;
 
-    if (pinfo->ptype != PT_TCP)
-        return 0;
-    if (!PINFO_FD_VISITED(pinfo))
-        note_transport(pinfo);
-    for (guint32 number = 0; kraft_says(pinfo->num, number, &saying); number++) {
-        /* The protocol that lists of expert items show. */
-        pinfo->current_proto = "KRaft";
-        say(&saying, tvb, pinfo, tree);
-        tell_tables(pinfo, number);
+    if (!PINFO_FD_VISITED(pinfo)) {
+        kraft_see_frame(pinfo->num, nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
+        if (pinfo->ptype == PT_TCP)
+            note_transport(pinfo);
     }
+    has_findings = kraft_has_findings(pinfo->num);
+    if (has_findings)
+        kraft_tell_frame(pinfo);
+    /* The frame may have a response that a table waits for, although it does not pass the filter. */
+    kraft_show_windows(pinfo->num);
+    if (has_findings)
+        kraft_show_connection(tvb, pinfo, tree);
     return 0;
 }
 
@@ -450,7 +410,7 @@ static int
 dissect_mss(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     if (!is_watching && may_be_kafkas_port(pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
-        watch();
+        kraft_watch();
     return call_dissector_only(mss_handle, tvb, pinfo, tree, data);
 }
 
@@ -466,6 +426,5 @@ kraft_register_transport(int protocol)
     if (mss_handle)
         dissector_add_uint("tcp.option", maximum_segment_size,
             create_dissector_handle(dissect_mss, dissector_handle_get_protocol_index(mss_handle)));
-    tables_tap = find_tap_id("kraft_tables");
     register_init_routine(note_ports);
 }

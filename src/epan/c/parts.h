@@ -29,7 +29,8 @@ typedef struct kraft_visit {
     wmem_list_t *offers;  /* of the current PDU; NULL if there are none */
 } kraft_visit;
 
-/* shim.c: dissects the messages in a segment */
+/* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
+void kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree);
 kraft_pdu kraft_pdu_of_segment(packet_info *pinfo, proto_tree *tree);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
@@ -42,6 +43,8 @@ gint kraft_is_from_client(packet_info *pinfo, const struct tcp_analysis *tcp);
 guint32 kraft_connection_of(packet_info *pinfo);
 kraft_sight kraft_sight_of(packet_info *pinfo);
 void kraft_note_ends(kraft_pdu *pdu);
+kraft_sight kraft_ends_of(packet_info *pinfo);
+void kraft_watch(void);
 void kraft_forget_conversations(void);
 void kraft_register_transport(int protocol);
 
@@ -56,7 +59,8 @@ int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tre
 void kraft_register_names(void);
 
 /* tables.c: shows what has changed in the tables of Wireshark's windows */
-void kraft_note_counted(packet_info *pinfo);
+gboolean kraft_has_listeners(void);
+void kraft_tell_frame(packet_info *pinfo);
 void kraft_show_windows(guint32 frame);
 
 /* topics.c: passes keys and values to other dissectors */

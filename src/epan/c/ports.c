@@ -186,7 +186,7 @@ is_from_client(packet_info *pinfo)
 
 /*
  * Whether the segment may start with an API key and version. This single comparison excludes nearly all traffic of other
- * protocols. The limits are those of src/conversation/framing.rs, which is too expensive to call for each segment.
+ * protocols. The limits are those of src/net/framing.rs, which is too expensive to call for each segment.
  */
 static gboolean
 may_open(tvbuff_t *tvb)
@@ -207,13 +207,15 @@ static gboolean
 opens_connection(tvbuff_t *tvb, packet_info *pinfo, gint from_client)
 {
     kraft_segment segment;
+    kraft_sight ends;
     kraft_pdu opening;
 
     /* In later passes, the conversation already has its dissector. */
     if (PINFO_FD_VISITED(pinfo) || from_client == 0)
         return FALSE;
     segment = kraft_segment_of(tvb, NULL);
-    segment.server_is_known = kraft_is_server(add_address_to_hash(0, &pinfo->dst), (guint16)pinfo->destport);
+    ends = kraft_ends_of(pinfo);
+    segment.server_is_known = kraft_is_server(&ends);
     segment.client_is_known = from_client == 1;
     if (!kraft_opens_connection(&segment))
         return FALSE;

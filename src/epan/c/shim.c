@@ -24,7 +24,7 @@
 #define SIZE_PREFIX 4
 
 int proto_kraft = -1;
-static int kraft_tap, told_tap;
+static int kraft_tap;
 
 /* Preferences. They are in C, because their type depends on the Wireshark version. */
 static kraft_bool desegment = TRUE;
@@ -51,12 +51,12 @@ typedef struct {
 
 /* Paints inside a guard. Returns the exception, if there is one. */
 static kraft_caught
-paint_guarded(kraft_pdu *pdu)
+paint_guarded(void (*paint)(kraft_pdu *), kraft_pdu *pdu)
 {
     volatile kraft_caught caught = { FALSE, 0, NULL };
 
     TRY {
-        kraft_paint(pdu);
+        paint(pdu);
     }
     CATCH_ALL {
         caught.thrown = TRUE;
@@ -212,17 +212,10 @@ queue(int tap, const kraft_pdu *pdu, const void *data)
 static void
 tell(const kraft_pdu *pdu)
 {
-    const nstime_t *since_start = &pdu->pinfo->rel_ts;
-    guint32 *told;
-
-    kraft_note_counted(pdu->pinfo);
-    if (!have_tap_listener(told_tap))
-        return;
-    told = wmem_new(pdu->pinfo->pool, guint32);
-    if (kraft_tell_pdu(pdu, (gint64)since_start->secs * 1000000000 + since_start->nsecs, told))
-        queue(told_tap, pdu, told);
-    /* The PDU may be a response that a table waits for, although it does not pass the filter. */
-    kraft_show_windows(pdu->frame);
+    if (kraft_has_listeners())
+        kraft_tell_pdu(pdu);
+    if (pdu->ordinal == 0)
+        kraft_tell_frame(pdu->pinfo);
 }
 
 /* Passes the counters of the PDU to the statistics, if any is open. */
@@ -246,7 +239,7 @@ decode_and_paint(kraft_pdu *pdu)
     /* Count the PDU before painting, which may throw an exception. */
     tally(pdu);
     tell(pdu);
-    return paint_guarded(pdu);
+    return paint_guarded(kraft_paint, pdu);
 }
 
 static void
@@ -262,6 +255,19 @@ show(kraft_pdu *pdu)
     /* epan distinguishes between a short snap length, a missing fragment and a malformed packet. */
     if (pdu->missing_length > 0)
         tvb_ensure_bytes_exist(pdu->tvb, pdu->missing_at, pdu->missing_length);
+}
+
+void
+kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
+{
+    kraft_pdu frame = { .tvb = tvb, .pinfo = pinfo, .tree = tree, .columns = pinfo->cinfo, .frame = pinfo->num };
+    kraft_caught caught;
+
+    /* The protocol that lists of expert items show. */
+    pinfo->current_proto = "KRaft";
+    caught = paint_guarded(kraft_paint_connection, &frame);
+    if (caught.thrown)
+        except_throw(XCEPT_GROUP_WIRESHARK, caught.code, caught.message);
 }
 
 static int
@@ -473,7 +479,6 @@ void
 kraft_register_tap(void)
 {
     kraft_tap = register_tap("kraft");
-    told_tap = register_tap("kraft_tables");
     register_srt_table(proto_kraft, NULL, 1, kraft_srt_packet, kraft_srt_init, NULL);
 }
 

@@ -39,11 +39,6 @@ typedef struct {
     guint32 connection;     /* from kraft_connect() */
     gboolean sender_is_b;   /* sides are ordered by port, then by address: A is the lower one */
     gint server;            /* the server according to its port: 0 is A, 1 is B, -1 unknown */
-    guint32 source;         /* hashes of the addresses, to distinguish them */
-    guint32 destination;
-    guint16 source_port;
-    guint16 destination_port;
-    gboolean is_local;      /* both addresses belong to the same machine */
     guint32 session_timeout_ms; /* from the preference */
     gboolean first_pass;
     guint32 ordinal;        /* index of the PDU in its frame */
@@ -85,22 +80,8 @@ typedef struct {
     gint64 sent[2];         /* bytes from each side, -1 if unknown */
     gint64 unacknowledged[2]; /* those that the other side has not acknowledged, -1 if unknown */
     guint32 lost[2];        /* the size of a segment from each side that is sent again and again, 0 if there is none */
+    gboolean follows_gap;   /* segments before this one are missing from the capture */
 } kraft_sight;
-
-/* A number below a finding. */
-typedef struct {
-    int field;
-    guint32 value;          /* 0 if there is none */
-} kraft_number;
-
-/* A finding about a connection. */
-typedef struct {
-    expert_field *expert;
-    const char *title;      /* short text for the Info column; never freed */
-    const char *text;       /* valid until the next call */
-    int subtree;            /* for the numbers */
-    kraft_number numbers[3];
-} kraft_saying;
 
 /* Memory for a Tally of Rust. It is valid as long as the packet. */
 typedef struct {
@@ -108,7 +89,7 @@ typedef struct {
 } kraft_tally;
 
 /* The type of a column in a table. */
-typedef enum { KRAFT_TEXT, KRAFT_NUMBER, KRAFT_COUNT, KRAFT_SECONDS } kraft_column_kind;
+typedef enum { KRAFT_TEXT, KRAFT_NUMBER, KRAFT_COUNT, KRAFT_TOTAL, KRAFT_SECONDS } kraft_column_kind;
 
 typedef struct {
     const char *name;
@@ -133,22 +114,23 @@ typedef struct {
 } kraft_place;
 
 /*
- * Rust functions, called by C. Only kraft_paint, which runs inside the guard, and the functions for statistics call epan. The
+ * Rust functions, called by C. Only the two that paint, which run inside the guard, and the functions for statistics call epan. The
  * latter run outside the guard, because epan's counters never throw.
  */
-guint32 kraft_connect(void);
-void kraft_meet(const kraft_sight *sight);
+guint32 kraft_connect(const kraft_sight *sight);
 gboolean kraft_is_customary_port(guint32 port);
 gboolean kraft_moves(guint32 stream, guint8 bits);
 void kraft_see(const kraft_sight *sight);
 gboolean kraft_see_tls(const kraft_sight *sight, const kraft_segment *segment);
 void kraft_hear_name_server(const kraft_segment *message);
-gboolean kraft_says(guint32 frame, guint32 number, kraft_saying *saying);
+void kraft_see_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
+gboolean kraft_has_findings(guint32 frame);
+void kraft_paint_connection(kraft_pdu *frame);
 void kraft_frame_begins(void);
 guint32 kraft_first_of_frame(guint32 frame);
 gboolean kraft_had_frame(guint32 frame);
 gboolean kraft_opens_connection(const kraft_segment *segment);
-gboolean kraft_is_server(guint32 address, guint16 port);
+gboolean kraft_is_server(const kraft_sight *sight);
 gboolean kraft_is_ours(const kraft_pdu *next, const kraft_segment *segment);
 gboolean kraft_speaks_plain(guint32 connection);
 void kraft_client_speaks(const kraft_pdu *next);
@@ -166,9 +148,9 @@ tap_packet_status kraft_tree_packet(stats_tree *tree, packet_info *pinfo, epan_d
 void kraft_tree_cleanup(stats_tree *tree);
 void kraft_srt_init(struct register_srt *srt, GArray *tables);
 tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *tally, tap_flags_t flags);
-gboolean kraft_tell_pdu(const kraft_pdu *pdu, gint64 since_start_ns, guint32 *number);
-gboolean kraft_tell_connection(guint32 frame, guint32 index, gint64 since_start_ns, guint32 *number);
-void kraft_table_packet(guint32 table, guint32 number);
+void kraft_tell_pdu(const kraft_pdu *pdu);
+void kraft_table_packet(guint32 listener, guint32 frame);
+gboolean kraft_print_json(void);
 void kraft_table_show(guint32 table);
 void kraft_table_reset(guint32 table);
 
@@ -192,8 +174,7 @@ void kraft_register_statistics(void);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_place *place, guint32 column, const char *text);
-void kraft_show_number(const kraft_place *place, guint32 column, gint32 number);
-void kraft_show_seconds(const kraft_place *place, guint32 column, double seconds);
+void kraft_show_number(const kraft_place *place, guint32 column, double number);
 void kraft_tree_mark(stats_tree *tree, const char *name, int parent, gboolean has_counted);
 int kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode mode, gint value);
 

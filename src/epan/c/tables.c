@@ -9,7 +9,12 @@
  */
 #include "parts.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
 #include <epan/tap.h>
+#include <wsutil/report_message.h>
 
 #define TAP "kraft_tables"
 
@@ -19,6 +24,7 @@ typedef struct {
     const char **names;          /* of the columns, without padding */
     guint *widths;               /* of the columns, when printed */
     gboolean is_printed;         /* by tshark, which does not align columns itself */
+    stat_tap_table **sections;   /* NULL if it has had no row yet, so that empty ones are not shown */
     guint *made;                 /* by section: rows that exist; Wireshark may show fewer */
     const kraft_table *table;
 } shown_table;
@@ -36,17 +42,11 @@ shown_of(const stat_tap_table_ui *ui)
     return NULL;
 }
 
-/* The number of sections that exist. */
-static guint
-section_count(const shown_table *shown)
+/* Whether Wireshark has the table. It frees the sections when the last window is closed. */
+static gboolean
+is_open(const shown_table *shown)
 {
-    return shown->ui.tables ? shown->ui.tables->len : 0;
-}
-
-static stat_tap_table *
-section_of(const shown_table *shown, guint32 section)
-{
-    return g_array_index(shown->ui.tables, stat_tap_table *, section);
+    return shown->ui.tables && shown->ui.tables->len > 0;
 }
 
 /* The maximum width of a printed column. Longer texts are not aligned. The last column has no width. */
@@ -56,7 +56,7 @@ section_of(const shown_table *shown, guint32 section)
 static void
 set_width(shown_table *shown, guint column, guint width)
 {
-    static const char *const formats[] = { "%%-%us", "%%%ud", "%%%uu", "%%%u.3f" };
+    static const char *const formats[] = { "%%-%us", "%%%ud", "%%%uu", "%%%u.0f", "%%%u.3f" };
     stat_tap_table_item *item = &shown->columns[column];
 
     shown->widths[column] = width;
@@ -92,18 +92,23 @@ static void
 add_section(shown_table *shown, guint32 section)
 {
     shown->made[section] = 0;
-    stat_tap_add_table(&shown->ui,
-        stat_tap_init_table(shown->table->sections[section], (int)shown->table->column_count, 0, NULL));
+    shown->sections[section] = stat_tap_init_table(shown->table->sections[section], (int)shown->table->column_count, 0, NULL);
+    stat_tap_add_table(&shown->ui, shown->sections[section]);
 }
 
-/* The other sections are added with their first row, so that empty ones are not shown. */
+/* When the rows of windows were last shown or cleared. Sections are listed in the order in which they first had rows. */
+static gint64 shown_at;
+
 static void
 init_table(stat_tap_table_ui *ui)
 {
     shown_table *shown = shown_of(ui);
 
-    if (section_count(shown) == 0)
+    shown_at = g_get_monotonic_time();
+    if (!is_open(shown)) {
+        memset(shown->sections, 0, shown->table->section_count * sizeof *shown->sections);
         add_section(shown, 0);
+    }
     kraft_table_reset((guint32)(shown - tables));
 }
 
@@ -126,11 +131,13 @@ empty_row(const shown_table *shown, stat_tap_table *section, guint row)
 
         cell.type = shown->columns[column].type;
         if (cell.type == TABLE_ITEM_FLOAT && !shown->is_printed)
-            cell.type = TABLE_ITEM_STRING; /* see kraft_show_seconds() */
+            cell.type = TABLE_ITEM_STRING; /* see kraft_show_number() */
         if (cell.type == TABLE_ITEM_STRING)
             cell.value.string_value = g_strdup("");
         if (cell.type == TABLE_ITEM_INT)
             cell.value.int_value = -1;
+        if (cell.type == TABLE_ITEM_FLOAT && shown->table->columns[column].kind == KRAFT_TOTAL)
+            cell.value.float_value = -1;
         set_cell(section, row, column, &cell);
     }
 }
@@ -141,8 +148,11 @@ kraft_clear_table(guint32 table)
 {
     shown_table *shown = &tables[table];
 
-    for (guint32 i = 0; i < section_count(shown); i++) {
-        stat_tap_table *section = section_of(shown, i);
+    for (guint32 i = 0; is_open(shown) && i < shown->table->section_count; i++) {
+        stat_tap_table *section = shown->sections[i];
+
+        if (!section)
+            continue;
 
         section->num_elements = shown->made[i];
         for (guint row = 0; row < section->num_elements; row++)
@@ -155,7 +165,7 @@ static void
 reset_table(stat_tap_table *section)
 {
     for (guint i = 0; i < table_count; i++) {
-        if (section_count(&tables[i]) > 0 && section_of(&tables[i], 0) == section)
+        if (is_open(&tables[i]) && tables[i].sections[0] == section)
             kraft_table_reset(i);
     }
 }
@@ -166,8 +176,8 @@ free_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_
     if (row == 0 && column == 0) {
         /* Include hidden rows, so that they are freed, too. */
         for (guint i = 0; i < table_count; i++) {
-            for (guint32 j = 0; j < section_count(&tables[i]); j++) {
-                if (section_of(&tables[i], j) == section)
+            for (guint32 j = 0; is_open(&tables[i]) && j < tables[i].table->section_count; j++) {
+                if (tables[i].sections[j] == section)
                     section->num_elements = tables[i].made[j];
             }
         }
@@ -180,8 +190,10 @@ free_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_
 static void
 show_tables(void *data _U_)
 {
-    for (guint32 i = 0; i < table_count; i++)
-        kraft_table_show(i);
+    for (guint32 i = 0; i < table_count; i++) {
+        if (is_open(&tables[i]))
+            kraft_table_show(i);
+    }
 }
 
 /* Adds the listener that shows the tables before tshark prints them. */
@@ -199,39 +211,50 @@ show_before_printing(void)
         g_error("%s", error->str); /* only if there is no such tap */
 }
 
+static int tap;
+
+gboolean
+kraft_has_listeners(void)
+{
+    return have_tap_listener(tap);
+}
+
 /* The last frame that tables count. */
 static guint32 last_counted;
 
-/* Called for each PDU and finding that tables count. The first pass sees all frames in order. */
+/* Called for each frame with PDUs, or with findings about its connection. The first pass sees all frames in order. */
 void
-kraft_note_counted(packet_info *pinfo)
+kraft_tell_frame(packet_info *pinfo)
 {
     if (!PINFO_FD_VISITED(pinfo))
         last_counted = pinfo->num;
+    if (kraft_has_listeners())
+        tap_queue_packet(tap, pinfo, NULL);
 }
 
-/* Shows the rows of all windows after the last frame, and once a second before, because windows show their progress. */
+/* Whether a window has ever counted packets. */
+static gboolean is_window_counting;
+
+/* Shows the rows of all windows after the last frame, and each second before, because windows show their progress. */
 void
 kraft_show_windows(guint32 frame)
 {
-    static gint64 shown_at;
-    const gint64 now = g_get_monotonic_time();
-
-    if (frame < last_counted && now - shown_at < G_USEC_PER_SEC)
+    if (!is_window_counting || frame > last_counted || (frame < last_counted && g_get_monotonic_time() - shown_at < G_USEC_PER_SEC))
         return;
-    shown_at = now;
-    for (guint32 i = 0; i < table_count; i++) {
-        if (!tables[i].is_printed)
+    for (guint32 i = 0; kraft_has_listeners() && i < table_count; i++) {
+        if (!tables[i].is_printed && is_open(&tables[i]))
             kraft_table_show(i);
     }
+    shown_at = g_get_monotonic_time();
 }
 
 static tap_packet_status
-table_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told, tap_flags_t flags _U_)
+table_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
 {
     const shown_table *shown = shown_of(((const stat_data_t *)data)->stat_tap_data);
 
-    kraft_table_packet((guint32)(shown - tables), *(const guint32 *)told);
+    kraft_table_packet((guint32)(shown - tables), pinfo->num);
+    is_window_counting |= !shown->is_printed;
     if (shown->is_printed)
         show_before_printing();
     else
@@ -247,9 +270,9 @@ section_with(const kraft_place *place)
     guint *made = &shown->made[place->section];
     stat_tap_table *section;
 
-    while (section_count(shown) <= place->section)
-        add_section(shown, section_count(shown));
-    section = section_of(shown, place->section);
+    if (!shown->sections[place->section])
+        add_section(shown, place->section);
+    section = shown->sections[place->section];
     while (section->num_elements <= place->row && section->num_elements < *made)
         section->num_elements++;
     while (section->num_elements <= place->row) {
@@ -274,48 +297,38 @@ kraft_show_text(const kraft_place *place, guint32 column, const char *text)
     note_width(&tables[place->table], column, (guint)g_utf8_strlen(text, -1));
 }
 
-/* For columns with numbers or counts. */
+/* For all other columns. Wireshark's whole numbers have 32 bits, so totals are floats. */
 void
-kraft_show_number(const kraft_place *place, guint32 column, gint32 number)
+kraft_show_number(const kraft_place *place, guint32 column, double number)
 {
-    stat_tap_table *section = section_with(place);
-    stat_tap_table_item_type cell = { 0 };
-    gchar digits[16];
-
-    cell.type = tables[place->table].columns[column].type;
-    if (cell.type == TABLE_ITEM_UINT)
-        cell.value.uint_value = (guint)number;
-    else
-        cell.value.int_value = number;
-    set_cell(section, place->row, column, &cell);
-    if (tables[place->table].is_printed)
-        note_width(&tables[place->table], column, (guint)snprintf(digits, sizeof digits, "%d", number));
-}
-
-void
-kraft_show_seconds(const kraft_place *place, guint32 column, double seconds)
-{
-    stat_tap_table *section = section_with(place);
-    stat_tap_table_item_type cell = { 0 };
+    shown_table *shown = &tables[place->table];
+    const gboolean is_seconds = shown->table->columns[column].kind == KRAFT_SECONDS;
+    stat_tap_table_item_type cell = { .type = shown->columns[column].type };
     gchar digits[64];
 
-    if (!tables[place->table].is_printed) {
+    if (cell.type == TABLE_ITEM_FLOAT && !shown->is_printed) {
         /* A window would show six decimals. It sorts texts by their characters, so all have the same length. */
-        snprintf(digits, sizeof digits, "%10.3f s", seconds);
+        snprintf(digits, sizeof digits, is_seconds ? "%10.3f s" : "%13.0f", number);
         kraft_show_text(place, column, digits);
         return;
     }
-    cell.type = TABLE_ITEM_FLOAT;
-    cell.value.float_value = seconds;
-    set_cell(section, place->row, column, &cell);
-    note_width(&tables[place->table], column, (guint)snprintf(digits, sizeof digits, "%.3f", seconds));
+    if (cell.type == TABLE_ITEM_FLOAT)
+        cell.value.float_value = number;
+    else if (cell.type == TABLE_ITEM_UINT)
+        cell.value.uint_value = (guint)MIN(number, G_MAXUINT);
+    else
+        cell.value.int_value = (gint)number;
+    set_cell(section_with(place), place->row, column, &cell);
+    if (shown->is_printed)
+        note_width(shown, column, (guint)snprintf(digits, sizeof digits, "%.*f", is_seconds ? 3 : 0, number));
 }
 
 static void
 describe_columns(shown_table *shown)
 {
-    static const stat_tap_table_item_enum types[] = { TABLE_ITEM_STRING, TABLE_ITEM_INT, TABLE_ITEM_UINT, TABLE_ITEM_FLOAT };
-    static const char *const formats[] = { "%s", "%d", "%u", "%.3f" };
+    static const stat_tap_table_item_enum types[] = { TABLE_ITEM_STRING, TABLE_ITEM_INT, TABLE_ITEM_UINT, TABLE_ITEM_FLOAT,
+        TABLE_ITEM_FLOAT };
+    static const char *const formats[] = { "%s", "%d", "%u", "%.0f", "%.3f" };
     guint count = shown->table->column_count;
 
     shown->columns = g_new0(stat_tap_table_item, count);
@@ -338,6 +351,7 @@ register_table(shown_table *shown, const kraft_table *table)
     static tap_param parameters[] = { { PARAM_FILTER, "filter", "Filter", NULL, TRUE } };
 
     shown->table = table;
+    shown->sections = g_new0(stat_tap_table *, table->section_count);
     shown->made = g_new0(guint, table->section_count);
     describe_columns(shown);
     shown->ui.group = REGISTER_PACKET_STAT_GROUP_UNSORTED;
@@ -356,9 +370,70 @@ register_table(shown_table *shown, const kraft_table *table)
     register_stat_tap_table_ui(&shown->ui);
 }
 
+#define JSON "kraft,json"
+
+static tap_packet_status
+json_packet(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+{
+    /* The whole report follows the tables. */
+    kraft_table_packet(table_count, pinfo->num);
+    return TAP_PACKET_REDRAW;
+}
+
+static void
+print_json(void *data _U_)
+{
+    fflush(stdout);
+    if (!kraft_print_json())
+        report_failure("The report of -z " JSON " could not be printed.");
+}
+
+/* The option -z kraft,json[,FILTER]. */
+static gboolean
+listen_for_json(const char *argument)
+{
+    static int listeners;
+    const char *rest = argument + strlen(JSON);
+    GString *error;
+
+    if (listeners++ > 0) {
+        report_failure("-z " JSON " can be given only once. Run tshark once for each filter.");
+        return FALSE;
+    }
+    error = register_tap_listener(TAP, &listeners, *rest == ',' ? rest + 1 : NULL, TL_REQUIRES_NOTHING, NULL, json_packet, print_json, NULL);
+    if (error) {
+        report_failure("-z " JSON ": %s", error->str);
+        g_string_free(error, TRUE);
+        return FALSE;
+    }
+    /* The report says how long the capture is, also if there is no Kafka in it. */
+    kraft_watch();
+    return TRUE;
+}
+
+#if KRAFT_WIRESHARK >= 406
+static bool
+init_json(const char *argument, void *data _U_)
+{
+    return listen_for_json(argument);
+}
+#else
+static void
+init_json(const char *argument, void *data _U_)
+{
+    /* As tshark's own statistics do. */
+    if (!listen_for_json(argument))
+        exit(1);
+}
+#endif
+
 void
 kraft_register_tables(const kraft_table *all, guint32 count)
 {
+    static stat_tap_ui json = { .group = REGISTER_PACKET_STAT_GROUP_UNSORTED, .cli_string = JSON, .tap_init_cb = init_json };
+
+    tap = register_tap(TAP);
+    register_stat_tap_ui(&json, NULL);
     tables = g_new0(shown_table, count);
     table_count = count;
     for (guint32 i = 0; i < count; i++)

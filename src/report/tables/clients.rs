@@ -1,116 +1,99 @@
 //! The clients table: a row for each client id on each machine.
 
-use std::fmt::Write;
-use std::net::IpAddr;
-
-use super::rows::{Column, Row, Rows, Section, count, text};
-use super::why::{Why, severity, worst};
-use super::{At, CountedPdu, Table, write_filter};
-use crate::analysis::memory::Memory;
-use crate::bytes::pdu::{ConnectionId, Direction, PduId};
-use crate::bytes::rule::Severity;
-use crate::bytes::text::write_text;
-use crate::net::clients::ClientName;
-use crate::net::recognize::Side;
-use crate::rules::network::controllers::ConnectionFinding;
-use crate::state::session::Session;
-use crate::state::text::Text;
+use super::table::Table;
+use super::why::Why;
+use crate::analysis::Analysis;
+use crate::bytes::expert::Severity;
+use crate::bytes::name::{Name, Prose};
+use crate::bytes::pdu::ConnectionId;
+use crate::facts::client::ClientKey;
+use crate::findings::subject::Who;
+use crate::findings::trouble::TroubleId;
+use crate::report::rows::{Column, Row, Rows, Section, count, text, total, write_filter};
+use crate::report::selection::{CountedPdu, Selection};
+use crate::schema::Direction;
+use crate::state::connection::Session;
 
 /// A client, and what is counted for it.
 #[derive(Debug)]
 pub struct ClientRow {
-    name: ClientName,
-    host: Option<IpAddr>,
+    id: Name,
+    host: Name,
     /// The last of its connections on which it has introduced itself.
     connection: ConnectionId,
     why: Why,
     requests: u32,
     errors: u32,
-    bytes: u32,
+    bytes: i64,
 }
 
 impl Row for ClientRow {
-    type Key = (ClientName, Option<IpAddr>);
-    const SECTION: &'static str = "Clients";
+    const SECTION: (&'static str, &'static str) = ("clients", "Clients");
     const COLUMNS: &'static [Column<ClientRow>] = &[
-        text("Client", |row, memory, out| write_text(memory.conversations.clients.text(row.name), out)),
-        text("Why", |row, memory, out| row.why.write(memory, out)),
-        text("Software", |row, memory, out| row.write_known(|session| session.software, memory, out)),
-        text("Address", |row, _, out| row.host.into_iter().for_each(|host| _ = write!(out, "{host}"))),
-        text("User", |row, memory, out| row.write_known(|session| session.user, memory, out)),
+        text("Client", |row, analysis, out| analysis.state.names.write(row.id, out)),
+        text("Why", |row, analysis, out| row.why.write(analysis, out)),
+        text("Software", |row, analysis, out| row.write_known(|session| session.software, analysis, out)),
+        text("Address", |row, analysis, out| analysis.state.names.write(row.host, out)),
+        text("User", |row, analysis, out| row.write_known(|session| session.user, analysis, out)),
         count("Requests", |row| row.requests),
         count("Errors", |row| row.errors),
-        count("Bytes", |row| row.bytes),
-        text("Filter", |row, memory, out| {
-            write_filter("kraft.client_id", memory.conversations.clients.text(row.name), out);
-        }),
+        total("Bytes", |row, _| Some(row.bytes)),
+        text("Filter", |row, analysis, out| write_filter("kraft.client_id", row.id, analysis, out)),
     ];
 }
 
 impl ClientRow {
-    fn write_known(&self, of: fn(&Session) -> Option<Text>, memory: &Memory, out: &mut String) {
-        if let Some(known) = memory.state.session(self.connection).and_then(of) {
-            write_text(&memory.state.bytes(known), out);
-        }
+    fn write_known(&self, of: fn(&Session) -> Option<Name>, analysis: &Analysis, out: &mut Prose) {
+        of(&analysis.state.connection(self.connection).session)
+            .into_iter()
+            .for_each(|it| analysis.state.names.write(it, out));
     }
 }
 
 /// The table.
 #[derive(Debug, Default)]
 pub struct ClientTable {
-    clients: Rows<ClientRow>,
-}
-
-impl ClientTable {
-    /// The row of the client that has sent a request.
-    fn row(
-        &mut self,
-        (connection, side): (ConnectionId, Side),
-        request: PduId,
-        memory: &Memory,
-    ) -> Option<&mut ClientRow> {
-        let name = memory.conversations.clients.of(connection, request)?;
-        let host = memory.transport.ends(connection).map(|ends| ends[side as usize].ip());
-        let new = || ClientRow { name, host, connection, why: Why::default(), requests: 0, errors: 0, bytes: 0 };
-        self.clients.of((name, host), new)
-    }
+    clients: Rows<ClientKey, ClientRow>,
 }
 
 impl Table for ClientTable {
-    fn name(&self) -> &'static str {
-        "clients"
+    fn names(&self) -> (&'static str, &'static str) {
+        ("clients", "Kafka KRaft Clients")
     }
 
-    fn title(&self) -> &'static str {
-        "Kafka KRaft Clients"
-    }
-
-    fn sections(&mut self) -> Vec<&mut dyn Section> {
-        vec![&mut self.clients]
-    }
-
-    fn count(&mut self, seen: &CountedPdu, memory: &Memory) {
-        let connection = seen.connection;
-        let Some(row) = self.row((connection, seen.server.other()), seen.asked(), memory) else { return };
-        if memory.state.session(connection).is_some_and(|session| session.software.is_some()) {
+    fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
+        let (ClientKey { id: Some(id), host }, connection) = (seen.client, seen.connection) else { return };
+        let row = self.clients.of(seen.client, || ClientRow {
+            id,
+            host,
+            connection,
+            why: Why::default(),
+            requests: 0,
+            errors: 0,
+            bytes: 0,
+        });
+        if analysis.state.connection(connection).session.software.is_some() {
             row.connection = connection;
         }
         row.requests += u32::from(seen.direction == Direction::Request);
         row.errors += u32::from(seen.cargo.has_error);
-        row.bytes = row.bytes.saturating_add(seen.bytes);
-        if memory.conversations.forwarded(seen.asked()).is_some() {
-            // What a broker forwards is the trouble of its sender.
-            return;
-        }
-        let trouble = worst(seen.id, memory).filter(|finding| severity(finding) > Severity::Note);
-        trouble.into_iter().for_each(|finding| row.why.explain(finding, seen.at.frame));
+        row.bytes += i64::from(seen.bytes);
+        let findings =
+            analysis.journal.findings_of(seen.id).iter().filter(|finding| finding.rule.severity > Severity::Note);
+        // A broker or node is this client, too. The troubles of all others know whose they are.
+        let is_of_node =
+            |id: &TroubleId| analysis.journal.trouble(*id).is_some_and(|it| !matches!(it.subject.who, Who::Client(_)));
+        findings.map(|finding| finding.trouble).filter(is_of_node).for_each(|id| row.why.add(id, seen.at.frame));
     }
 
-    /// A connection that fails before the first request does not say whose it is.
-    fn count_connection(&mut self, finding: &ConnectionFinding, _: At, memory: &Memory) {
-        let client = finding.client.filter(|_| finding.rule.severity > Severity::Note);
-        if let Some(row) = client.and_then(|client| self.row(client, memory.conversations.next_id(), memory)) {
-            row.why.explain_connection(finding);
+    fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<Section> {
+        for (id, trouble) in analysis.journal.troubles() {
+            let Some(said) = trouble.explanation().filter(|said| said.rule.severity > Severity::Note) else { continue };
+            for who in trouble.who() {
+                let Who::Client(client) = who else { continue };
+                self.clients.get_mut(&client).into_iter().for_each(|row| row.why.add(id, said.at.frame));
+            }
         }
+        vec![self.clients.section(analysis)]
     }
 }

@@ -1,34 +1,45 @@
 //! Rules for the migration from ZooKeeper (KIP-866).
 
-use crate::bytes::rule::Group::Sequence;
-use crate::bytes::rule::Rule;
-use crate::bytes::rule::Severity::Warn;
+use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::Severity::Warn;
 use crate::bytes::tape::Place;
-use crate::findings::case::{Case, Check, Report, Rules};
+use crate::bytes::time::{Span, Timestamp};
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Until};
+use crate::findings::subject::Subject;
 use crate::schema::messages::BROKER_HEARTBEAT_REQUEST;
+use crate::state::State;
 
 /// Rules for brokers that have registered.
-pub static WAITS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST).subject(super::heartbeat::sender).checks(CHECKS);
+pub static WAITS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
-    Rule::new("migration_waits", Warn, Sequence, "Migration from ZooKeeper does not begin"),
+    Rule::new("migration_waits", Warn, Sequence, "Migration from ZooKeeper does not begin")
+        .stands_alone()
+        .until(Until::Shown(has_begun)),
     migration_waits,
 )];
 
 /// The controller begins as soon as all brokers of ZooKeeper have registered.
-const LONG_NS: i64 = 30_000_000_000;
+const LONG: Span = Span::secs(30);
 
-fn migration_waits(case: &Case, report: &mut Report) {
+fn migration_waits(case: &Case, report: &mut Reporter) {
     let cluster = case.subject.and_then(|(cluster, _)| case.state.quorum_of(cluster)).or(case.subject.map(|of| of.0));
     let waiting = cluster.and_then(|cluster| case.state.log(cluster)?.waits_for_migration);
-    let Some((seen, since_ns)) = waiting else { return };
-    if case.sighting.time_ns - since_ns >= LONG_NS {
+    let Some((seen, began)) = waiting else { return };
+    if case.now - began >= LONG {
         report.find_once(
-            cluster,
+            (),
             Place::WHOLE,
             Some(seen),
             "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered",
             "Restart each ZooKeeper broker with zookeeper.metadata.migration.enable=true. The controller's log names them",
         );
     }
+}
+
+fn has_begun(subject: &Subject, _: Timestamp, state: &State) -> bool {
+    let cluster = subject.who.cluster().map(|cluster| state.quorum_of(cluster).unwrap_or(cluster));
+    cluster.and_then(|cluster| state.log(cluster)).is_some_and(|log| log.waits_for_migration.is_none())
 }

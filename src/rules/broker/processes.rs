@@ -1,22 +1,25 @@
 //! Rules for a registration with the broker id of another process: after a restart, or of a second broker.
 
-use super::request::{BROKER_ID, INCARNATION_ID, id, origin, place, subject};
-use super::twins::{self, SameId};
-use crate::bytes::rule::Group::Sequence;
-use crate::bytes::rule::Severity::{Error, Note, Warn};
-use crate::bytes::rule::{Evidence, Rule};
+use super::request::{BROKER_ID, INCARNATION_ID, id, origin, place};
+use super::twins::{self, same_id};
+use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::Severity::{Error, Note, Warn};
 use crate::bytes::tape::Place;
-use crate::findings::case::{Case, Check, Facts, Report};
-use crate::findings::wording::words;
+use crate::bytes::time::Span;
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Evidence, Rule};
+use crate::findings::sentence::say;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
 use crate::schema::values::code;
-use crate::state::State;
 use crate::state::broker::{Accepted, Broker};
 
 const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
 
-/// The rules.
-pub const CHECKS: &[Check] = &[
+/// Rules for a broker id that another process has had.
+pub static ASKED: Rules = Rules::of(&REQUEST).only_if(are_several).checks(CHECKS);
+
+const CHECKS: &[Check] = &[
     Check::new(
         Rule::new("restart", Note, Sequence, "Broker has restarted").evidence(Evidence::PreviousRegistration),
         restart,
@@ -38,10 +41,9 @@ pub const CHECKS: &[Check] = &[
 ];
 
 /// Whether another process has registered with the broker id, or has tried to.
-pub fn are_several(facts: &Facts, state: &State) -> bool {
-    let Some(broker) = subject(facts, state).and_then(|(cluster, id)| state.broker(cluster, id)) else { return false };
-    let is_other = |accepted: &Accepted| Some(accepted.incarnation) != facts.message.uuid(INCARNATION_ID);
-    broker.earlier.is_some() || broker.accepted.as_ref().is_some_and(is_other)
+fn are_several(case: &Case) -> bool {
+    let is_other = |accepted: Accepted| Some(accepted.incarnation) != case.message.uuid(INCARNATION_ID);
+    case.broker.is_some_and(|broker| broker.earlier.is_some() || broker.accepted.is_some_and(is_other))
 }
 
 /// The state of the process that is registered with the broker id.
@@ -57,7 +59,7 @@ impl RegisteredProcess {
     fn of(case: &Case, broker: &Broker) -> RegisteredProcess {
         match broker.rival_heartbeat() {
             Some(_) => RegisteredProcess::Alive,
-            None if broker.may_live(case.sighting.time_ns, case.state.session_timeout_ns) => RegisteredProcess::Unknown,
+            None if broker.may_live(case.now, case.state.session_timeout()) => RegisteredProcess::Unknown,
             None => RegisteredProcess::Gone,
         }
     }
@@ -72,36 +74,38 @@ fn registered_process(case: &Case, wanted: RegisteredProcess) -> Option<(Accepte
     is_it.then(|| (*before, now.place(), id))
 }
 
-fn restart(case: &Case, report: &mut Report) {
+fn restart(case: &Case, report: &mut Reporter) {
     if let Some((before, place, id)) = registered_process(case, RegisteredProcess::Gone) {
-        report.find(place, Some(before.request), words!("Broker {id} has restarted", id), "");
+        report.find(place, Some(before.request), say!("Broker {id} has restarted", id), "");
     }
 }
 
-fn another_process(case: &Case, report: &mut Report) {
+fn another_process(case: &Case, report: &mut Reporter) {
     let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else { return };
-    let (there, here) = (before.origin.listener, origin(case, case.state).listener);
+    let (there, here) = (before.origin.listener, origin(case).listener);
     if there.is_known() && there != here {
-        let there = case.locate(there);
-        let cause =
-            format!("Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?");
+        let cause = say!(
+            "Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?",
+            id,
+            there
+        );
         return report.find(place, Some(before.request), cause, "");
     }
     report.find(
         place,
         Some(before.request),
-        words!("Broker {id} is still registered: is this a restart after a crash, or a second broker?", id),
+        say!("Broker {id} is still registered: is this a restart after a crash, or a second broker?", id),
         "",
     );
 }
 
-fn second_process(case: &Case, report: &mut Report) {
+fn second_process(case: &Case, report: &mut Reporter) {
     let Some((before, place, id)) = registered_process(case, RegisteredProcess::Alive) else { return };
-    let twins = SameId::of(case, id, before.origin, origin(case, case.state));
+    let twins = same_id(id, twins::locate(before.origin, origin(case)));
     report.find(place, Some(before.request), twins, "");
 }
 
-fn unclean_shutdown(case: &Case, report: &mut Report) {
+fn unclean_shutdown(case: &Case, report: &mut Reporter) {
     let (Some(broker), Some(id), Some(epoch)) = (case.broker, id(case), case.message.int(PREVIOUS_EPOCH)) else {
         return;
     };
@@ -113,36 +117,38 @@ fn unclean_shutdown(case: &Case, report: &mut Report) {
         report.find(
             place(case, PREVIOUS_EPOCH),
             Some(before.request),
-            words!("Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch", id),
+            say!("Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch", id),
             "",
         );
     }
 }
 
-fn two_processes(case: &Case, report: &mut Report) {
+fn two_processes(case: &Case, report: &mut Reporter) {
     let (Some(broker), Some(id), Some(now)) = (case.broker, id(case), case.message.uuid(INCARNATION_ID)) else {
         return;
     };
     let (Some(last), Some(earlier)) = (broker.last, broker.earlier) else { return };
     if earlier.incarnation == now && last.incarnation != now {
-        let twins = SameId::of(case, id, last.origin, origin(case, case.state));
+        let twins = same_id(id, twins::locate(last.origin, origin(case)));
         report.find(place(case, INCARNATION_ID), Some(last.request), twins, "");
     }
 }
 
-fn two_addresses(case: &Case, report: &mut Report) {
+fn two_addresses(case: &Case, report: &mut Reporter) {
     let (Some(broker), Some(id)) = (case.broker, id(case)) else { return };
     let Some(before) = broker.accepted else { return };
-    let timeout_ns = case.subject.map_or(0, |(cluster, _)| case.state.timeout_ns(cluster));
-    let is_alive =
-        broker.heartbeat.is_some_and(|heartbeat| case.sighting.time_ns - heartbeat.pulse.last.time_ns < timeout_ns);
-    if before.address != case.client && is_alive && Some(before.incarnation) != case.message.uuid(INCARNATION_ID) {
-        let addresses = [before.origin, origin(case, case.state)].map(|origin| case.address(origin));
-        let Some([one, other]) = twins::pair(case, addresses) else { return };
+    let timeout = case.subject.map_or(Span::ZERO, |(cluster, _)| case.state.timeout_span(cluster));
+    let is_alive = broker.heartbeat.is_some_and(|heartbeat| case.now - heartbeat.pulse.last.time < timeout);
+    if before.origin.sender.host != case.client.host
+        && is_alive
+        && Some(before.incarnation) != case.message.uuid(INCARNATION_ID)
+    {
+        let addresses = [before.origin, origin(case)].map(|origin| origin.sender);
+        let Some([one, other]) = twins::pair(addresses) else { return };
         report.find(
             place(case, BROKER_ID),
             Some(before.request),
-            words!(
+            say!(
                 "Broker {id} registered from {one} and {other}: do two brokers have this node.id, or has it moved?",
                 id,
                 one,

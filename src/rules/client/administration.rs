@@ -3,14 +3,15 @@
 //! They are for all requests that change something in the cluster and that neither producers nor consumers send. A broker forwards most
 //! of them to the controller, inside an Envelope: there, the same text is found.
 
-use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Rule;
-use crate::bytes::rule::Severity::{Note, Warn};
-use crate::bytes::text::{beginning, write_text};
-use crate::facts::errors::Refusal;
-use crate::findings::case::{Case, Check, Report};
-use crate::findings::wording::KafkaError;
-use crate::rules::security::access::user_or_client;
+use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::Severity::{Note, Warn};
+use crate::bytes::name::NameKind;
+use crate::facts::errors::{Refusal, Target};
+use crate::findings::check::{Case, Check};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Tier};
+use crate::findings::sentence::{Sentence, Value, say};
+use crate::rules::words::{said, user_or_client};
 use crate::schema::APIS;
 use crate::schema::messages::*;
 use crate::schema::values::code;
@@ -20,7 +21,7 @@ pub const REFUSED: Check =
     Check::new(Rule::new("change_refused", Warn, Response, "Request of an administrator was refused"), change_refused);
 /// Finds changes that were made before.
 pub const UNNEEDED: Check = Check::new(
-    Rule::new("change_not_needed", Note, Response, "Request of an administrator asks for what exists"),
+    Rule::new("change_not_needed", Note, Response, "Request of an administrator asks for what exists").tier(Tier::Note),
     change_not_needed,
 );
 
@@ -78,52 +79,73 @@ const OTHERS: [i64; 10] = [
 /// Many applications create their topics at each start.
 const EXISTS: i64 = code("TOPIC_ALREADY_EXISTS");
 
-/// The maximum length of what the server says, and of a text with Kafka's name of the error. Wireshark cuts off longer ones.
+/// The maximum length of what the server says. Wireshark cuts off longer texts.
 const MAX_SAID: usize = 140;
-const MAX_TEXT: usize = 200;
+/// Up to this length of its words, a text also has room for Kafka's name of the error.
+const SHORT_SAID: usize = 95;
 
-fn change_refused(case: &Case, report: &mut Report) {
+fn change_refused(case: &Case, report: &mut Reporter) {
     find(case, report, |code| code != EXISTS);
 }
 
-fn change_not_needed(case: &Case, report: &mut Report) {
+fn change_not_needed(case: &Case, report: &mut Reporter) {
     find(case, report, |code| code == EXISTS);
 }
 
-fn find(case: &Case, report: &mut Report, is_meant: fn(i64) -> bool) {
-    let Some((_, does, kind)) = CHANGES.iter().find(|(key, ..)| *key == case.kind.key) else { return };
+fn find(case: &Case, report: &mut Reporter, is_meant: fn(i64) -> bool) {
+    let Some(&(_, does, kind)) = CHANGES.iter().find(|(key, ..)| *key == case.kind.key) else { return };
     let refusals = case.refusals.errors.iter().filter(|refusal| !OTHERS.contains(&refusal.code));
     for refusal in refusals.filter(|refusal| is_meant(refusal.code)) {
-        let (who, what, error) = (user_or_client(case), object(case, refusal, kind), KafkaError(refusal.code));
-        let (cause, remedy) = match error_message(case.kind.key, refusal) {
-            Some(said) => (format!("{who} cannot {does}{what}: {said}"), format!("Kafka calls this {error}")),
-            None => (format!("{who} cannot {does}{what}: {error}"), String::new()),
-        };
-        // The server's words matter more than the name.
-        let remedy = if cause.len() + remedy.len() > MAX_TEXT { "" } else { &remedy };
+        let words = error_message(case.kind.key, refusal);
         // The broker that forwards the request gets the same answer as the administrator.
-        report.find_once((case.server, &cause), refusal.place, None, &cause, remedy);
+        if !report.about(refusal.topic.map(Target::topic)).is_new((
+            case.server,
+            case.kind.key,
+            refusal.code,
+            refusal.name,
+            words,
+        )) {
+            continue;
+        }
+        let (who, what, error) = (user_or_client(case), object(case, refusal, kind), Value::Error(refusal.code));
+        let why = words.map_or(error.clone(), |words| said(case, words, MAX_SAID).into());
+        // The server's words matter more than the name.
+        let remedy = if words.is_some_and(|words| words.len() <= SHORT_SAID) {
+            say!("Kafka calls this {error}", error)
+        } else {
+            say!("")
+        };
+        report.say(refusal.place, None, say!("{who} cannot {does}{what}: {why}", who, does, what, why), remedy);
     }
 }
 
 /// ` topic orders`, ` a topic` if its name is unknown, or nothing.
-fn object(case: &Case, refusal: &Refusal, kind: &str) -> String {
-    let kind = refusal.resource.map_or_else(|| kind.to_owned(), |kind| kind.to_lowercase().replace('_', " "));
-    let name = refusal.name.or(refusal.topic).map(|name| case.name(name).to_string());
-    match name.as_deref() {
-        _ if kind.is_empty() => String::new(),
+fn object(case: &Case, refusal: &Refusal, kind: &'static str) -> Option<Sentence> {
+    let (kind, of_name) = match refusal.resource.unwrap_or(kind) {
+        "" => return None,
+        "topic" | "TOPIC" => ("topic", NameKind::Topic),
+        "group" | "GROUP" => ("group", NameKind::Group),
+        "user" => ("user", NameKind::User),
+        "feature" => ("feature", NameKind::Term),
+        "BROKER" => ("broker", NameKind::Id),
+        "BROKER_LOGGER" => ("broker logger", NameKind::Id),
+        "CLIENT_METRICS" => ("client metrics", NameKind::Id),
+        _ => ("resource", NameKind::Id),
+    };
+    let name = refusal.name.filter(|name| !name.is_empty()).map(|name| case.name(of_name, name)).or(refusal.topic);
+    Some(match name.filter(|name| !case.state.names.is(*name, b"")) {
+        Some(name) => say!(" {kind} {name}", kind, name),
         // The default config of all brokers has an empty name.
-        Some("") if refusal.resource.is_some() => format!(" all {kind}s"),
-        Some("") | None => format!(" a {kind}"),
-        Some(name) => format!(" {kind} {name}"),
-    }
+        None if refusal.resource.is_some() && refusal.name.is_some() => say!(" all {kind}s", kind),
+        None => say!(" a {kind}", kind),
+    })
 }
 
 /// What the server says about the error.
 ///
 /// Of a config that it does not accept, it repeats the value. That may be a password, so only the end is shown:
 /// `segment.bytes: Not a number of type INT`.
-fn error_message(key: i16, refusal: &Refusal) -> Option<String> {
+fn error_message<'a>(key: i16, refusal: &Refusal<'a>) -> Option<&'a [u8]> {
     const CHANGE_CONFIGS: [i16; 2] = [ALTER_CONFIGS_REQUEST.key, INCREMENTAL_ALTER_CONFIGS_REQUEST.key];
     const BEHIND_VALUE: &str = " for configuration ";
     let said = std::str::from_utf8(refusal.message?).ok()?;
@@ -131,8 +153,5 @@ fn error_message(key: i16, refusal: &Refusal) -> Option<String> {
         true => said.rsplit_once(BEHIND_VALUE)?.1,
         false => said,
     };
-    let (said, mut out) = (said.trim_end_matches('.').as_bytes(), String::new());
-    write_text(beginning(said, MAX_SAID), &mut out);
-    out.push_str(if said.len() > MAX_SAID { "..." } else { "" });
-    (!out.is_empty()).then_some(out)
+    Some(said.trim_end_matches('.').as_bytes()).filter(|said| !said.is_empty())
 }

@@ -1,12 +1,15 @@
 //! Rules for consumers that get no records, miss some, or get them twice.
 
-use super::{shown, topic, work};
-use crate::bytes::rule::Group::{Response, Sequence};
-use crate::bytes::rule::Severity::Warn;
-use crate::bytes::rule::{Rule, Until};
+use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::Severity::Warn;
 use crate::bytes::tape::Place;
-use crate::findings::case::{Case, Check, Report, Rules};
-use crate::net::clients::is_follower;
+use crate::bytes::time::Span;
+use crate::facts::client::is_follower;
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Until};
+use crate::findings::sentence::say;
+use crate::rules::words::topic;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, HEARTBEAT_REQUEST, LIST_OFFSETS_REQUEST};
 use crate::schema::values::code;
 
@@ -24,51 +27,61 @@ pub const LOCK_EXPIRED: Check = Check::new(
 );
 
 /// Rules for members of groups whose heartbeats have the version of Kafka 0.10.
-pub static OLD_MEMBERS: Rules =
-    Rules::of(&HEARTBEAT_REQUEST).only_if(|facts, _| facts.version == 0).checks(&[Check::new(
-        Rule::new("no_common_version", Warn, Sequence, "Consumer knows no version of Fetch that Kafka 4 accepts"),
-        no_common_version,
-    )]);
+pub static OLD_MEMBERS: Rules = Rules::of(&HEARTBEAT_REQUEST).only_if(|case| case.version == 0).checks(&[Check::new(
+    Rule::new("no_common_version", Warn, Sequence, "Consumer knows no version of Fetch that Kafka 4 accepts"),
+    no_common_version,
+)]);
 
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
-fn no_common_version(case: &Case, report: &mut Report) {
-    const IDLE_NS: i64 = 5_000_000_000;
-    let offer = case.state.session(case.connection).and_then(|session| session.offer);
+fn no_common_version(case: &Case, report: &mut Reporter) {
+    const IDLE: Span = Span::secs(5);
+    let offer = case.session.offer;
     let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else { return };
-    let has_stopped = work(case).any(|(connection, work)| {
-        let is_idle = case.sighting.time_ns - work.asked_ns >= IDLE_NS && !case.conversations.is_closed(connection);
+    let work = || case.known_client().into_iter().flat_map(|client| case.state.work_of(client));
+    let has_stopped = work().any(|(connection, work)| {
+        let is_idle = case.now - work.asked_at >= IDLE && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
-    if has_stopped && work(case).all(|(_, work)| work.api.0 != FETCH_REQUEST.key) {
-        let cause =
-            format!("{} is likely too old for {}: it never fetches records", shown(case), case.server_address());
+    if has_stopped && work().all(|(_, work)| work.api.0 != FETCH_REQUEST.key) {
+        let cause = say!(
+            "{client} is likely too old for {server}: it never fetches records",
+            client = case.client,
+            server = case.server
+        )
+        .likely();
         let remedy =
             "Upgrade its Kafka library: it sends requests of Kafka 0.10, and Kafka 4 accepts Fetch v4 and higher";
-        report.find_once(&cause, Place::WHOLE, Some(offer.seen), &cause, remedy);
+        report.find_once(case.server, Place::WHOLE, Some(offer.seen), cause, remedy);
     }
 }
 
-fn out_of_range(case: &Case, report: &mut Report) {
+fn out_of_range(case: &Case, report: &mut Reporter) {
     // A broker that copies a partition begins at offset 0, and learns like this where the log begins.
-    let is_broker = || case.client_id(case.state).is_some_and(|name| is_follower(&case.state.bytes(name)));
+    let is_broker = || case.client.id.is_some_and(|name| is_follower(&case.state.names.bytes(name)));
     if case.kind.id != FETCH_RESPONSE.id || is_broker() {
         return;
     }
     for refusal in case.refusals.with_code(&const { [code("OFFSET_OUT_OF_RANGE")] }) {
-        let (client, topic) = (shown(case), topic(case, refusal));
-        let cause =
-            format!("Records of {topic} were likely deleted before {client} read them: its offset is out of range");
+        let (client, topic) = (case.client, topic(refusal.topic));
+        let cause = say!(
+            "Records of {topic} were likely deleted before {client} read them: its offset is out of range",
+            topic,
+            client
+        )
+        .likely();
         let remedy = "Raise retention.ms of the topic, or read sooner. auto.offset.reset decides where reading resumes";
-        report.find_once(&cause, refusal.place, case.request, &cause, remedy);
+        report.find_once(refusal.topic, refusal.place, case.request, cause, remedy);
     }
 }
 
-fn lock_expired(case: &Case, report: &mut Report) {
+fn lock_expired(case: &Case, report: &mut Reporter) {
     for refusal in case.refusals.with_code(&const { [code("INVALID_RECORD_STATE")] }) {
-        let (client, topic) = (shown(case), topic(case, refusal));
-        let cause = format!("{client} acknowledges records of {topic} too late: their lock has likely expired");
+        let (client, topic) = (case.client, topic(refusal.topic));
+        let cause =
+            say!("{client} acknowledges records of {topic} too late: their lock has likely expired", client, topic)
+                .likely();
         let remedy =
             "Work faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
-        report.find_once(&cause, refusal.place, case.request, &cause, remedy);
+        report.find_once(refusal.topic, refusal.place, case.request, cause, remedy);
     }
 }

@@ -1,13 +1,13 @@
 //! The rules for records that a broker refuses.
 
-use super::{shown, topic};
-use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Severity::Error;
-use crate::bytes::rule::{Rule, Until};
-use crate::bytes::text::{beginning, write_text};
+use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::Severity::Error;
 use crate::facts::errors::Refusal;
-use crate::findings::case::{Case, Check, Report};
-use crate::findings::wording::KafkaError;
+use crate::findings::check::{Case, Check};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Until};
+use crate::findings::sentence::{Sentence, Value, say};
+use crate::rules::words::{said, topic};
 use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::schema::values::code;
 
@@ -38,73 +38,79 @@ const CODES: [i64; 9] = [
     code("KAFKA_STORAGE_ERROR"),
 ];
 
+/// The number of values in a response among which the words about a single record are searched.
+const SEARCHED: usize = 1000;
 /// The maximum length of what the server says.
 const MAX_SAID: usize = 120;
 
-fn records_refused(case: &Case, report: &mut Report) {
+fn records_refused(case: &Case, report: &mut Reporter) {
     if case.kind.id != PRODUCE_RESPONSE.id {
         return;
     }
     for refusal in case.refusals.with_code(&CODES) {
-        let (cause, remedy) = cause_and_remedy(case, refusal);
-        report.find_once((refusal.code, refusal.topic), refusal.place, case.request, cause, remedy);
+        if report.is_new((refusal.code, refusal.topic)) {
+            let (cause, remedy) = cause_and_remedy(case, refusal);
+            report.say(refusal.place, case.request, cause, remedy);
+        }
     }
 }
 
-fn few_replicas(case: &Case, report: &mut Report) {
+fn few_replicas(case: &Case, report: &mut Reporter) {
     const CODES: [i64; 2] = [code("NOT_ENOUGH_REPLICAS"), code("NOT_ENOUGH_REPLICAS_AFTER_APPEND")];
     for refusal in case.refusals.with_code(&CODES).filter(|_| case.kind.id == PRODUCE_RESPONSE.id) {
-        let cause =
-            format!("{} cannot write to {}: it has too few in-sync replicas", shown(case), topic(case, refusal));
-        let remedy =
-            "Start the brokers that are down. A lower min.insync.replicas helps, too, but risks losing records";
-        report.about(refusal.target()).find_once(
-            (&cause, refusal.partition),
-            refusal.place,
-            case.request,
-            &cause,
-            remedy,
-        );
+        if report.about(refusal.target()).is_new(()) {
+            let cause = say!(
+                "{client} cannot write to {topic}: it has too few in-sync replicas",
+                client = case.client,
+                topic = topic(refusal.topic)
+            );
+            let remedy =
+                "Start the brokers that are down. A lower min.insync.replicas helps, too, but risks losing records";
+            report.say(refusal.place, case.request, cause, remedy);
+        }
     }
 }
 
 /// The cause, and what to do.
-fn cause_and_remedy(case: &Case, refusal: &Refusal) -> (String, String) {
-    let topic = topic(case, refusal);
-    let client = shown(case);
+fn cause_and_remedy(case: &Case, refusal: &Refusal) -> (Sentence, Sentence) {
+    let topic = topic(refusal.topic);
+    let client = case.client;
     let (cause, remedy) = match refusal.code {
         TOO_LARGE | TOO_MANY => {
-            let batch = case.request.and_then(|request| case.conversations.batches.largest(case.connection, request));
-            let size = batch.map_or("A batch".to_owned(), |bytes| format!("A batch of {bytes} bytes"));
+            let batch = case.asked.largest_batch();
+            let size = batch.map_or(say!("A batch"), |bytes| {
+                say!("A batch of {bytes} bytes", bytes = Value::Measure(bytes.into()))
+            });
             (
-                format!("{size} from {client} is too large for {topic}"),
+                say!("{size} from {client} is too large for {topic}", size, client, topic),
                 "Raise max.message.bytes of the topic, or send smaller batches (batch.size, compression.type)",
             )
         }
         GAP => (
-            format!("Batches of {client} for {topic} are missing, so the broker refuses the next ones"),
+            say!("Batches of {client} for {topic} are missing, so the broker refuses the next ones", client, topic),
             "The producer has given some up: check delivery.timeout.ms and its log, and restart it",
         ),
         INVALID => (
-            format!("Records of {client} for {topic} are refused: {}", KafkaError(INVALID)),
+            say!("Records of {client} for {topic} are refused: {error}", client, topic, error = Value::Error(INVALID)),
             "Do they lack a key? A compacted topic (cleanup.policy=compact) needs one. The log of the broker has the reason",
         ),
-        code => (format!("Records of {client} for {topic} are refused: {}", KafkaError(code)), ""),
+        code => (
+            say!("Records of {client} for {topic} are refused: {error}", client, topic, error = Value::Error(code))
+                .symptom(),
+            "",
+        ),
     };
-    (cause, error_message(case, refusal).unwrap_or_else(|| remedy.to_owned()))
+    (cause, error_message(case, refusal).unwrap_or_else(|| remedy.into()))
 }
 
 /// What the server says about the first invalid record, or else about the error. Often it says nothing.
-fn error_message(case: &Case, refusal: &Refusal) -> Option<String> {
+fn error_message(case: &Case, refusal: &Refusal) -> Option<Sentence> {
     const TOPICS: u16 = PRODUCE_RESPONSE.ord("Responses");
     const ERROR: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
     const OF_RECORD: u16 = PRODUCE_RESPONSE
         .ord("Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage");
-    let behind = case.message.all_values(TOPICS).skip_while(|(_, value)| value.at <= refusal.place.at);
+    let behind = case.message.all_values(TOPICS).take(SEARCHED).skip_while(|(_, value)| value.at <= refusal.place.at);
     let of_record = behind.take_while(|(ord, _)| *ord != ERROR).find(|(ord, _)| *ord == OF_RECORD);
     let words = of_record.and_then(|(_, words)| words.text()).or(refusal.message)?;
-    let mut said = "The broker says: ".to_owned();
-    write_text(beginning(words, MAX_SAID), &mut said);
-    said.push_str(if words.len() > MAX_SAID { "..." } else { "" });
-    Some(said)
+    Some(say!("The broker says: {words}", words = said(case, words, MAX_SAID)))
 }

@@ -1,16 +1,22 @@
 //! Why a member does not get into its group, or gets nothing to do there.
 
-use super::{answer, consumer};
-use crate::bytes::rule::Group::{Response, Sequence};
-use crate::bytes::rule::Severity::{Error, Warn};
-use crate::bytes::rule::{Rule, Until};
-use crate::bytes::text::{beginning, write_text};
-use crate::facts::group::TWICE;
-use crate::findings::case::{Case, Check, Report};
+use super::case::{answer, consumer};
+use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::Severity::{Error, Warn};
+use crate::bytes::name::NameKind;
+use crate::bytes::text::beginning;
+use crate::facts::group::{RESPONSES, TWICE};
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::Rule;
+use crate::findings::sentence::{Value, say};
+use crate::rules::until;
 use crate::schema::values::code;
 
-/// Rules for responses.
-pub const ANSWERED: &[Check] = &[
+/// Rules for the responses to members that do not get in.
+pub static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(CHECKS);
+
+const CHECKS: &[Check] = &[
     Check::new(
         Rule::new("instance_id_twice", Error, Response, "Two consumers have the same group.instance.id"),
         instance_id_twice,
@@ -22,49 +28,56 @@ pub const ANSWERED: &[Check] = &[
     .of_error(code("INCONSISTENT_GROUP_PROTOCOL")),
     Check::new(
         Rule::new("source_topics_missing", Warn, Sequence, "Streams application lacks its source topics")
-            .until(Until::Settled),
+            .until(until::SETTLED),
         source_topics_missing,
     ),
 ];
 
-fn instance_id_twice(case: &Case, report: &mut Report) {
+/// The number of members among which the one with the same instance id is searched: those that were heard last.
+const SEARCHED: usize = 1000;
+
+fn instance_id_twice(case: &Case, report: &mut Reporter) {
     let Some((asked, response)) = answer(case).filter(|(_, response)| TWICE.contains(&response.error.0)) else {
         return;
     };
     let Some(instance) = asked.instance else { return };
-    let members = case.state.groups.get(asked.group).map(|group| group.members.iter());
-    let others = members
-        .into_iter()
-        .flatten()
-        .filter(|(id, other)| Some(**id) != asked.member && other.instance == Some(instance));
+    if !report.is_new((asked.group, instance)) {
+        return;
+    }
+    // The other one has just joined.
+    let members =
+        case.state.groups.get(&asked.group).into_iter().flat_map(|group| group.members.iter().rev().take(SEARCHED));
+    let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance == Some(instance));
     let other = others.map(|(_, other)| other).max_by_key(|other| other.seen);
-    let both = match (asked.client, other.and_then(|other| other.client)) {
-        (Some(one), Some(other)) if one != other => format!("{} and {}", case.name(one), case.name(other)),
-        _ => "Two consumers".to_owned(),
+    let both = match (case.client.id, other.and_then(|other| other.client.id)) {
+        (Some(one), Some(other)) if one != other => {
+            say!("{one} and {other}", one = Value::Party(one), other = Value::Party(other))
+        }
+        _ => say!("Two consumers"),
     };
-    let (group, id) = (case.name(asked.group), case.name(instance));
-    let cause = format!("{both} have the same group.instance.id in group {group}: {id}");
+    let (group, id) = (asked.group, instance);
+    let cause = say!("{both} have the same group.instance.id in group {group}: {id}", both, group, id);
     let remedy = "Give each its own, or the broker refuses one of them";
-    report.find_once((asked.group, instance), response.error.1, other.map(|other| other.seen), cause, remedy);
+    report.say(response.error.1, other.map(|other| other.seen), cause, remedy);
 }
 
-fn no_common_assignor(case: &Case, report: &mut Report) {
+fn no_common_assignor(case: &Case, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let Some(assignors) = asked.assignors else { return };
-    let (who, group, own) = (consumer(asked.client, case), case.name(asked.group), case.name(assignors));
-    let cause = format!("{who} cannot join group {group}: other members do not support its assignors ({own})");
+    let (who, group, own) = (consumer(case.client), asked.group, assignors);
+    let cause =
+        say!("{who} cannot join group {group}: other members do not support its assignors ({own})", who, group, own);
     let remedy = "Set the same partition.assignment.strategy on all of them";
-    report.find_once((asked.group, asked.client), response.error.1, None, cause, remedy);
+    report.find_once(asked.group, response.error.1, None, cause, remedy);
 }
 
 /// The maximum length of the server's words in a text.
 const MOST_WORDS: usize = 100;
 
-fn source_topics_missing(case: &Case, report: &mut Report) {
+fn source_topics_missing(case: &Case, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let Some((detail, place)) = response.missing_topics(case.kind) else { return };
-    let mut words = String::new();
-    write_text(beginning(detail.strip_suffix(b".").unwrap_or(detail), MOST_WORDS), &mut words);
-    let cause = format!("Streams application {} does not start: {words}", case.name(asked.group));
-    report.find_once(&words, place, None, cause, "Create the topics, or check their names");
+    let words = case.name(NameKind::Words, beginning(detail.strip_suffix(b".").unwrap_or(detail), MOST_WORDS));
+    let cause = say!("Streams application {group} does not start: {words}", group = asked.group, words);
+    report.find_once(words, place, None, cause, "Create the topics, or check their names");
 }

@@ -1,97 +1,55 @@
 //! How far groups are behind the end of the partitions that they read.
 
-use crate::bytes::pdu::PduId;
-use crate::bytes::rule::Group::Sequence;
-use crate::bytes::rule::Severity::Note;
-use crate::bytes::rule::{Rule, Until};
-use crate::bytes::tape::{Place, View};
-use crate::bytes::text::beginning;
-use crate::decode::records::next_offset;
-use crate::findings::case::{Case, Check, Facts, Report, Rules};
-use crate::net::offsets::{HIGH_WATERMARK, Offsets};
-use crate::schema::messages::FETCH_RESPONSE as RESPONSE;
+use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::Severity::Note;
+use crate::bytes::time::Timestamp;
+use crate::facts::errors::Target;
+use crate::facts::message::Content;
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Tier, Until};
+use crate::findings::sentence::say;
+use crate::findings::subject::{Subject, Who};
+use crate::schema::messages::FETCH_RESPONSE;
 use crate::state::State;
-use crate::state::broker::Suspicions;
-use crate::state::client::MAX_NAME;
 use crate::state::group::Position;
-use crate::state::text::Text;
-use crate::state::topics::Target;
 
 /// Rules for what a member of a group reads.
-pub static READ: Rules = Rules::of(&RESPONSE).only_if(|facts, _| !facts.lags.is_empty()).checks(CHECKS).learn(learn);
+pub static READ: Rules =
+    Rules::of(&FETCH_RESPONSE).only_if(|case| matches!(case.content, Content::Lags(_))).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
     Rule::new("group_falls_behind", Note, Sequence, "Group reads more slowly than others write")
-        .until(Until::CatchesUp),
+        .tier(Tier::Trouble)
+        .until(Until::Shown(has_caught_up))
+        .symptom(),
     behind,
 )];
 
-/// How far the reader of a partition is behind.
-#[derive(Clone, Copy, Debug)]
-pub struct Lag {
-    /// Its group.
-    group: Text,
-    /// The topic and the number of the partition.
-    partition: (Text, i64),
-    /// The next offset that it reads.
-    offset: i64,
-    /// The number of records from there to the end.
-    lag: i64,
-    /// The place of the high watermark.
-    place: Place,
-}
-
-/// The partitions in a Fetch response, if a member of a group gets it. `client` is its client id.
-pub fn read(view: &View, response: PduId, client: Option<&[u8]>, offsets: &Offsets, state: &State) -> Vec<Lag> {
-    const TOPICS: u16 = RESPONSE.ord("Responses");
-    const NAME: u16 = RESPONSE.ord("Responses.Response.Topic");
-    const ID: u16 = RESPONSE.ord("Responses.Response.TopicId");
-    const PARTITIONS: u16 = RESPONSE.ord("Responses.Response.Partitions");
-    const NUMBER: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex");
-    const RECORDS: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.Records");
-    let client = client.map(|name| state.text(beginning(name, MAX_NAME)));
-    let Some(group) = client.and_then(|client| state.groups.of_client(client)) else { return Vec::new() };
-    let name = |topic: &View| {
-        topic.text(NAME).map(|name| state.text(name)).or_else(|| Some(state.topics.name(topic.uuid(ID)?)?.0))
-    };
-    let topics = view.structs(TOPICS).filter_map(|topic| Some((name(&topic)?, topic)));
-    let partitions = topics.flat_map(|(name, topic)| topic.structs(PARTITIONS).map(move |partition| (name, partition)));
-    let lags = partitions.filter_map(|(topic, partition)| {
-        let (end, number) = (partition.find(HIGH_WATERMARK.ord)?, partition.int(NUMBER)?);
-        let lag = offsets.lag(response, end.at)?;
-        let (end_offset, asked) = (end.int()?, end.int()?.saturating_sub(lag));
-        // What the response brings is read.
-        let offset = next_offset(partition.content(RECORDS)).map_or(asked, |next| next.max(asked));
-        let lag = end_offset.saturating_sub(offset).max(0);
-        Some(Lag { group, partition: (topic, number), offset, lag, place: end.place() })
-    });
-    lags.collect()
-}
-
-impl Lag {
-    fn position(&self, facts: &Facts) -> Position {
-        Position { time_ns: facts.sighting.time_ns, offset: self.offset, lag: self.lag }
-    }
-}
-
-fn behind(case: &Case, report: &mut Report) {
-    for lag in case.lags {
-        let known = case.state.groups.get(lag.group).and_then(|group| group.partitions.get(&lag.partition));
-        if known.is_some_and(|known| lag.lag >= known.last.lag && known.is_behind(lag.position(case))) {
-            let ((topic, number), group) = (lag.partition, case.name(lag.group));
-            report.about(Some(Target { topic, partition: number.try_into().ok() }));
-            let topic = case.name(topic);
-            let cause = format!(
-                "Group {group} falls behind: it reads partition {topic}-{number} more slowly than others write"
+fn behind(case: &Case, report: &mut Reporter) {
+    let Content::Lags(lags) = case.content else { return };
+    for lag in lags {
+        let known = case.state.groups.get(&lag.group).and_then(|group| group.partitions.get(&lag.partition));
+        if known.is_some_and(|known| lag.lag >= known.last.lag && known.is_behind(Position::of(lag, case.now))) {
+            let (group, (topic, partition)) = (lag.group, lag.partition);
+            let cause = say!(
+                "Group {group} falls behind: it reads partition {topic}-{partition} more slowly than others write",
+                group,
+                topic,
+                partition
             );
-            let remedy = "Add consumers, or handle records faster";
-            report.find_once((lag.group, lag.partition), lag.place, None, cause, remedy);
+            report.about(Some(Target { topic, partition: partition.try_into().ok() }));
+            report.find_once(group, lag.place, None, cause, "Add consumers, or handle records faster");
         }
     }
 }
 
-fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
-    for lag in facts.lags {
-        state.groups.read(lag.group, lag.partition, lag.position(facts));
-    }
+/// The group reads the partition as fast as others write it.
+fn has_caught_up(subject: &Subject, _: Timestamp, state: &State) -> bool {
+    let reading = || {
+        let (Who::Client(client), Some(target)) = (subject.who, subject.target) else { return None };
+        let group = state.groups.get(&state.clients.get(client)?.group()?)?;
+        group.partitions.get(&(target.topic, target.partition?.into()))
+    };
+    reading().is_none_or(|reading| !reading.is_behind(reading.last))
 }

@@ -1,16 +1,24 @@
 //! Rules about elections: votes, refused votes, new leaders, and quorums without a leader.
 
+use super::case::is_of_quorum;
+use super::case::{QuorumCase, of_quorum};
 use super::endpoints::unreachable_controller;
-use crate::bytes::rule::Group::{Request, Response, Sequence};
-use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
-use crate::bytes::rule::{Rule, Until};
+use crate::bytes::expert::Group::{Request, Response, Sequence};
+use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
+use crate::bytes::name::Machine;
 use crate::bytes::tape::Place;
-use crate::facts::quorum::{self, LeaderOfEpoch, QuorumContent};
-use crate::findings::case::{Case, Check, Report, Rules};
-use crate::findings::wording::{List, Words, words};
+use crate::bytes::time::{Span, Timestamp};
+use crate::facts::quorum::{self, LeaderOfEpoch, QuorumContent, Vote};
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Until};
+use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::subject::Subject;
+use crate::rules::until;
 use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
-use crate::state::quorum::{Leader, LeaderNews, Leaderless, Node, PendingChange, Quorum, Vote};
-use crate::state::replication::{QuorumCase, follows_another, given_up, leader, lost};
+use crate::state::State;
+use crate::state::quorum::{Leader, LeaderNews, Leaderless, Node, Quorum};
+use crate::state::replication::{follows_another, given_up, leader, lost};
 
 /// Rules for Vote responses.
 pub static VOTED: Rules = Rules::of(&VOTE_RESPONSE).checks(VOTE_CHECKS);
@@ -19,13 +27,14 @@ pub static VOTED: Rules = Rules::of(&VOTE_RESPONSE).checks(VOTE_CHECKS);
 pub static ENDED: Rules = Rules::of(&END_QUORUM_EPOCH_REQUEST).checks(END_CHECKS);
 
 /// Rules for all messages that name a leader.
-pub static LED: Rules = Rules::of_each(quorum::MESSAGES).checks(LEADER_CHECKS);
+pub static LED: Rules = Rules::of_each(quorum::MESSAGES).only_if(is_of_quorum).checks(LEADER_CHECKS);
 
 const VOTE_CHECKS: &[Check] = &[
     Check::new(Rule::new("vote_granted", Chat, Response, "Vote was granted"), vote_granted),
     Check::new(Rule::new("vote_refused", Note, Response, "Vote was refused"), vote_refused),
     Check::new(
-        Rule::new("candidate_cut_off", Warn, Sequence, "Candidate is cut off from the leader").until(Until::Reads),
+        Rule::new("candidate_cut_off", Warn, Sequence, "Candidate is cut off from the leader")
+            .until(Until::Shown(has_rejoined)),
         candidate_cut_off,
     ),
 ];
@@ -38,44 +47,48 @@ const END_CHECKS: &[Check] = &[
 const LEADER_CHECKS: &[Check] = &[
     Check::new(Rule::new("leader_changed", Note, Sequence, "Quorum has a new leader"), leader_changed),
     Check::new(
-        Rule::new("leader_changes_often", Warn, Sequence, "Quorum leader changes often").until(Until::Led),
+        Rule::new("leader_changes_often", Warn, Sequence, "Quorum leader changes often").symptom().until(until::LED),
         leader_changes_often,
     ),
-    Check::new(Rule::new("metadata_lost", Error, Sequence, "New leader has a shorter metadata log"), metadata_lost),
+    Check::new(
+        Rule::new("metadata_lost", Error, Sequence, "New leader has a shorter metadata log").stands_alone(),
+        metadata_lost,
+    ),
     Check::new(Rule::new("leader_gave_up", Note, Response, "Leader has resigned"), leader_gave_up),
-    Check::new(Rule::new("two_leaders", Warn, Sequence, "Two leaders in the same epoch"), two_leaders),
-    Check::new(Rule::new("no_leader", Warn, Sequence, "Quorum has no leader").until(Until::Led), no_leader),
+    Check::new(Rule::new("two_leaders", Warn, Sequence, "Two leaders in the same epoch").stands_alone(), two_leaders),
+    Check::new(Rule::new("no_leader", Warn, Sequence, "Quorum has no leader").until(until::LED), no_leader),
 ];
 
-/// This many changes of leader within `MANY_NS` are too many.
+/// This many changes of leader within `MANY` are too many.
 const MANY_CHANGES: usize = 5;
-const OFTEN_NS: i64 = 60_000_000_000;
+const OFTEN: Span = Span::secs(60);
 
 /// The vote that a response is about, and whether it was granted.
 fn answered_vote(quorum_case: &QuorumCase, case: &Case) -> Option<(Vote, bool)> {
     match (quorum_case.quorum_message.what, quorum_case.asked(case)?) {
-        (QuorumContent::Votes { granted }, PendingChange::Vote(vote)) if quorum_case.quorum_message.error == 0 => {
+        (QuorumContent::Votes { granted }, QuorumContent::Asks(vote)) if quorum_case.quorum_message.error == 0 => {
             Some((vote, granted))
         }
         _ => None,
     }
 }
 
-fn vote_granted(case: &Case, report: &mut Report) {
+fn vote_granted(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let Some((vote, true)) = answered_vote(&quorum_case, case) else { return };
     let before = quorum_case.node(case, vote.candidate).map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
     let voters = quorum_case.quorum.map_or(0, |quorum| quorum.voters().0.len());
     // Add this vote and the candidate's own one.
     let votes = before + 2;
-    let of_all = if voters > 0 { format!(" of {voters}") } else { String::new() };
+    let of_all = (voters > 0).then(|| say!(" of {voters}", voters));
     let (candidate, kind) = (vote.candidate, if vote.pre_vote { "pre-votes" } else { "votes" });
-    let cause = format!("Candidate {candidate} has {votes}{of_all} {kind}, including its own");
+    let cause =
+        say!("Candidate {candidate} has {votes}{of_all} {kind}, including its own", candidate, votes, of_all, kind);
     report.find(Place::WHOLE, None, cause, "");
 }
 
 /// Reported once if a candidate repeatedly asks the same voter.
-fn vote_refused(case: &Case, report: &mut Report) {
+fn vote_refused(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let Some((vote, false)) = answered_vote(&quorum_case, case) else { return };
     if quorum_case.node(case, vote.candidate).is_some_and(|candidate| candidate.was_refused(&vote)) {
@@ -83,24 +96,24 @@ fn vote_refused(case: &Case, report: &mut Report) {
     }
     let voter = vote.voter.and_then(|voter| quorum_case.node(case, voter));
     let candidate = vote.candidate;
-    let mut find = |evidence, why: Words| {
-        report.find(Place::WHOLE, evidence, words!("Candidate {candidate} was refused: {why}", candidate, why), "");
+    let mut find = |evidence, why: Sentence| {
+        report.find(Place::WHOLE, evidence, say!("Candidate {candidate} was refused: {why}", candidate, why), "");
     };
     if let Some(claim) = quorum_case.quorum_message.claim {
         if claim.epoch > vote.epoch {
-            return find(None, words!("this voter is already in a later epoch"));
+            return find(None, say!("this voter is already in a later epoch"));
         }
         if let Some(node) = claim.node {
             let known = quorum_case.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
             let seen = known.filter(|known| known.node == node).map_or(case.id, |known| known.seen);
-            return find(Some(seen), words!("this voter follows node {node}, the leader", node));
+            return find(Some(seen), say!("this voter follows node {node}, the leader", node));
         }
     }
     if let Some((_, request)) = voter.and_then(|voter| voter.candidacy).filter(|(of, _)| *of == vote.epoch) {
-        return find(Some(request), words!("this voter is itself a candidate"));
+        return find(Some(request), say!("this voter is itself a candidate"));
     }
     if let Some(voter) = voter.filter(|voter| voter.end > Some(vote.end)) {
-        return find(Some(voter.seen), words!("its log is shorter than this voter's"));
+        return find(Some(voter.seen), say!("its log is shorter than this voter's"));
     }
     if let Some((voters, seen)) =
         quorum_case.quorum.map(Quorum::voters).and_then(|(voters, seen)| Some((voters, seen?)))
@@ -108,15 +121,15 @@ fn vote_refused(case: &Case, report: &mut Report) {
         // If this voter is not one of them either, the voters have changed since.
         let is_current = vote.voter.is_none_or(|voter| voters.contains(&voter));
         if is_current && !voters.contains(&vote.candidate) {
-            let voters = List::of(voters.iter().copied());
-            return find(Some(seen), words!("it is not a voter. The voters are {voters}", voters));
+            let voters = Value::nodes(voters.iter().copied());
+            return find(Some(seen), say!("it is not a voter. The voters are {voters}", voters));
         }
     }
-    find(None, words!("this voter likely voted for another candidate, or its log is longer"));
+    find(None, say!("this voter likely voted for another candidate, or its log is longer").likely());
 }
 
 /// Reported once, until the node fetches the log again or gets a vote.
-fn candidate_cut_off(case: &Case, report: &mut Report) {
+fn candidate_cut_off(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let Some((vote, false)) = answered_vote(&quorum_case, case) else { return };
     // The network is well if the leader has only the wrong address.
@@ -129,20 +142,27 @@ fn candidate_cut_off(case: &Case, report: &mut Report) {
         .and_then(|claim| claim.node)
         .filter(|_| follows_another(quorum_case.quorum_message, vote));
     let refused_votes = quorum_case.node(case, vote.candidate).and_then(|node| node.refused_votes);
-    let now = case.sighting.time_ns;
+    let now = case.now;
     if let (Some(leader), Some(refused)) = (leader, refused_votes.filter(|refused| refused.is_long(now))) {
         let candidate = vote.candidate;
-        report.find(
+        report.find_once(
+            refused.since,
             Place::WHOLE,
             Some(refused.since),
-            words!(
+            say!(
                 "Node {candidate} is likely cut off from leader {leader}: check the network between them",
                 candidate,
                 leader
-            ),
+            )
+            .likely(),
             "The voters refuse its votes, because they follow that leader",
         );
     }
+}
+
+/// The candidate has read the log since, or has got a vote.
+fn has_rejoined(subject: &Subject, found_at: Timestamp, state: &State) -> bool {
+    until::node(subject, state).is_some_and(|node| node.refused_votes.is_none_or(|now| now.began > found_at))
 }
 
 /// The node that resigns, and its epoch.
@@ -154,29 +174,40 @@ fn ended(quorum_case: &QuorumCase) -> Option<(i32, i32)> {
 }
 
 /// Reported once, although the leader informs each voter.
-fn leader_resigned(case: &Case, report: &mut Report) {
+fn leader_resigned(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let Some((node, epoch)) = ended(&quorum_case) else { return };
     let is_over = quorum_case.quorum.and_then(Quorum::leader).is_some_and(|leader| leader.epoch > epoch);
     if is_over || quorum_case.node(case, node).is_some_and(|known| known.has_ended(epoch)) {
         return;
     }
-    let successors = List::of(quorum::successors(&case.message).filter_map(|node| node.try_into().ok()));
-    if successors.is_empty() {
-        let cause = format!("Node {node} resigns as leader, as in a shutdown, and names no successor");
+    let mut successors = quorum::successors(&case.message).filter_map(|node| node.try_into().ok()).peekable();
+    if successors.peek().is_none() {
+        let cause = say!("Node {node} resigns as leader, as in a shutdown, and names no successor", node);
         return report.find(Place::WHOLE, None, cause, "");
     }
-    let cause = format!("Node {node} resigns as leader, as in a shutdown");
-    report.find(Place::WHOLE, None, cause, words!("Its preferred successors are {successors}", successors));
+    let cause = say!("Node {node} resigns as leader, as in a shutdown", node);
+    report.find(
+        Place::WHOLE,
+        None,
+        cause,
+        say!("Its preferred successors are {successors}", successors = Value::nodes(successors)),
+    );
 }
 
-fn late_resignation(case: &Case, report: &mut Report) {
+fn late_resignation(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let Some((node, epoch)) = ended(&quorum_case) else { return };
     let later = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| leader.epoch > epoch);
     if let Some(leader) = later.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_ended(epoch))) {
-        let cause = format!("Node {node} resigns, but node {} already leads a later epoch", leader.node);
-        report.find(Place::WHOLE, Some(leader.seen), cause, words!("Node {node} was likely paused or cut off", node));
+        let cause =
+            say!("Node {node} resigns, but node {leader} already leads a later epoch", node, leader = leader.node);
+        report.find(
+            Place::WHOLE,
+            Some(leader.seen),
+            cause,
+            say!("Node {node} was likely paused or cut off", node).likely(),
+        );
     }
 }
 
@@ -193,23 +224,23 @@ fn change<'a>(case: &Case<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
     Some((new, before, quorum))
 }
 
-fn leader_changed(case: &Case, report: &mut Report) {
+fn leader_changed(case: &Case, report: &mut Reporter) {
     let Some((new, before, _)) = change(case) else { return };
     let (node, last) = (new.node, before.node);
     match node == last {
         true => {
-            let cause = format!("Node {node} is leader again, in a new epoch");
+            let cause = say!("Node {node} is leader again, in a new epoch", node);
             report.find(Place::WHOLE, Some(before.seen), cause, "");
         }
         false => {
-            let cause = format!("Node {node} is the new leader, after node {last}");
+            let cause = say!("Node {node} is the new leader, after node {last}", node, last);
             report.find(Place::WHOLE, Some(before.seen), cause, "");
         }
     }
 }
 
 /// The leader of a quorum has all records that were committed before. Otherwise, these voters are not those that have committed them.
-fn metadata_lost(case: &Case, report: &mut Report) {
+fn metadata_lost(case: &Case, report: &mut Reporter) {
     let Some((new, quorum)) = named(case).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderNews::Change)
     else {
         return;
@@ -223,15 +254,15 @@ fn metadata_lost(case: &Case, report: &mut Report) {
     };
     if last.saturating_add(2) < committed {
         let (id, log) = (new.node, if last <= 0 { "an empty" } else { "a shorter" });
-        let cause = format!("Node {id} leads with {log} metadata log: the cluster has lost its metadata");
+        let cause = say!("Node {id} leads with {log} metadata log: the cluster has lost its metadata", id, log);
         let remedy = "Were controller.quorum.voters changed, or disks replaced? Stop the controllers, and start the one that has \
                       the old log";
-        report.find(Place::WHOLE, Some(node.seen), cause, remedy);
+        of_quorum(case, report).find(Place::WHOLE, Some(node.seen), cause, remedy);
     }
 }
 
 /// Reported at every fifth change.
-fn leader_changes_often(case: &Case, report: &mut Report) {
+fn leader_changes_often(case: &Case, report: &mut Reporter) {
     let Some((new, before, quorum)) = change(case) else { return };
     let is_change = |(a, b): &(Leader, Leader)| a.node != b.node;
     if new.node == before.node || (quorum.changes() as usize + 1) % MANY_CHANGES != 0 {
@@ -240,69 +271,88 @@ fn leader_changes_often(case: &Case, report: &mut Report) {
     let newest_first = std::iter::once(new).chain(quorum.leaders().rev());
     let pairs = newest_first.clone().zip(newest_first.skip(1));
     let Some((first, _)) = pairs.filter(is_change).nth(MANY_CHANGES - 1) else { return };
-    if new.since_ns - first.since_ns <= OFTEN_NS {
+    if new.began - first.began <= OFTEN {
         let remedy = "Check the controllers for long pauses, and the network between them for packet loss";
-        report.find(Place::WHOLE, Some(first.seen), "The leader changes often", remedy);
+        of_quorum(case, report).find(Place::WHOLE, Some(first.seen), "The leader changes often", remedy);
     }
 }
 
 /// Reported once per epoch.
-fn leader_gave_up(case: &Case, report: &mut Report) {
+fn leader_gave_up(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let Some((node, epoch)) = given_up(case, quorum_case.quorum_message, case.state) else { return };
     let led = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| (leader.node, leader.epoch) == (node, epoch));
     if let Some(led) = led.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_resigned(epoch))) {
-        let cause = format!("Node {node} has resigned as leader");
+        let cause = say!("Node {node} has resigned as leader", node);
         let why = "It is shutting down, or most voters have stopped fetching from it";
         report.find(Place::WHOLE, Some(led.seen), cause, why);
     }
 }
 
 /// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
-fn two_leaders(case: &Case, report: &mut Report) {
+fn two_leaders(case: &Case, report: &mut Reporter) {
     let Some((new, quorum)) = named(case) else { return };
-    let is_named = QuorumCase::of(case).is_some_and(|quorum_case| !case.state.bytes(quorum_case.cluster).is_empty());
-    let is_new = quorum.contradicted != Some(new.epoch);
-    if let (LeaderNews::Contradiction(known), true) = (quorum.compare_leader(new), is_named && is_new) {
+    let is_named =
+        QuorumCase::of(case).is_some_and(|quorum_case| !case.state.names.bytes(quorum_case.cluster).is_empty());
+
+    if let (LeaderNews::Contradiction(known), true) = (quorum.compare_leader(new), is_named) {
         let (one, other) = (known.node.min(new.node), known.node.max(new.node));
-        let cause = format!("Nodes {one} and {other} lead the same epoch");
+        let cause = say!("Nodes {one} and {other} lead the same epoch", one, other);
         let remedy = "Has a controller lost its metadata log, or do two clusters have the same id?";
-        report.find(Place::WHOLE, Some(known.seen), cause, remedy);
+        of_quorum(case, report).find_once(new.epoch, Place::WHOLE, Some(known.seen), cause, remedy);
     }
 }
 
 /// Reported once for each period without a leader, and only if the current message shows that it still lasts.
-fn no_leader(case: &Case, report: &mut Report) {
+fn no_leader(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let Some(lost) = lost(case, quorum_case.quorum_message, quorum_case.cluster, case.state) else { return };
     let Leaderless { since, first_epoch, last_epoch, .. } = lost.since;
+    if !of_quorum(case, report).is_new(since) {
+        return;
+    }
     if !lost.silent.is_empty() {
-        let silent = List::of(lost.silent.iter().copied());
-        let cause = format!(
-            "No leader, because voters {silent} are silent: are these controllers running, and can they be reached?"
+        let silent = Value::nodes(lost.silent.iter().copied());
+        let cause = say!(
+            "No leader, because voters {silent} are silent: are these controllers running, and can they be reached?",
+            silent
         );
-        return report.find(Place::WHOLE, Some(since), cause, "");
+        return report.say(Place::WHOLE, Some(since), cause, "");
     }
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(&quorum_case));
     if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.fails) {
         let cause = "No leader, because the controllers fail to answer each other";
-        return report.find(Place::WHOLE, Some(failed), cause, "See their logs. With an authorizer, check super.users");
+        return report.say(Place::WHOLE, Some(failed), cause, "See their logs. With an authorizer, check super.users");
     }
     let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
     if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(case)).flatten() {
-        return report.find(Place::WHOLE, Some(since), cause, remedy);
+        return report.say(Place::WHOLE, Some(since), Sentence::from(cause).likely(), remedy);
     }
     let cause = if is_one_epoch { "No leader" } else { "No leader, because nobody wins the elections" };
-    report.find(Place::WHOLE, Some(since), cause, "Check that most controllers are running and can be reached");
+    report.say(
+        Place::WHOLE,
+        Some(since),
+        Sentence::from(cause).symptom(),
+        "Check that most controllers are running and can be reached",
+    );
 }
 
 /// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
 /// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
 fn why_nobody_asks_for_votes(case: &Case) -> Option<(&'static str, &'static str)> {
-    const SILENT_NS: i64 = 3_000_000_000;
-    let asked_ns = |connection| case.conversations.work(connection).map(|work| work.asked_ns);
-    let last_ns = case.transport.between_peers().map(asked_ns).max()?;
-    Some(match last_ns.is_some_and(|last_ns| case.sighting.time_ns - last_ns >= SILENT_NS) {
+    const SILENT: Span = Span::secs(3);
+    // Controllers on different machines are clients of each other.
+    let is_up = |server: Machine| case.state.servers.get(server).is_up;
+    let is_of_peers = |client: Machine, server: Machine| {
+        client.host != server.host && is_up(server) && is_up(Machine { port: server.port, ..client })
+    };
+    let of_peers = case
+        .state
+        .connections()
+        .iter()
+        .filter(|it| is_of_peers(it.ends[0], it.ends[1]) || is_of_peers(it.ends[1], it.ends[0]));
+    let last_at = of_peers.map(|connection| connection.work.map(|work| work.asked_at)).max()?;
+    Some(match last_at.is_some_and(|last_at| case.now - last_at >= SILENT) {
         true => (
             "No leader, because no requests for votes are sent: can the voters' host names be resolved?",
             "Check the names in --initial-controllers or controller.quorum.voters, and DNS",

@@ -1,30 +1,36 @@
 //! Rules for the addresses at which controllers can be reached, and which responses name.
 
-use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Severity::{Note, Warn};
-use crate::bytes::rule::{Rule, Until};
+use super::case::is_of_quorum;
+use super::case::{QuorumCase, of_quorum};
+use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::Severity::{Note, Warn};
+use crate::bytes::name::{Machine, NameKind, is_loopback};
 use crate::bytes::tape::Place;
-use crate::findings::case::{Case, Check, Report, Rules};
-use crate::findings::wording::words;
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Tier, Until};
+use crate::findings::sentence::say;
 use crate::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGUN, END_QUORUM_EPOCH_RESPONSE as ENDED, FETCH_RESPONSE as FETCHED,
     FETCH_SNAPSHOT_RESPONSE as LOADED, VOTE_RESPONSE as VOTED,
 };
-use crate::state::machine::{Machine, is_loopback};
-use crate::state::replication::QuorumCase;
 
 /// Rules for all responses that name the address of the leader.
 pub static NAMED: Rules = Rules::of_each(&[LAYOUTS[0].0, LAYOUTS[1].0, LAYOUTS[2].0, LAYOUTS[3].0, LAYOUTS[4].0])
-    .only_if(|facts, _| facts.quorum_message.is_some())
+    .only_if(is_of_quorum)
     .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(
         Rule::new("local_controller", Warn, Response, "Controller address that other machines cannot reach")
+            .stands_alone()
             .until(Until::Never),
         local_controller,
     ),
-    Check::new(Rule::new("shared_address", Note, Response, "One address leads to several controllers"), shared_address),
+    Check::new(
+        Rule::new("shared_address", Note, Response, "One address leads to several controllers").tier(Tier::Note),
+        shared_address,
+    ),
 ];
 
 /// The message, and the `ord`s of the endpoints, their node ids, hosts and ports.
@@ -56,37 +62,37 @@ pub fn unreachable_controller(case: &Case) -> Option<(i64, Machine, Place)> {
     all.find_map(|endpoint| {
         let (found, port) = (endpoint.find(*host)?, endpoint.int(*port)?.try_into().ok()?);
         let host = found.text().filter(|host| is_loopback(host))?;
-        let machine = Machine { host: case.state.text(host), port };
+        let machine = Machine { host: case.name(NameKind::Host, host), port };
         Some((endpoint.int(*node)?, machine, found.place()))
     })
 }
 
-fn local_controller(case: &Case, report: &mut Report) {
+fn local_controller(case: &Case, report: &mut Reporter) {
     let Some((node, machine, place)) = unreachable_controller(case) else { return };
-    let address = case.locate(machine);
-    report.find_once(
+    let address = machine;
+    of_quorum(case, report).find_once(
         node,
         place,
         None,
-        words!("Controller {node} is advertised as {address}, which other machines cannot reach", node, address),
+        say!("Controller {node} is advertised as {address}, which other machines cannot reach", node, address),
         "Check advertised.listeners of the controllers",
     );
 }
 
 /// Only the leader answers without an error. If the same address has answered as another node before, something in front of the
 /// controllers distributes the connections.
-fn shared_address(case: &Case, report: &mut Report) {
+fn shared_address(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0) else {
         return;
     };
-    let known = case.state.peers.at(case.server).and_then(|number| case.state.members.get(number));
+    let known = case.state.servers.get(case.server).node.and_then(|number| case.state.members.get(number));
     let now = quorum_case.quorum_message.claim.and_then(|claim| claim.node);
     let Some((known, now)) = known.map(|known| known.node).zip(now).filter(|(known, now)| known != now) else { return };
     let is_answer = case.kind.id == FETCHED.id || case.kind.id == LOADED.id;
     if is_answer {
-        let (server, one, other) = (case.server_address(), known.min(now), known.max(now));
-        let cause = format!("{server} leads to several controllers: {one} and {other}");
+        let (server, one, other) = (case.server, known.min(now), known.max(now));
+        let cause = say!("{server} leads to several controllers: {one} and {other}", server, one, other);
         let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.bootstrap.servers";
-        report.find_once(case.server, Place::WHOLE, None, cause, remedy);
+        of_quorum(case, report).find_once(case.server, Place::WHOLE, None, cause, remedy);
     }
 }

@@ -4,33 +4,32 @@
 //! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
 //! changes.
 
+use super::case::is_of_quorum;
+use super::case::of_quorum;
+use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
+use crate::bytes::name::Machine;
 use crate::bytes::pdu::PduId;
-use crate::bytes::rule::Group::{Response, Sequence};
-use crate::bytes::rule::Severity::{Chat, Error, Note, Warn};
-use crate::bytes::rule::{Rule, Until};
 use crate::bytes::tape::Place;
-use crate::findings::case::{Case, Check, Facts, Report, Rules};
-use crate::findings::wording::{KafkaError, KafkaUuid, words};
+use crate::bytes::time::{Span, Timestamp};
+use crate::facts::message::Facts;
+use crate::facts::quorum::{Question, UNKNOWN_SERVER_ERROR};
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Tier, Until};
+use crate::findings::sentence::{Value, say};
+use crate::findings::subject::Subject;
+use crate::rules::until;
 use crate::schema::messages::{
     BEGIN_QUORUM_EPOCH_RESPONSE as BEGIN, END_QUORUM_EPOCH_RESPONSE as END, FETCH_RESPONSE as FETCH,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
 };
 use crate::schema::values;
 use crate::state::State;
-use crate::state::broker::{Address, Suspicions};
-use crate::state::quorum::PendingQuorumRequest;
-use crate::state::replication::UNKNOWN_SERVER_ERROR;
 
 /// Rules for the responses.
-pub static FETCHED: Rules = Rules::of(&FETCH).only_if(is_of_quorum).checks(CHECKS).learn(learn);
-/// See [`FETCHED`].
-pub static SNAPSHOT_FETCHED: Rules = Rules::of(&SNAPSHOT).only_if(is_of_quorum).checks(CHECKS).learn(learn);
-/// See [`FETCHED`].
-pub static VOTED: Rules = Rules::of(&VOTE).only_if(is_of_quorum).checks(CHECKS).learn(learn);
-/// See [`FETCHED`].
-pub static BEGUN: Rules = Rules::of(&BEGIN).only_if(is_of_quorum).checks(CHECKS).learn(learn);
-/// See [`FETCHED`].
-pub static ENDED: Rules = Rules::of(&END).only_if(is_of_quorum).checks(CHECKS).learn(learn);
+pub static ANSWERED: Rules =
+    Rules::of_each(&[FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id]).only_if(is_of_quorum).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(
@@ -48,12 +47,12 @@ const CHECKS: &[Check] = &[
     Check::new(Rule::new("quorum_voter_set", Error, Response, "Node is not a voter for this controller"), voter_set),
     Check::new(Rule::new("quorum_voter_key", Warn, Response, "Request was meant for another voter"), voter_key),
     Check::new(
-        Rule::new("quorum_out_of_range", Warn, Response, "Requested offset or position does not exist"),
+        Rule::new("quorum_out_of_range", Warn, Response, "Requested offset or position does not exist").symptom(),
         out_of_range,
     ),
     Check::new(
         Rule::new("authorizer_not_ready", Error, Response, "Controller cannot authorize requests yet")
-            .until(Until::Led),
+            .until(until::LED),
         authorizer_not_ready,
     ),
     Check::new(
@@ -70,7 +69,9 @@ const CHECKS: &[Check] = &[
     Check::new(Rule::new("quorum_fenced_epoch", Chat, Response, "Request has an old epoch"), fenced_epoch),
     Check::new(
         Rule::new("never_registers", Note, Sequence, "Node reads the metadata log but does not register")
-            .until(Until::Registers),
+            .tier(Tier::TroubleIf(has_given_up))
+            .until(Until::Shown(has_registered))
+            .symptom(),
         never_registers,
     ),
 ];
@@ -111,11 +112,8 @@ const EXPLAINED: [i64; 15] = [
     INVALID_VOTER_KEY,
 ];
 
-/// A server checks the cluster id first. These errors therefore prove that the node belongs to the same cluster.
-const AFTER_THE_CLUSTER: [i64; 4] = [NONE, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH];
-
 /// A node that reads the log this long without registering is reported.
-const LONG_NS: i64 = 30_000_000_000;
+const LONG: Span = Span::secs(30);
 
 /// A response from the quorum.
 #[derive(Clone, Copy, Debug)]
@@ -126,13 +124,13 @@ struct Answer {
     leader: Option<i64>,
     epoch: Option<i64>,
     /// The request, if it was captured.
-    question: PendingQuorumRequest,
+    question: Question,
 }
 
 /// Reads a response from the quorum. Returns `None` for a Fetch response about other topics.
-fn answer(facts: &Facts, state: &State) -> Option<Answer> {
+fn answer(facts: &Facts) -> Option<Answer> {
     let (quorum_message, _) = facts.quorum_message?;
-    let question = facts.request.and_then(|request| state.asked(request)).unwrap_or_default();
+    let question = facts.asked.question().copied().unwrap_or_default();
     Some(Answer {
         code: quorum_message.error,
         place: quorum_message.place,
@@ -142,49 +140,43 @@ fn answer(facts: &Facts, state: &State) -> Option<Answer> {
     })
 }
 
-/// A quick test, because most Fetch responses are about other topics.
-fn is_of_quorum(facts: &Facts, _: &State) -> bool {
-    facts.quorum_message.is_some()
-}
-
 /// The response, if it has one of these errors.
 fn refused(case: &Case, codes: &[i64]) -> Option<Answer> {
-    answer(case.facts, case.state).filter(|answer| codes.contains(&answer.code))
+    answer(case).filter(|answer| codes.contains(&answer.code))
 }
 
 /// Distinguishes causes by server and node.
-fn server_and_node(case: &Case, answer: &Answer) -> (Address, Option<i32>) {
+fn server_and_node(case: &Case, answer: &Answer) -> (Machine, Option<i32>) {
     (case.server, answer.question.node)
 }
 
-fn wrong_cluster(case: &Case, report: &mut Report) {
+fn wrong_cluster(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else { return };
-    let (place, PendingQuorumRequest { node, cluster, .. }, server) =
-        (answer.place, answer.question, case.server_address());
+    let (place, Question { node, cluster, .. }, server) = (answer.place, answer.question, case.server);
     let key = (server_and_node(case, &answer), cluster);
     let compare = "Compare cluster.id in meta.properties";
     let Some((node, cluster)) = node.zip(cluster) else {
-        let cause = format!("The client and controller {server} belong to different clusters");
+        let cause = say!("The client and controller {server} belong to different clusters", server);
         return report.find_once(key, place, None, cause, compare);
     };
-    let sent = case.name(cluster);
-    let differ = format!("Node {node} and controller {server} belong to different clusters");
-    match case.state.cluster_at(case.server) {
+    let sent = cluster;
+    let differ = say!("Node {node} and controller {server} belong to different clusters", node, server);
+    match case.state.servers.get(case.server).cluster {
         Some((known, seen)) if known != cluster => {
-            let remedy = format!("{compare}: the controller has {}", case.name(known));
+            let remedy = say!("{compare}: the controller has {cluster}", compare, cluster = known);
             report.find_once((key, "other"), place, Some(seen), differ, remedy);
         }
         Some((_, seen)) => {
-            let cause = format!("Controller {server} refuses cluster id {sent}, which it accepted before");
+            let cause = say!("Controller {server} refuses cluster id {sent}, which it accepted before", server, sent);
             report.find_once((key, "same"), place, Some(seen), cause, "Was its storage reformatted?");
         }
-        None => report.find_once(key, place, None, differ, words!("{compare}: the node has {sent}", compare, sent)),
+        None => report.find_once(key, place, None, differ, say!("{compare}: the node has {sent}", compare, sent)),
     }
 }
 
-fn not_authorized(case: &Case, report: &mut Report) {
+fn not_authorized(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else { return };
-    let (place, user) = (answer.place, case.user(case.state).map(|user| case.name(user)));
+    let (place, user) = (answer.place, case.user);
     let key = (server_and_node(case, &answer), user.is_some());
     let lacks = "lacks ClusterAction on the cluster";
     let acls = "Check the controller's ACLs and super.users";
@@ -194,37 +186,39 @@ fn not_authorized(case: &Case, report: &mut Report) {
                 key,
                 place,
                 None,
-                words!("SASL user {user} of node {node} {lacks}", user, node, lacks),
+                say!("SASL user {user} of node {node} {lacks}", user, node, lacks),
                 acls,
             );
         }
         (Some(node), None) => {
-            let remedy = format!("{acls}, and the node's SASL or TLS identity");
-            report.find_once(key, place, None, words!("Node {node} {lacks}", node, lacks), remedy);
+            let remedy = say!("{acls}, and the node's SASL or TLS identity", acls);
+            report.find_once(key, place, None, say!("Node {node} {lacks}", node, lacks), remedy);
         }
         (None, _) => {
-            let remedy = format!("{acls}, and the client's SASL or TLS identity");
-            report.find_once(key, place, None, words!("The client {lacks}", lacks), remedy);
+            let remedy = say!("{acls}, and the client's SASL or TLS identity", acls);
+            report.find_once(key, place, None, say!("The client {lacks}", lacks), remedy);
         }
     }
 }
 
-fn wrong_listener(case: &Case, report: &mut Report) {
+fn wrong_listener(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else { return };
-    let (place, server, proof) = (answer.place, case.server_address(), brokers_listener(case));
+    let (place, server, proof) = (answer.place, case.server, brokers_listener(case));
     let key = (server_and_node(case, &answer), proof.is_some());
     let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
     match (answer.question.node, proof) {
         (Some(node), Some(seen)) => {
-            let cause = format!("Node {node} is connected to a broker ({server}), not a controller");
+            let cause = say!("Node {node} is connected to a broker ({server}), not a controller", node, server);
             report.find_once(key, place, Some(seen), cause, remedy);
         }
         (Some(node), None) => {
-            let cause = format!("Node {node} is likely connected to a broker ({server}), not a controller");
+            let cause =
+                say!("Node {node} is likely connected to a broker ({server}), not a controller", node, server).likely();
             report.find_once(key, place, None, cause, remedy);
         }
         (None, _) => {
-            let cause = format!("The client is likely connected to a broker ({server}), not a controller");
+            let cause =
+                say!("The client is likely connected to a broker ({server}), not a controller", server).likely();
             report.find_once(key, place, None, cause, remedy);
         }
     }
@@ -232,13 +226,13 @@ fn wrong_listener(case: &Case, report: &mut Report) {
 
 /// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
 fn brokers_listener(case: &Case) -> Option<PduId> {
-    let offer = case.state.session(case.connection)?.offer?;
+    let offer = case.session.offer?;
     offer.has(PRODUCE_REQUEST.key).then_some(offer.seen)
 }
 
-fn voter_set(case: &Case, report: &mut Report) {
+fn voter_set(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INCONSISTENT_VOTER_SET]) else { return };
-    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server_address());
+    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
     let remedy = "controller.quorum.voters must be the same on all nodes";
     match answer.question.node {
         Some(node) => {
@@ -246,12 +240,12 @@ fn voter_set(case: &Case, report: &mut Report) {
                 key,
                 place,
                 None,
-                words!("Controller {server} does not know voter {node}", server, node),
+                say!("Controller {server} does not know voter {node}", server, node),
                 remedy,
             );
         }
         None => {
-            let cause = format!("Controller {server} does not know the sender as a voter");
+            let cause = say!("Controller {server} does not know the sender as a voter", server);
             report.find_once(key, place, None, cause, remedy);
         }
     }
@@ -259,11 +253,13 @@ fn voter_set(case: &Case, report: &mut Report) {
 
 const NO_DIRECTORY: [u8; 16] = [0; 16];
 
-fn voter_key(case: &Case, report: &mut Report) {
+fn voter_key(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else { return };
-    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server_address());
-    if let Some([one, other]) = case.state.peers.voters_at(case.server) {
-        let cause = format!("{server} is the address of several controllers: {one} and {other}");
+    report.meant_for(answer.question.voter.map(|(voter, _)| voter));
+    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
+    if let Some([one, other]) = case.state.servers.get(case.server).voters.filter(|[lowest, highest]| lowest != highest)
+    {
+        let cause = say!("{server} is the address of several controllers: {one} and {other}", server, one, other);
         let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
         return report.find_once(key, place, None, cause, remedy);
     }
@@ -271,7 +267,7 @@ fn voter_key(case: &Case, report: &mut Report) {
     match answer.question.voter {
         // Without a directory id, only the node id can be wrong.
         Some((voter, Some(NO_DIRECTORY) | None)) => {
-            let cause = format!("Controller {server} is not voter {voter}");
+            let cause = say!("Controller {server} is not voter {voter}", server, voter);
             report.find_once(
                 key,
                 place,
@@ -281,30 +277,30 @@ fn voter_key(case: &Case, report: &mut Report) {
             );
         }
         Some((voter, Some(directory))) => {
-            let directory = KafkaUuid(directory);
-            let cause = format!("This node is not voter {voter} with directory id {directory}");
-            report.find_once(key, place, None, cause, words!("Was its storage reformatted? {describe}", describe));
+            let directory = Value::Uuid(directory);
+            let cause = say!("This node is not voter {voter} with directory id {directory}", voter, directory);
+            report.find_once(key, place, None, cause, say!("Was its storage reformatted? {describe}", describe));
         }
         _ => report.find_once(key, place, None, "The request was meant for another voter", describe),
     }
 }
 
-fn out_of_range(case: &Case, report: &mut Report) {
+fn out_of_range(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[OFFSET_OUT_OF_RANGE, POSITION_OUT_OF_RANGE]) else { return };
-    let who = answer.question.node.map_or("The node".to_owned(), |node| format!("Node {node}"));
-    let cause = format!("{who} wants to read what the leader does not have, and starts over");
+    let who = answer.question.node.map_or(say!("The node"), |node| say!("Node {node}", node));
+    let cause = say!("{who} wants to read what the leader does not have, and starts over", who);
     let remedy = "If this repeats, compare the logs of both";
     report.find_once(server_and_node(case, &answer), answer.place, None, cause, remedy);
 }
 
-fn otherwise_refused(case: &Case, report: &mut Report) {
-    let Some(answer) = answer(case.facts, case.state) else { return };
+fn otherwise_refused(case: &Case, report: &mut Reporter) {
+    let Some(answer) = answer(case) else { return };
     // A controller that restarts may be a candidate for a moment, in an epoch that already has a leader. It follows that one soon.
     let is_late_vote = case.kind.id == VOTE.id && answer.code == INVALID_REQUEST && answer.leader.is_some();
     if !EXPLAINED.contains(&answer.code) && !is_late_vote && !is_before_leader(case, &answer) {
-        let (server, error) = (case.server_address(), KafkaError(answer.code));
+        let (server, error) = (case.server, Value::Error(answer.code));
         let key = (server_and_node(case, &answer), answer.code, case.kind.key);
-        let cause = format!("Controller {server} refused the request with {error}");
+        let cause = say!("Controller {server} refused the request with {error}", server, error);
         report.find_once(key, answer.place, None, cause, "See its log for the reason");
     }
 }
@@ -317,92 +313,85 @@ fn is_before_leader(case: &Case, answer: &Answer) -> bool {
 
 /// The authorizer reads its rules in the metadata log, which it cannot read before there is a leader. Until then, it only knows the
 /// super users (Kafka's `AuthorizerNotReadyException`).
-fn authorizer_not_ready(case: &Case, report: &mut Report) {
-    let answer = answer(case.facts, case.state).filter(|answer| is_before_leader(case, answer));
+fn authorizer_not_ready(case: &Case, report: &mut Reporter) {
+    let answer = answer(case).filter(|answer| is_before_leader(case, answer));
     if let Some(answer) = answer {
         let cause =
-            format!("Controller {} likely cannot authorize requests before there is a leader", case.server_address());
+            say!("Controller {server} likely cannot authorize requests before there is a leader", server = case.server)
+                .likely();
         let remedy =
             "Add the controllers to super.users on all of them: without SASL or mutual TLS, that is User:ANONYMOUS";
-        report.find_once(case.server, answer.place, None, cause, remedy);
+        of_quorum(case, report).find_once(case.server, answer.place, None, cause, remedy);
     }
 }
 
-fn unknown_epoch(case: &Case, report: &mut Report) {
+fn unknown_epoch(case: &Case, report: &mut Reporter) {
     if let Some(answer) = refused(case, &[UNKNOWN_LEADER_EPOCH]) {
-        let cause = format!("{} is still in an older epoch than the node that asks", case.server_address());
+        let cause = say!("{server} is still in an older epoch than the node that asks", server = case.server);
         report.find_once(server_and_node(case, &answer), answer.place, None, cause, "That is normal for a moment");
     }
 }
 
-fn snapshot_gone(case: &Case, report: &mut Report) {
+fn snapshot_gone(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[SNAPSHOT_NOT_FOUND]) else { return };
-    let whose = answer.question.node.map(|node| format!(" that node {node} fetches")).unwrap_or_default();
-    let cause = format!("The snapshot{whose} no longer exists");
+    let whose = answer.question.node.map(|node| say!(" that node {node} fetches", node));
+    let cause = say!("The snapshot{whose} no longer exists", whose);
     report.find_once(server_and_node(case, &answer), answer.place, None, cause, "The node will fetch a newer one");
 }
 
-fn shutting_down(case: &Case, report: &mut Report) {
+fn shutting_down(case: &Case, report: &mut Reporter) {
     if let Some(answer) = refused(case, &[BROKER_NOT_AVAILABLE]) {
-        let cause = format!("Controller {} is likely shutting down", case.server_address());
+        let cause = say!("Controller {server} is likely shutting down", server = case.server).likely();
         report.find_once(case.server, answer.place, None, cause, "The node will look for the new leader");
     }
 }
 
 /// Normal during an election, when all nodes look for the leader.
-fn not_leader(case: &Case, report: &mut Report) {
+fn not_leader(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[NOT_LEADER]) else { return };
-    let server = case.server_address();
+    let server = case.server;
     let who = match (answer.leader, answer.epoch) {
-        (Some(leader), Some(_)) => format!(": node {leader} is"),
-        (None, Some(_)) => ", and knows none".to_owned(),
-        (_, None) => String::new(),
+        (Some(leader), Some(_)) => say!(": node {leader} is", leader),
+        (None, Some(_)) => say!(", and knows none"),
+        (_, None) => say!(""),
     };
-    let cause = format!("{server} is not the leader{who}");
-    report.find_once((case.server, &who), answer.place, None, cause, "");
+    let cause = say!("{server} is not the leader{who}", server, who);
+    report.find_once((case.server, answer.leader, answer.epoch.is_some()), answer.place, None, cause, "");
 }
 
-fn fenced_epoch(case: &Case, report: &mut Report) {
+fn fenced_epoch(case: &Case, report: &mut Reporter) {
     let Some(answer) = refused(case, &[FENCED_LEADER_EPOCH]) else { return };
     let then = match (answer.question.epoch.and(answer.epoch), answer.leader) {
-        (Some(_), Some(leader)) => format!(": node {leader} is the new leader"),
-        (Some(_), None) => ", and the next one has no leader yet".to_owned(),
-        (None, _) => String::new(),
+        (Some(_), Some(leader)) => say!(": node {leader} is the new leader", leader),
+        (Some(_), None) => say!(", and the next one has no leader yet"),
+        (None, _) => say!(""),
     };
-    let cause = format!("The epoch of the request is over{then}");
-    report.find_once((server_and_node(case, &answer), &then), answer.place, None, cause, "");
+    let cause = say!("The epoch of the request is over{then}", then);
+    report.find_once(
+        (case.server, answer.question.epoch.and(answer.epoch).map(|_| answer.leader)),
+        answer.place,
+        None,
+        cause,
+        "",
+    );
 }
 
-fn never_registers(case: &Case, report: &mut Report) {
-    let node = case.request.and_then(|request| case.state.asked(request)).and_then(|question| question.node);
+fn never_registers(case: &Case, report: &mut Reporter) {
+    let node = case.asked.question().and_then(|question| question.node);
     let Some((node, reader)) = node.and_then(|node| Some((node, case.state.reader(node)?))) else { return };
-    if case.sighting.time_ns - reader.since_ns >= LONG_NS {
-        let cause = format!("Node {node} reads the metadata log but does not register");
+    if case.now - reader.began >= LONG {
+        let cause = say!("Node {node} reads the metadata log but does not register", node);
         let remedy = "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
         report.find_once(node, Place::WHOLE, Some(reader.first), cause, remedy);
     }
 }
 
-/// Records which cluster id a server accepts, which node may read its log, and that the leader is a controller.
-fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
-    let answer = answer(facts, state);
-    let Some(PendingQuorumRequest { node, cluster, .. }) = facts.request.and_then(|request| state.answered(request))
-    else {
-        return;
-    };
-    let Some(Answer { code, leader, .. }) = answer else { return };
-    state.quorum_heard_ns = Some(facts.sighting.time_ns);
-    if let Some(cluster) = cluster.filter(|_| AFTER_THE_CLUSTER.contains(&code)) {
-        state.accepts(facts.server, cluster, facts.id);
-    }
-    if let Some(leader) = leader.and_then(|id| id.try_into().ok()) {
-        state.shows(leader);
-    }
-    let Some(node) = node.filter(|_| code == NONE) else { return };
-    let known = facts.quorum_message.and_then(|(_, cluster)| state.quorums.node(cluster, node));
-    match known.is_some_and(|known| known.turns.began_before()) && !state.is_reader(node) {
-        // It has registered before the capture.
-        true => state.shows(node),
-        false => state.reads(node, facts.id, facts.sighting.time_ns),
-    }
+fn has_registered(subject: &Subject, _: Timestamp, state: &State) -> bool {
+    subject.who.id().is_none_or(|node| state.reader(node).is_none())
+}
+
+/// A broker gives up a minute after its start (`initial.broker.registration.timeout.ms`).
+fn has_given_up(subject: &Subject, state: &State) -> bool {
+    const PATIENCE: Span = Span::secs(45);
+    subject.who.id().and_then(|node| state.reader(node)).is_some_and(|reader| state.now - reader.began >= PATIENCE)
 }

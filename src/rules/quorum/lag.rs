@@ -1,22 +1,31 @@
 //! Rules for nodes that are stuck in the metadata log, and for voters that have stopped reading it.
 
-use crate::bytes::rule::Group::{Response, Sequence};
-use crate::bytes::rule::Severity::{Error, Note, Warn};
-use crate::bytes::rule::{Rule, Until};
+use super::case::is_of_quorum;
+use super::case::{QuorumCase, of_quorum};
+use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::Severity::{Error, Note, Warn};
+use crate::bytes::name::Machine;
 use crate::bytes::tape::Place;
+use crate::bytes::time::Timestamp;
 use crate::facts::quorum::QuorumContent;
-use crate::findings::case::{Case, Check, Report, Rules};
-use crate::findings::wording::{List, Located, words};
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Tier, Until};
+use crate::findings::sentence::{Value, say};
+use crate::findings::subject::Subject;
 use crate::rules::broker::twins;
+use crate::rules::network::path::carries_only_small;
+use crate::rules::until;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
-use crate::state::quorum::{LONG_NS, Node, Quorum};
-use crate::state::replication::{QuorumCase, SLOW_NS, asks_itself, is_second, silent_voters, turn};
+use crate::state::State;
+use crate::state::quorum::{LONG, Node, Quorum};
+use crate::state::replication::{SLOW, asks_itself, is_second, silent_voters, turn};
 
 /// Rules for Fetch requests.
-pub static FETCHES: Rules = Rules::of(&FETCH_REQUEST).checks(FETCH_CHECKS);
+pub static FETCHES: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(FETCH_CHECKS);
 
 /// Rules for Fetch responses.
-pub static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).checks(LEADER_CHECKS);
+pub static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).only_if(is_of_quorum).checks(LEADER_CHECKS);
 
 /// Rules for requests for a snapshot.
 pub static LOADS: Rules = Rules::of(&FETCH_SNAPSHOT_REQUEST).checks(LOAD_CHECKS);
@@ -31,22 +40,25 @@ const FETCH_CHECKS: &[Check] = &[
     ),
     Check::new(Rule::new("node_id_twice", Error, Sequence, "Node id is used by two processes"), node_id_twice),
     Check::new(
-        Rule::new("replica_stalled", Warn, Sequence, "Node is stuck in the metadata log").until(Until::Reads),
+        Rule::new("replica_stalled", Warn, Sequence, "Node is stuck in the metadata log").symptom().until(until::READS),
         replica_stalled,
     ),
     Check::new(
-        Rule::new("fetch_gap", Warn, Sequence, "Node paused its fetches of the metadata log").until(Until::Reads),
+        Rule::new("fetch_gap", Warn, Sequence, "Node paused its fetches of the metadata log")
+            .symptom()
+            .until(until::READS),
         fetch_gap,
     ),
     Check::new(
-        Rule::new("removed_voter_goes_on", Note, Sequence, "Removed voter is still running"),
+        Rule::new("removed_voter_goes_on", Note, Sequence, "Removed voter is still running").tier(Tier::Note),
         removed_voter_goes_on,
     ),
 ];
 
 const LEADER_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("majority_silent", Warn, Sequence, "Most voters have stopped fetching").until(Until::Led),
+        Rule::new("majority_silent", Warn, Sequence, "Most voters have stopped fetching")
+            .until(Until::Shown(has_majority)),
         majority_silent,
     ),
     Check::new(
@@ -56,12 +68,16 @@ const LEADER_CHECKS: &[Check] = &[
 ];
 
 const LOAD_CHECKS: &[Check] = &[Check::new(
-    Rule::new("snapshot_again", Warn, Sequence, "Metadata snapshot never arrives").until(Until::Reads),
+    Rule::new("snapshot_again", Warn, Sequence, "Metadata snapshot never arrives").until(Until::Shown(has_snapshot)),
     snapshot_again,
 )];
 
-const SNAPSHOT_CHECKS: &[Check] =
-    &[Check::new(Rule::new("snapshot_slow", Note, Response, "Snapshot transfer takes long"), snapshot_slow)];
+const SNAPSHOT_CHECKS: &[Check] = &[Check::new(
+    Rule::new("snapshot_slow", Note, Response, "Snapshot transfer takes long")
+        .tier(Tier::Note)
+        .until(Until::Shown(has_snapshot)),
+    snapshot_slow,
+)];
 
 /// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
 fn asking<'a>(case: &Case<'a>) -> Option<(i32, i64, &'a Node, &'a Quorum)> {
@@ -73,35 +89,38 @@ fn asking<'a>(case: &Case<'a>) -> Option<(i32, i64, &'a Node, &'a Quorum)> {
 }
 
 /// Reported once per node.
-fn node_id_twice(case: &Case, report: &mut Report) {
+fn node_id_twice(case: &Case, report: &mut Reporter) {
     let Some((replica, _, node, _)) = asking(case) else { return };
     let Some(rival) = turn(case).and_then(|turn| node.turns.is_double(turn)) else { return };
-    let clients = [rival.connection, case.connection].map(|connection| case.client_of(connection));
+    let rivals = case.state.connection(rival.connection);
+    let other = rivals.client.map_or(Machine::UNKNOWN, |side| Machine::at(rivals.ends[side as usize].host));
+    let clients = [other, Machine::at(case.client.host)];
     let remedy = "Both read the metadata log";
-    match twins::pair(case, clients).or_else(|| registered(case, replica)) {
+    match twins::pair(clients).or_else(|| registered(case, replica)) {
         Some([one, other]) => {
-            let cause = format!("Two processes have node.id {replica}, change one: {one} and {other}");
+            let cause =
+                say!("Two processes have node.id {replica}, change one: {one} and {other}", replica, one, other);
             report.find(Place::WHOLE, Some(rival.request), cause, remedy);
         }
         None => {
-            let cause = format!("Two processes have node.id {replica}: change one of them");
+            let cause = say!("Two processes have node.id {replica}: change one of them", replica);
             report.find(Place::WHOLE, Some(rival.request), cause, remedy);
         }
     }
 }
 
 /// Another process than the controller has its id. It asks that controller for the log.
-fn controller_id_twice(case: &Case, report: &mut Report) {
+fn controller_id_twice(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let QuorumContent::Fetches { replica: Some(node), .. } = quorum_case.quorum_message.what else { return };
     let id = (quorum_case.cluster, node);
     if asks_itself(case.facts, id, case.state) && is_second(case.facts, quorum_case.quorum_message, id, case.state) {
-        let (server, client) = (case.server_address(), case.locate(case.client_of(case.connection)));
+        let (server, client) = (case.server, case.client.host);
         report.find_once(
             (quorum_case.cluster, node),
             Place::WHOLE,
             None,
-            words!(
+            say!(
                 "Two nodes have node.id {node}, change one: controller {server} and a node at {client}",
                 node,
                 server,
@@ -113,16 +132,17 @@ fn controller_id_twice(case: &Case, report: &mut Report) {
 }
 
 /// Reported when the node learns the same leader again, after its process has ended right after the first time.
-fn stops_at_leader(case: &Case, report: &mut Report) {
+fn stops_at_leader(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error != 0) else {
         return;
     };
-    let replica = case.state.session(case.connection).and_then(|session| session.replica);
+    let replica = case.session.replica;
     let leader = quorum_case.quorum_message.claim.and_then(|claim| claim.node);
     let Some((node, leader)) = replica.zip(leader) else { return };
     if quorum_case.node(case, node).and_then(|known| known.stopped_at) == Some(leader) {
-        let cause = format!("Node {node} stops each time it learns that node {leader} is the leader");
-        let remedy = format!("Is {leader} missing in its controller.quorum.voters? See the log of node {node}");
+        let cause = say!("Node {node} stops each time it learns that node {leader} is the leader", node, leader);
+        let remedy =
+            say!("Is {leader} missing in its controller.quorum.voters? See the log of node {node}", leader, node);
         report.find_once((quorum_case.cluster, node, leader), Place::WHOLE, None, cause, remedy);
     }
 }
@@ -131,87 +151,124 @@ fn stops_at_leader(case: &Case, report: &mut Report) {
 const MANY_BEGINNINGS: u32 = 3;
 
 /// Reported once per snapshot.
-fn snapshot_again(case: &Case, report: &mut Report) {
+fn snapshot_again(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let QuorumContent::Loads { replica: Some(node), end, position: 0 } = quorum_case.quorum_message.what else {
         return;
     };
     let known = quorum_case.node(case, node).filter(|known| known.beginnings + 1 == MANY_BEGINNINGS);
     // If TCP shows that large packets get lost, another rule says so.
-    let Some(known) = known.filter(|_| !case.carries_only_small()) else { return };
+    let Some(known) = known.filter(|_| !carries_only_small(case, report)) else { return };
     let Some((_, first, _)) = known.loading.filter(|(of, ..)| *of == end) else { return };
-    let cause = format!("Node {node} begins the metadata snapshot again and again: it never arrives in time");
+    let cause = say!("Node {node} begins the metadata snapshot again and again: it never arrives in time", node);
     let remedy = "Check the speed of the network, or raise controller.quorum.request.timeout.ms";
     report.find(Place::WHOLE, Some(first), cause, remedy);
 }
 
 /// The addresses of two processes that have registered, or tried to, as the same broker.
-fn registered<'a>(case: &Case<'a>, id: i32) -> Option<[Located<'a>; 2]> {
+fn registered(case: &Case, id: i32) -> Option<[Machine; 2]> {
     let broker = case.state.broker(QuorumCase::of(case)?.cluster, id)?;
     let (accepted, last) = (broker.accepted?, broker.last?);
-    (accepted.incarnation != last.incarnation).then(|| twins::locate(case, accepted.origin, last.origin))?
+    (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
 }
 
 /// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
-fn replica_stalled(case: &Case, report: &mut Report) {
+fn replica_stalled(case: &Case, report: &mut Reporter) {
     let Some((replica, offset, node, quorum)) = asking(case) else { return };
-    let Some(stalled) = node.stalled_ns(case.sighting.time_ns) else { return };
+    let Some(stalled) = node.stalled(case.now) else { return };
     let Some(reading) = node.reading.filter(|reading| reading.offset == offset) else { return };
     // A node that fetches a snapshot does not get on in the log.
-    if stalled >= LONG_NS && node.loading.is_none() && !node.stall_said && quorum.leaderless().is_none() {
+    if stalled >= LONG && node.loading.is_none() && quorum.leaderless().is_none() {
         let since = reading.behind.map_or(reading.since, |(since, _)| since);
-        let cause = format!("Node {replica} is stuck in the metadata log");
-        report.find(Place::WHOLE, Some(since), cause, "Check the node's log and its metadata directory");
+        let cause = say!("Node {replica} is stuck in the metadata log", replica);
+        report.find_once(
+            reading.since,
+            Place::WHOLE,
+            Some(since),
+            cause,
+            "Check the node's log and its metadata directory",
+        );
     }
 }
 
 /// Reported only if the previous request was answered and the connection is older. Otherwise, the node was restarted or
 /// disconnected.
-fn fetch_gap(case: &Case, report: &mut Report) {
+fn fetch_gap(case: &Case, report: &mut Reporter) {
     let Some((replica, _, node, quorum)) = asking(case) else { return };
-    let is_known = case.state.session(case.connection).and_then(|session| session.replica) == Some(replica);
+    let is_known = case.session.replica == Some(replica);
     let Some(reading) = node.reading.filter(|_| is_known) else { return };
-    let (Some(answered), Some(_)) = (reading.answered_ns, reading.growth(quorum)) else { return };
-    let silent = case.sighting.time_ns - answered;
-    if silent >= LONG_NS {
-        let cause = format!("Node {replica} did not fetch while the metadata log grew");
+    let (Some(answered), Some(_)) = (reading.answered_at, reading.growth(quorum)) else { return };
+    let silent = case.now - answered;
+    if silent >= LONG {
+        let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "Was its process paused (garbage collection, SIGSTOP, a frozen machine)?";
         report.find(Place::WHOLE, Some(reading.last), cause, remedy);
     }
 }
 
 /// Reported once, and not if the node is stopped soon after its removal.
-fn removed_voter_goes_on(case: &Case, report: &mut Report) {
+fn removed_voter_goes_on(case: &Case, report: &mut Reporter) {
     let Some((replica, _, node, _)) = asking(case) else { return };
-    if let Some((removed, _)) = node.removed.filter(|_| node.still_runs(case.sighting.time_ns) && !node.removal_said) {
-        let cause = format!("Node {replica} was removed from the voters but is still running, as an observer");
-        report.find(Place::WHOLE, Some(removed), cause, "Stop it, or add it again");
+    if let Some((removed, _)) = node.removed.filter(|_| node.still_runs(case.now)) {
+        let cause = say!("Node {replica} was removed from the voters but is still running, as an observer", replica);
+        report.find_once(removed, Place::WHOLE, Some(removed), cause, "Stop it, or add it again");
     }
 }
 
 /// Reported once, until one of the voters fetches again.
-fn majority_silent(case: &Case, report: &mut Report) {
+fn majority_silent(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
-    if quorum_case.quorum.is_none_or(|quorum| quorum.silence_said) {
-        return;
-    }
-    let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.sighting.time_ns, case.state);
+
+    let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.now, case.state);
     let Some((silent, last)) = silent else { return };
-    let voters = List::of(silent.iter().copied());
-    let cause = format!("No majority, because voters {voters} have stopped fetching");
-    report.find(Place::WHOLE, Some(last.last), cause, "Check these controllers: nothing can be committed");
+    let voters = Value::nodes(silent.iter().copied());
+    let cause = say!("No majority, because voters {voters} have stopped fetching", voters);
+    of_quorum(case, report).find_once(
+        last.last,
+        Place::WHOLE,
+        Some(last.last),
+        cause,
+        "Check these controllers: nothing can be committed",
+    );
 }
 
 /// Reported once per snapshot.
-fn snapshot_slow(case: &Case, report: &mut Report) {
+fn snapshot_slow(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let QuorumContent::Loaded { read, size } = quorum_case.quorum_message.what else { return };
-    let Some(replica) = case.state.session(case.connection).and_then(|session| session.replica) else { return };
-    let Some(node) = quorum_case.node(case, replica).filter(|node| !node.loading_said) else { return };
-    let Some((_, since, since_ns)) = node.loading else { return };
-    let lasted = case.sighting.time_ns - since_ns;
-    if lasted >= SLOW_NS && quorum_case.quorum_message.error == 0 && read < size {
-        let cause = format!("Node {replica} fetches the metadata snapshot slowly");
-        report.find(Place::WHOLE, Some(since), cause, "Until it has all of it, its metadata is out of date");
+    let Some(replica) = case.session.replica else { return };
+    let Some(node) = quorum_case.node(case, replica) else { return };
+    let Some((_, since, began)) = node.loading else { return };
+    let lasted = case.now - began;
+    if lasted >= SLOW && quorum_case.quorum_message.error == 0 && read < size {
+        let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
+        report.find_once(
+            since,
+            Place::WHOLE,
+            Some(since),
+            cause,
+            "Until it has all of it, its metadata is out of date",
+        );
     }
+}
+
+/// The node has the whole snapshot, or reads the log behind it.
+fn has_snapshot(subject: &Subject, _: Timestamp, state: &State) -> bool {
+    let is_behind = |node: &Node, end| node.reading.is_some_and(|reading| reading.offset >= end);
+    until::node(subject, state).is_some_and(|node| node.loading.is_none_or(|(end, ..)| is_behind(node, end)))
+}
+
+/// A leader was elected since, or most voters have fetched again.
+fn has_majority(subject: &Subject, found_at: Timestamp, state: &State) -> bool {
+    let Some((cluster, quorum)) = until::quorum(subject, state) else { return false };
+    let (voters, leader) = (quorum.voters().0, quorum.leader());
+    let has_fetched = |voter: &&i32| {
+        state
+            .quorums
+            .node(cluster, **voter)
+            .and_then(|node| node.reading)
+            .is_some_and(|reading| reading.last_at > found_at)
+    };
+    leader.is_some_and(|leader| leader.began > found_at)
+        || (voters.iter().filter(has_fetched).count() + 1) * 2 > voters.len()
 }

@@ -1,5 +1,6 @@
 //! Rules for the quorum of controllers, and for nodes that read its metadata log.
 
+mod case;
 pub mod election;
 pub mod endpoints;
 pub mod fetch;

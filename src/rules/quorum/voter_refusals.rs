@@ -2,25 +2,25 @@
 //!
 //! The reasons come from Kafka's `AddVoterHandler`, `RemoveVoterHandler`, `UpdateVoterHandler` and `QuorumController`.
 
-use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Rule;
-use crate::bytes::rule::Severity::{Error, Note, Warn};
-use crate::bytes::text::{beginning, kafka_uuid};
-use crate::findings::case::{Case, Check, Facts, Report, Rules};
-use crate::findings::wording::KafkaError;
+use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::Severity::{Error, Note, Warn};
+use crate::bytes::name::{Machine, NameKind};
+use crate::bytes::text::beginning;
+use crate::facts::quorum::Question;
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::Rule;
+use crate::findings::sentence::{Sentence, Value, say};
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE as ADDED, CONTROLLER_REGISTRATION_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE as REMOVED,
     UPDATE_RAFT_VOTER_RESPONSE as UPDATED,
 };
 use crate::schema::values;
-use crate::state::State;
-use crate::state::broker::{Address, Suspicions};
-use crate::state::quorum::PendingQuorumRequest;
 
 /// Rules for responses to changes of the voters.
-pub static CHANGED: Rules = Rules::of_each(&[ADDED.id, REMOVED.id, UPDATED.id]).checks(VOTER_CHECKS).learn(learn);
+pub static CHANGED: Rules = Rules::of_each(&[ADDED.id, REMOVED.id, UPDATED.id]).checks(VOTER_CHECKS);
 /// Rules for responses to controller registrations.
-pub static REGISTERED: Rules = Rules::of(&CONTROLLER_REGISTRATION_RESPONSE).checks(CONTROLLER_CHECKS).learn(learn);
+pub static REGISTERED: Rules = Rules::of(&CONTROLLER_REGISTRATION_RESPONSE).checks(CONTROLLER_CHECKS);
 
 const VOTER_CHECKS: &[Check] = &[
     Check::new(Rule::new("duplicate_voter", Error, Response, "Voter is already in the voter set"), duplicate_voter)
@@ -47,7 +47,7 @@ const VOTER_CHECKS: &[Check] = &[
         otherwise_refused,
     )
     .of_other_errors(),
-    Check::new(Rule::new("voter_change_timed_out", Warn, Response, "Voter change timed out"), timed_out)
+    Check::new(Rule::new("voter_change_timed_out", Warn, Response, "Voter change timed out").symptom(), timed_out)
         .of_error(REQUEST_TIMED_OUT),
     Check::new(
         Rule::new("voter_change_elsewhere", Note, Response, "Voter change was sent to a node that is not the leader"),
@@ -86,8 +86,8 @@ const VOTER_NOT_FOUND: i64 = values::code("VOTER_NOT_FOUND");
 /// The maximum length of a server message in a text.
 const MAX_SAID: usize = 90;
 
-fn asked(case: &Case) -> PendingQuorumRequest {
-    case.request.and_then(|request| case.state.asked(request)).unwrap_or_default()
+fn asked(case: &Case) -> Question {
+    case.asked.question().copied().unwrap_or_default()
 }
 
 /// The voter that is changed.
@@ -96,69 +96,68 @@ fn voter(case: &Case) -> Option<i32> {
 }
 
 /// Distinguishes causes by server, message and node.
-fn key(case: &Case) -> (Address, i16, Option<i32>) {
+fn key(case: &Case) -> (Machine, i16, Option<i32>) {
     (case.server, case.kind.key, voter(case).or(asked(case).node))
 }
 
 /// Reports a cause whose text has no values.
-fn find(case: &Case, report: &mut Report, cause: &str, remedy: &str) {
+fn find(case: &Case, report: &mut Reporter, cause: impl Into<Sentence>, remedy: &'static str) {
     report.find_once(key(case), case.place_of_error(), None, cause, remedy);
 }
 
-fn unsupported(case: &Case, report: &mut Report) {
-    let cause = "The voters cannot be changed: they are likely static, with kraft.version 0";
+fn unsupported(case: &Case, report: &mut Reporter) {
+    let cause = say!("The voters cannot be changed: they are likely static, with kraft.version 0").likely();
     find(case, report, cause, "Run kafka-features.sh describe");
 }
 
-fn timed_out(case: &Case, report: &mut Report) {
+fn timed_out(case: &Case, report: &mut Reporter) {
     let remedy = "Is there a majority, and has the new voter caught up?";
     find(case, report, "The voter change timed out, but it may still complete", remedy);
 }
 
-fn elsewhere(case: &Case, report: &mut Report) {
+fn elsewhere(case: &Case, report: &mut Reporter) {
     find(case, report, "This node is not the leader", "The client will look for the leader");
 }
 
-fn registers_elsewhere(case: &Case, report: &mut Report) {
+fn registers_elsewhere(case: &Case, report: &mut Reporter) {
     find(case, report, "This node is not the active controller", "The sender will try another one");
 }
 
-fn duplicate_voter(case: &Case, report: &mut Report) {
-    let who = voter(case).map_or("The voter".to_owned(), |voter| format!("Voter {voter}"));
-    let cause = format!("{who} is already in the voter set");
+fn duplicate_voter(case: &Case, report: &mut Reporter) {
+    let who = voter(case).map_or(say!("The voter"), |voter| say!("Voter {voter}", voter));
+    let cause = say!("{who} is already in the voter set", who);
     let remedy = "If its storage was reformatted, remove it with its old directory id first";
     report.find_once(key(case), case.place_of_error(), None, cause, remedy);
 }
 
-fn voter_not_found(case: &Case, report: &mut Report) {
+fn voter_not_found(case: &Case, report: &mut Reporter) {
     let (place, remedy) = (case.place_of_error(), "Run kafka-metadata-quorum.sh describe --replication");
     match asked(case).voter {
         Some((voter, Some(directory))) => {
-            let directory = kafka_uuid(directory);
-            let cause = format!("Voter {voter} with directory id {directory} is not in the voter set");
+            let directory = Value::Uuid(directory);
+            let cause = say!("Voter {voter} with directory id {directory} is not in the voter set", voter, directory);
             report.find_once(key(case), place, None, cause, remedy);
         }
         _ => report.find_once(key(case), place, None, "The voter is not in the voter set", remedy),
     }
 }
 
-fn wrong_cluster(case: &Case, report: &mut Report) {
+fn wrong_cluster(case: &Case, report: &mut Reporter) {
     let (place, remedy) = (case.place_of_error(), "Check which address the client uses");
     let sent = asked(case).cluster;
-    match sent.zip(case.state.cluster_at(case.server)).filter(|(sent, (known, _))| sent != known) {
+    match sent.zip(case.state.servers.get(case.server).cluster).filter(|(sent, (known, _))| sent != known) {
         Some((sent, (known, seen))) => {
-            let (sent, known) = (case.name(sent), case.name(known));
-            let cause = format!("The client wants cluster {sent}, but the controller has {known}");
+            let cause = say!("The client wants cluster {sent}, but the controller has {known}", sent, known);
             report.find_once(key(case), place, Some(seen), cause, remedy);
         }
         None => find(case, report, "The client wants another cluster than the controller's", remedy),
     }
 }
 
-fn not_authorized(case: &Case, report: &mut Report) {
-    let user = case.user(case.state).map(|user| format!("SASL user {}", case.name(user)));
-    let who = user.as_deref().unwrap_or("The principal of this connection");
-    let cause = format!("{who} may not change the voters");
+fn not_authorized(case: &Case, report: &mut Reporter) {
+    let user = case.user.map(|user| say!("SASL user {user}", user));
+    let who = user.unwrap_or(say!("The principal of this connection"));
+    let cause = say!("{who} may not change the voters", who);
     let remedy = "It needs Alter on the cluster, or ClusterAction for an update. Check ACLs and super.users";
     report.find_once(key(case), case.place_of_error(), None, cause, remedy);
 }
@@ -169,31 +168,25 @@ fn said<'a>(case: &Case<'a>) -> Option<&'a [u8]> {
     (!said.is_empty()).then(|| beginning(said, MAX_SAID))
 }
 
-fn otherwise_refused(case: &Case, report: &mut Report) {
+fn otherwise_refused(case: &Case, report: &mut Reporter) {
     let Some((code, place)) = case.error else { return };
-    let error = KafkaError(code);
+    let error = Value::Error(code);
     match (voter(case), said(case)) {
         (Some(voter), Some(said)) => {
-            let said = case.name(case.state.text(said));
-            let cause = format!("The change of voter {voter} was refused with {error}: {said}");
+            let said = case.name(NameKind::Words, said);
+            let cause = say!("The change of voter {voter} was refused with {error}: {said}", voter, error, said);
             report.find_once((key(case), code), place, None, cause, "");
         }
         _ => {
-            let cause = format!("The voter change was refused with {error}");
+            let cause = say!("The voter change was refused with {error}", error);
             report.find_once((key(case), code), place, None, cause, "See the leader's log for the reason");
         }
     }
 }
 
-fn not_registered(case: &Case, report: &mut Report) {
+fn not_registered(case: &Case, report: &mut Reporter) {
     let Some((code, place)) = case.error.filter(|(code, _)| *code != REQUEST_TIMED_OUT) else { return };
-    let who = asked(case).node.map_or("The controller".to_owned(), |node| format!("Controller {node}"));
-    let cause = format!("{who} was not registered: {}", KafkaError(code));
+    let who = asked(case).node.map_or(say!("The controller"), |node| say!("Controller {node}", node));
+    let cause = say!("{who} was not registered: {error}", who, error = Value::Error(code));
     report.find_once((key(case), code), place, None, cause, "Check the active controller's log");
-}
-
-fn learn(facts: &Facts, state: &mut State, _: &Suspicions) {
-    if let Some(request) = facts.request {
-        state.answered(request);
-    }
 }

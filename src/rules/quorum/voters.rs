@@ -1,17 +1,18 @@
 //! Rules for changes of the voters, and for controllers that cannot register.
 
-use crate::bytes::rule::Group::{Response, Sequence};
-use crate::bytes::rule::Severity::{Chat, Note, Warn};
-use crate::bytes::rule::{Rule, Until};
+use super::case::QuorumCase;
+use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::Severity::{Chat, Note, Warn};
 use crate::bytes::tape::Place;
-use crate::facts::quorum::QuorumContent;
-use crate::findings::case::{Case, Check, Report, Rules};
-use crate::findings::wording::{KafkaError, words};
+use crate::facts::quorum::{QuorumContent, VoterChange};
+use crate::findings::check::{Case, Check, Rules};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::{Rule, Until};
+use crate::findings::sentence::{Value, say};
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, CONTROLLER_REGISTRATION_REQUEST, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
 };
-use crate::state::quorum::{PendingChange, VoterChange};
-use crate::state::replication::{MANY_TRIES, QuorumCase};
+use crate::state::replication::MANY_TRIES;
 
 /// Rules for added voters.
 pub static ADDED: Rules = Rules::of(&ADD_RAFT_VOTER_RESPONSE).checks(ADD_CHECKS);
@@ -32,7 +33,7 @@ const REMOVE_CHECKS: &[Check] = &[Check::new(Rule::new("voter_removed", Note, Re
 const UPDATE_CHECKS: &[Check] = &[Check::new(Rule::new("voter_updated", Chat, Response, "Voter was updated"), updated)];
 
 const REGISTRATION_CHECKS: &[Check] = &[Check::new(
-    Rule::new("controller_unregistered", Warn, Sequence, "Controller cannot register").until(Until::Succeeds),
+    Rule::new("controller_unregistered", Warn, Sequence, "Controller cannot register").symptom().until(Until::Succeeds),
     controller_unregistered,
 )];
 
@@ -40,46 +41,46 @@ const REGISTRATION_CHECKS: &[Check] = &[Check::new(
 fn changed(case: &Case, change: VoterChange) -> Option<i32> {
     let quorum_case = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0)?;
     match quorum_case.asked(case) {
-        Some(PendingChange::Change(asked, voter)) if asked == change => Some(voter),
+        Some(QuorumContent::Changes(asked, voter)) if asked == change => Some(voter),
         _ => None,
     }
 }
 
-fn added(case: &Case, report: &mut Report) {
+fn added(case: &Case, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Add) {
-        report.find(Place::WHOLE, case.request, words!("Controller {voter} was added to the voters", voter), "");
+        report.find(Place::WHOLE, case.request, say!("Controller {voter} was added to the voters", voter), "");
     }
 }
 
-fn removed(case: &Case, report: &mut Report) {
+fn removed(case: &Case, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Remove) {
-        let cause = format!("Controller {voter} was removed from the voters");
+        let cause = say!("Controller {voter} was removed from the voters", voter);
         report.find(Place::WHOLE, case.request, cause, "Stop it, unless it should stay as an observer");
     }
 }
 
-fn updated(case: &Case, report: &mut Report) {
+fn updated(case: &Case, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Update) {
-        let cause = format!("The leader updated the listeners and versions of voter {voter}");
+        let cause = say!("The leader updated the listeners and versions of voter {voter}", voter);
         report.find(Place::WHOLE, case.request, cause, "");
     }
 }
 
 /// Reported once, after enough failed attempts.
-fn controller_unregistered(case: &Case, report: &mut Report) {
+fn controller_unregistered(case: &Case, report: &mut Reporter) {
     let Some(quorum_case) = QuorumCase::of(case) else { return };
     let QuorumContent::Registers { controller } = quorum_case.quorum_message.what else { return };
     let Some((first, tries, error)) = quorum_case.node(case, controller).and_then(|node| node.registering) else {
         return;
     };
     if tries + 1 == MANY_TRIES {
-        match error.map(KafkaError) {
+        match error.map(Value::Error) {
             Some(error) => {
-                let cause = format!("Controller {controller} cannot register");
-                report.find(Place::WHOLE, Some(first), cause, words!("The last response was {error}", error));
+                let cause = say!("Controller {controller} cannot register", controller);
+                report.find(Place::WHOLE, Some(first), cause, say!("The last response was {error}", error));
             }
             None => {
-                let cause = format!("Controller {controller} cannot register, because it gets no response");
+                let cause = say!("Controller {controller} cannot register, because it gets no response", controller);
                 report.find(Place::WHOLE, Some(first), cause, "Does the quorum have a leader?");
             }
         }

@@ -1,16 +1,17 @@
 //! The rule for clients that lack a right: who, which right, and on what.
 
-use crate::bytes::rule::Group::Response;
-use crate::bytes::rule::Rule;
-use crate::bytes::rule::Severity::Error;
-use crate::facts::errors::Refusal;
-use crate::findings::case::{Case, Check, Report};
-use crate::rules::client::client;
+use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::Severity::Error;
+use crate::bytes::name::{Name, NameKind};
+use crate::facts::errors::{Refusal, Target};
+use crate::findings::check::{Case, Check};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::Rule;
+use crate::findings::sentence::{Sentence, say};
+use crate::rules::words::user_or_client;
 use crate::schema;
 use crate::schema::messages::*;
 use crate::schema::values::code;
-use crate::state::text::Text;
-use crate::state::topics::Target;
 
 /// Finds requests that lack an ACL.
 pub const DENIED: Check =
@@ -43,50 +44,50 @@ const ADD: &str = "Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to p
 const IDEMPOTENT: &str =
     "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no right on the cluster is needed";
 
-fn access_denied(case: &Case, report: &mut Report) {
+fn access_denied(case: &Case, report: &mut Reporter) {
     for refusal in case.refusals.with_code(&[TOPIC, GROUP, CLUSTER, TRANSACTION]) {
-        let (missing, remedy) = missing(case, refusal);
-        let cause = format!("{} {missing}", user_or_client(case));
-        report.about(refusal.topic.map(Target::topic)).find_once(&cause, refusal.place, None, &cause, remedy);
+        let key =
+            (refusal.code, case.kind.key, refusal.group, refusal.resource.and(refusal.name), implied(case, refusal));
+        if report.of_user(case.user).about(refusal.topic.map(Target::topic)).is_new(key) {
+            let (missing, remedy) = missing(case, refusal);
+            report.say(refusal.place, None, say!("{who} {missing}", who = user_or_client(case), missing), remedy);
+        }
+    }
+}
+
+/// What a refusal is about if the response does not name it: what the client has asked for last.
+fn implied(case: &Case, refusal: &Refusal) -> Option<Name> {
+    let client = case.known_client();
+    match refusal.code {
+        GROUP if refusal.group.is_none() => case.aim().or_else(|| client?.sought_group),
+        TRANSACTION => client?.transaction,
+        CLUSTER if case.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
+        _ => None,
     }
 }
 
 /// The right that is missing, and what to do.
-fn missing(case: &Case, refusal: &Refusal) -> (String, &'static str) {
-    let key = case.kind.key;
-    let named = |kind: &str, name: Option<Text>| match name {
-        Some(name) => format!("{kind} {}", case.name(name)),
-        None => format!("its {kind}"),
+fn missing(case: &Case, refusal: &Refusal) -> (Sentence, &'static str) {
+    let (key, implied) = (case.kind.key, implied(case, refusal));
+    let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
+        Some(name) => say!("lacks {right} on {kind} {name}", right, kind, name),
+        None => say!("lacks {right} on its {kind}", right, kind),
     };
     match refusal.code {
         TOPIC => {
             let right = RIGHTS.iter().find(|(of, _)| *of == key).map_or("DESCRIBE", |(_, right)| right);
-            (format!("lacks {right} on {}", named("topic", refusal.topic.or(refusal.resource.and(refusal.name)))), ADD)
+            let resource = || Some(case.name(NameKind::Topic, refusal.resource.and(refusal.name)?));
+            (lacks(right, "topic", refusal.topic.or_else(resource)), ADD)
         }
         GROUP => {
-            let group = refusal.group.or_else(|| client(case)?.group);
-            (format!("lacks READ on {}", named("group", group)), ADD)
+            let group = refusal.group.map(|group| case.name(NameKind::Group, group));
+            (lacks("READ", "group", group.or(implied)), ADD)
         }
-        TRANSACTION => {
-            let transaction = client(case).and_then(|client| client.transaction);
-            (format!("lacks WRITE on {}", named("transactional.id", transaction)), ADD)
-        }
-        _ if key == INIT_PRODUCER_ID_REQUEST.key => {
-            let topic = client(case).and_then(|client| client.topic);
-            (format!("lacks WRITE on {}", named("topic", topic)), IDEMPOTENT)
-        }
+        TRANSACTION => (lacks("WRITE", "transactional.id", implied), ADD),
+        _ if key == INIT_PRODUCER_ID_REQUEST.key => (lacks("WRITE", "topic", implied), IDEMPOTENT),
         _ => {
             let api = schema::api(key).map_or("these", |api| api.name);
-            (format!("is not allowed to send {api} requests"), "It needs a right on the cluster: add an ACL")
+            (say!("is not allowed to send {api} requests", api), "It needs a right on the cluster: add an ACL")
         }
-    }
-}
-
-/// The SASL user, or else the client id.
-pub fn user_or_client(case: &Case) -> String {
-    match (case.user(case.state), case.client_id(case.state)) {
-        (Some(user), _) => format!("User {}", case.name(user)),
-        (None, Some(client)) => format!("Client {}", case.name(client)),
-        (None, None) => "A client".to_owned(),
     }
 }

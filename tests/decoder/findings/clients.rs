@@ -270,7 +270,7 @@ fn the_story_says_how_long_a_moved_partition_was_not_available() {
         produces(&mut talk, error, None);
         talk.pause(60);
     }
-    assert_eq!(story(&talk)[1..], ["shop can use partition orders-0, 0.120 s after it was refused"]);
+    assert_eq!(story(&talk)[1..], ["shop can use partition orders-0, 0.12 s after it was refused"]);
 }
 
 fn is_out_of_range(talk: &mut Talk, client: &'static str) {
@@ -339,7 +339,7 @@ fn misses(talk: &mut Talk, seconds: i64) {
 /// The same. The name server answers that the name of the broker does not exist.
 fn is_not_found(talk: &mut Talk, connects: bool) {
     finds(talk, 0);
-    talk.memory.state.advertised.record_unknown(b"kafka-1.internal");
+    talk.analysis.state.advertised.record_unknown(b"kafka-1.internal");
     searches(talk, connects);
 }
 

@@ -12,6 +12,7 @@ use kraft::net::recognize::Side;
 use kraft::net::tcp::seen;
 
 use crate::support::talk::{CONTROLLER_2, HOST_1, Line, Talk};
+use crate::support::told::of_connections;
 
 const CLIENT: Side = Side::A;
 const SERVER: Side = Side::B;
@@ -22,8 +23,7 @@ fn said(conversation: impl FnOnce(&mut Talk)) -> Vec<(&'static str, String)> {
     let mut talk = Talk::new();
     talk.client = "orders-app";
     conversation(&mut talk);
-    let all = talk.memory.connection_findings.iter();
-    all.map(|said| (said.rule.name, talk.memory.text(said.rule, said.wording).to_owned())).collect()
+    of_connections(&talk.analysis).into_iter().map(|(_, told)| (told.rule.name, told.text)).collect()
 }
 
 fn rules(conversation: impl FnOnce(&mut Talk)) -> Vec<&'static str> {
@@ -262,18 +262,19 @@ fn tries(host: &'static str, port: i32, seconds: i64, works: bool) -> Vec<(&'sta
 
 #[test]
 fn a_broker_that_advertises_a_wrong_address_is_named() {
-    let wrong = tries("localhost", 9093, 5, false);
+    let wrong = tries("kafka-1", 9093, 5, false);
     assert_eq!((wrong.len(), wrong[0].0), (1, "advertised_address"));
-    let text = "localhost:9093 refuses clients, but broker 1 advertises this address. Check advertised.listeners";
+    let text = "kafka-1:9093 refuses clients, but broker 1 advertises this address. Check advertised.listeners";
     assert!(wrong[0].1.starts_with(text), "{wrong:?}");
-    assert!(tries("localhost", 9094, 5, false).is_empty(), "that is another server");
-    assert!(tries("localhost", 9093, 1, false).is_empty(), "it may be starting");
+    assert!(tries("localhost", 9093, 5, false).is_empty(), "that is another host");
+    assert!(tries("kafka-1", 9094, 5, false).is_empty(), "that is another server");
+    assert!(tries("kafka-1", 9093, 1, false).is_empty(), "it may be starting");
 }
 
 #[test]
 fn a_broker_may_be_down_if_others_are_at_work() {
-    assert!(tries("localhost", 9093, 8, true).is_empty(), "a restart takes some seconds");
-    let down = tries("localhost", 9093, 15, true);
+    assert!(tries("kafka-1", 9093, 8, true).is_empty(), "a restart takes some seconds");
+    let down = tries("kafka-1", 9093, 15, true);
     assert_eq!((down.len(), down[0].0), (1, "broker_unreachable"));
-    assert!(down[0].1.starts_with("localhost:9093 refuses clients: is broker 1 down? "), "{down:?}");
+    assert!(down[0].1.starts_with("kafka-1:9093 refuses clients: is broker 1 down? "), "{down:?}");
 }

@@ -1,14 +1,15 @@
 //! Test cases for the rules about heartbeats and ApiVersions.
 
 use kafka_protocol::messages::{ApiVersionsResponse, BrokerHeartbeatRequest, BrokerHeartbeatResponse};
-use kraft::state::broker::Address;
 
 use super::messages::{alive, directory, finalized, heartbeat, registration};
 use super::pair::Pair;
 use super::quorum::{fetch, fetched, knows_leader};
 use super::scenes::{beats, joins};
 use crate::support::batches::{batch, fence, record};
-use crate::support::talk::{CONTROLLER, CONTROLLER_2, HOST_1, HOST_2, Line, Talk};
+use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_1, HOST_2, Line, Talk};
+
+use kraft::bytes::time::Span;
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[REQUEST, RESPONSE, API_VERSIONS];
@@ -27,16 +28,16 @@ const REQUEST: &[Pair] = &[
         // The other timeout is a preference.
         rule: "heartbeat_gap",
         said: |talk| {
-            talk.memory.state.session_timeout_ns = 6_000_000_000;
+            talk.analysis.state.assumed_timeout = Some(Span::secs(6));
             silent_for(talk, 8_500, 7);
         },
         unsaid: |talk| {
-            talk.memory.state.session_timeout_ns = 18_500_000_000;
+            talk.analysis.state.assumed_timeout = Some(Span::millis(18_500));
             silent_for(talk, 18_500, 7);
         },
         at: "",
         by: Some(5),
-        says: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (6.0 s). Was it paused, or the controller \
+        says: "Broker 1 was likely fenced, because it sent no heartbeat within the session timeout (6 s). Was it paused, or the controller \
                overloaded?",
     },
     Pair {
@@ -59,15 +60,6 @@ const REQUEST: &[Pair] = &[
         says: "Broker 1 was fenced, because it sent no heartbeat in time. Was it paused, or the controller overloaded?",
     },
     Pair {
-        rule: "too_many_brokers",
-        said: |talk| beats_as(talk, &[1, 2]),
-        unsaid: |talk| beats_as(talk, &[1, 1]),
-        at: "",
-        by: None,
-        says: "This capture has more than 1 brokers. Findings that need earlier messages are missing for the rest. Filter the \
-               capture first, for example by address",
-    },
-    Pair {
         rule: "stale_epoch",
         said: |talk| is_sent(talk, &heartbeat(1, 6)),
         unsaid: |talk| is_sent(talk, &heartbeat(1, 7)),
@@ -84,13 +76,6 @@ const REQUEST: &[Pair] = &[
         says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ of broker 1 has failed. Check the broker's log and the disk",
     },
 ];
-
-/// Brokers send a heartbeat, of which no more than one is remembered.
-fn beats_as(talk: &mut Talk, brokers: &[i32]) {
-    talk.memory.state.most_brokers = 1;
-    let line = joins(talk, &registration(1), 7);
-    brokers.iter().for_each(|id| talk.ask(line, 1, &heartbeat(*id, 7)));
-}
 
 /// A registered broker sends a heartbeat every two seconds: six frames.
 fn is_at_work(talk: &mut Talk) -> Line {

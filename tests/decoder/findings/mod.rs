@@ -5,6 +5,7 @@ mod administration;
 mod clients;
 mod cluster;
 mod connections;
+mod controllers;
 mod edit;
 pub mod group;
 mod heartbeat;
@@ -16,6 +17,7 @@ mod refusals;
 mod request;
 mod response;
 mod scenes;
+mod tls;
 mod wire;
 
 use std::collections::BTreeSet;
@@ -23,11 +25,11 @@ use std::iter;
 
 use edit::up_to;
 use kraft::bytes::fault::RULES;
+use kraft::bytes::name::NameKind;
 use kraft::bytes::tape::{Event, Place};
-use kraft::findings::case::Check;
-use kraft::findings::finding::Finding;
+use kraft::findings::check::Check;
+use kraft::findings::trouble::Finding;
 use kraft::state::State;
-use kraft::state::broker::Address;
 use messages::{
     CLUSTER, OTHER_CLUSTER, alive, directory, feature, finalized, heartbeat, incarnation, refused, registration,
 };
@@ -35,7 +37,7 @@ use pair::Pair;
 use scenes::{NEWEST, asks, beats, gets, joins, learns};
 use uuid::Uuid;
 
-use crate::support::talk::{CONTROLLER, CONTROLLER_2, Dissected, HOST_1, Talk};
+use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, Dissected, HOST_1, Talk};
 
 /// Bytes of a text that Wireshark shows without cutting it: its labels have 239, and what stands before the text is no longer
 /// than `Expert Info (Warning/Sequence): `.
@@ -54,7 +56,7 @@ fn no_rule_applies_where_it_should_not() {
 #[test]
 fn every_rule_has_a_test_case() {
     let with_pair: BTreeSet<&str> = pairs().map(|pair| pair.rule).collect();
-    let rules = checks().map(|check| &check.rule).chain(&RULES).map(|rule| rule.name);
+    let rules = checks().map(|check| &check.rule.info).chain(&RULES).map(|rule| rule.name);
     let missing: BTreeSet<&str> = rules.filter(|rule| !with_pair.contains(rule)).collect();
     assert!(missing.is_empty(), "no test case for {missing:?}");
 }
@@ -63,7 +65,7 @@ fn every_rule_has_a_test_case() {
 fn every_rule_has_a_name_of_its_own() {
     // Messages may share rules, but not names alone.
     let mut named = std::collections::BTreeMap::new();
-    for rule in checks().map(|check| &check.rule).chain(&RULES) {
+    for rule in kraft::rules::rules().map(|rule| &rule.info).chain(&RULES) {
         let known = named.entry(rule.name).or_insert(rule);
         let same = (known.severity, known.group, known.summary) == (rule.severity, rule.group, rule.summary);
         assert!(same, "two rules are called {}", rule.name);
@@ -74,7 +76,7 @@ fn every_rule_has_a_name_of_its_own() {
 fn every_finding_stands_on_exactly_one_item() {
     for talk in pairs().map(Pair::held) {
         for said in &talk.said {
-            for finding in talk.memory.findings_of(said.summary.id.expect("it is recorded")).iter() {
+            for finding in talk.analysis.journal.findings_of(said.summary.id.expect("it is recorded")).iter() {
                 let items = said.tape.events().iter().filter(|event| is_item(event, finding.place)).count();
                 assert!(items == 1 || finding.place == Place::WHOLE, "{}: {items}", rule_name(finding));
             }
@@ -85,12 +87,12 @@ fn every_finding_stands_on_exactly_one_item() {
 #[test]
 fn later_looks_in_any_order_change_nothing() {
     for mut talk in pairs().map(Pair::held) {
-        let (before, state) = (everything_told(&talk), format!("{:?}", talk.memory.state));
+        let (before, state) = (everything_told(&talk), format!("{:?}", talk.analysis.state));
         for index in (0..talk.said.len()).rev().chain(0..talk.said.len()) {
             talk.look_again(index);
             assert_eq!(everything_told(&talk), before);
         }
-        assert_eq!(format!("{:?}", talk.memory.state), state);
+        assert_eq!(format!("{:?}", talk.analysis.state), state);
     }
 }
 
@@ -187,7 +189,7 @@ fn fenced_brokers_are_found_without_their_registration() {
 /// What the Info column says of a message.
 fn line_of(talk: &Talk, said: &Dissected) -> String {
     let mut line = String::new();
-    said.summary.write_line(&said.bytes, &said.tape, &talk.memory, &mut line);
+    said.summary.write_line(&said.bytes, &said.tape, &talk.analysis, &mut line);
     line
 }
 
@@ -203,22 +205,26 @@ fn a_failed_log_directory_is_reported_once() {
 }
 
 #[test]
-fn the_number_of_brokers_is_limited() {
+fn the_brokers_that_were_idle_make_room_for_new_ones() {
     let mut talk = Talk::new();
-    let state = &mut talk.memory.state;
-    let cluster = state.text(CLUSTER.as_bytes());
-    let remembered = (1..1_000_000).take_while(|id| state.broker_mut(cluster, *id).is_some()).count() as i32;
-    for broker in [remembered, remembered + 1] {
-        asks(&mut talk, &registration(broker));
-        asks(&mut talk, &registration(broker));
-    }
-    assert_eq!(spoken(&talk, "retry").len(), 1, "of {remembered} remembered brokers");
+    let state = &mut talk.analysis.state;
+    let cluster = state.names.of(NameKind::Cluster, CLUSTER.as_bytes());
+    let is_full = |id: &i32| {
+        state.brokers.entry((cluster, *id));
+        state.brokers.forgotten() > 0
+    };
+    let last = (1..1_000_000).find(is_full).expect("there is a limit");
+    asks(&mut talk, &registration(last + 1));
+    asks(&mut talk, &registration(last + 1));
+    assert_eq!(spoken(&talk, "retry").len(), 1);
+    assert!(talk.analysis.state.broker(cluster, 2).is_none());
+    assert!(talk.analysis.state.forgotten().contains(&("brokers or nodes", 2)));
 }
 
 #[test]
-fn the_number_of_texts_is_limited() {
+fn clusters_without_room_for_their_names_are_not_taken_for_one() {
     let mut talk = Talk::new();
-    fill_texts(&mut talk.memory.state);
+    fill_texts(&talk.analysis.state);
     joins(&mut talk, &registration(1).with_cluster_id(OTHER_CLUSTER.into()), 7);
     asks(&mut talk, &registration(1).with_incarnation_id(incarnation(2)));
     no_faults(everything_told(&talk).into_iter());
@@ -382,10 +388,12 @@ fn last_told(talk: &Talk, rule: &str) -> String {
     spoken(talk, rule).pop().unwrap_or_else(|| panic!("{rule} says nothing"))
 }
 
-/// Texts until no more is remembered.
-fn fill_texts(state: &mut State) {
-    let filled = (0..1_000_000_i64).find(|i| *state.bytes(state.text(&i.to_be_bytes())) == *b"");
-    assert!(filled.is_some(), "the state has no limit");
+/// Names of clusters and hosts until there is no room for more.
+fn fill_texts(state: &State) {
+    for kind in [NameKind::Cluster, NameKind::Host] {
+        let filled = (0..1_000_000_i64).find(|i| !state.names.of(kind, &i.to_be_bytes()).is_known());
+        assert!(filled.is_some(), "the names have no limit");
+    }
 }
 
 fn no_faults(faults: impl Iterator<Item = String>) {

@@ -13,12 +13,11 @@ use kafka_protocol::messages::{
     vote_request, vote_response,
 };
 use kafka_protocol::protocol::StrBytes;
-use kraft::state::broker::Address;
 
 use super::messages::CLUSTER;
 use super::pair::Pair;
 use crate::support::batches::{METADATA, elected};
-use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
+use crate::support::talk::{Address, HOST_1, HOST_2, Line, Talk};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[VOTES, RESIGNATIONS, LEADERS, NOBODY, LAG, VOTERS];
@@ -769,7 +768,7 @@ fn old_leaders_are_not_new_leaders() {
         elects(talk, &[1, 2, 3]);
     });
     assert_eq!(spoken(&talk, "leader_changed"), 0);
-    let quorums = &talk.memory.state.quorums;
+    let quorums = &talk.analysis.state.quorums;
     let quorum = quorums.of(quorums.only().expect("one cluster")).expect("it is known");
     let leaders: Vec<(i32, i32)> = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     assert_eq!((leaders, quorum.voters().0), (vec![(7, 1), (9, 2)], &[1, 2, 3][..]));

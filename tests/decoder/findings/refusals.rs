@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::messages::{vote_request, vote_response};
 use kafka_protocol::protocol::{Request, StrBytes};
-use kraft::net::pairing::PduId;
+use kraft::bytes::pdu::PduId;
 
 use super::messages::{CLUSTER, OTHER_CLUSTER, directory, heartbeat, refused, registration};
 use super::pair::Pair;
@@ -931,7 +931,8 @@ fn repeated_findings_are_counted() {
     let told: Vec<Told> = talk.said.iter().flat_map(|said| talk.told(said)).collect();
     let counted: Vec<_> = told.iter().map(|told| (told.rule.name, told.times)).collect();
     assert_eq!(counted, [("quorum_wrong_cluster", Some(1000))]);
-    let found = (0..talk.memory.conversations.next_id().0).map(|pdu| talk.memory.findings_of(PduId(pdu)).len());
+    let found =
+        (0..talk.analysis.state.pdus.next_id().0).map(|pdu| talk.analysis.journal.findings_of(PduId(pdu)).len());
     assert_eq!(found.sum::<usize>(), 1);
 }
 
@@ -963,7 +964,7 @@ fn failed_logins_name_the_user_but_not_the_password() {
         all,
         ["SASL user bob was refused. Check user and password (sasl.jaas.config) on both sides. The server says: no"]
     );
-    assert!(!format!("{:?}", talk.memory).contains("bob-secret"));
+    assert!(!format!("{:?}", talk.analysis).contains("bob-secret"));
 }
 
 #[test]

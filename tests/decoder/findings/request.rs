@@ -68,7 +68,7 @@ const LOG_DIRS: &[Pair] = &[
         unsaid: |talk| asks(talk, &registration(1).with_log_dirs([1, 2, 3].map(directory).to_vec())),
         at: "LogDirs[2]",
         by: None,
-        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice: was it copied with its meta.properties? Refused with \
+        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties? Refused with \
                INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
@@ -77,7 +77,7 @@ const LOG_DIRS: &[Pair] = &[
         unsaid: |talk| copied_directory(talk, 2, 104),
         at: "LogDirs[1]",
         by: Some(1),
-        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1: was it copied with its meta.properties? Likely \
+        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
                refused with INVALID_REGISTRATION (119)",
     },
     Pair {
@@ -86,7 +86,7 @@ const LOG_DIRS: &[Pair] = &[
         unsaid: |talk| copied_directory(talk, 1, 0),
         at: "LogDirs[1]",
         by: Some(1),
-        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1: was it copied with its meta.properties? Likely \
+        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
                refused with INVALID_REGISTRATION (119)",
     },
     Pair {
@@ -625,8 +625,9 @@ fn moves(talk: &mut Talk, client: u64, silence_ms: i64) {
 }
 
 #[test]
-fn a_message_has_at_most_a_hundred_findings() {
+fn after_a_hundred_findings_of_a_message_each_rule_only_gets_its_first() {
     let mut talk = Talk::new();
     asks(&mut talk, &registration(1).with_log_dirs(vec![Uuid::nil(); 200]));
-    assert_eq!(talk.told(talk.last()).len(), 100);
+    let rules: Vec<&str> = talk.told(talk.last()).iter().map(|told| told.rule.name).collect();
+    assert_eq!(rules, [&["reserved_log_dir"; 100][..], &["duplicate_log_dir"]].concat());
 }

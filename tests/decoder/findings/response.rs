@@ -1,7 +1,6 @@
 //! Test cases for the rules about BrokerRegistration responses: each error with each known cause.
 
 use kafka_protocol::messages::BrokerRegistrationRequest;
-use kraft::state::broker::Address;
 use uuid::Uuid;
 
 use super::edit::up_to;
@@ -14,7 +13,7 @@ use super::quorum::{fetch, fetched, knows_leader, read_in_turn};
 use super::request::elsewhere;
 use super::scenes::{NEWEST, asking, beats, gets, joins, learns};
 use crate::support::batches::{batch, record, register_at, unfence};
-use crate::support::talk::{CONTROLLER, CONTROLLER_2, HOST_1, Line, Talk};
+use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_1, Line, Talk};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[PLAIN, UNSUPPORTED, DUPLICATE, MIGRATION, WRONG_CLUSTER, INVALID, ACCEPTED];
@@ -74,7 +73,7 @@ const PLAIN: &[Pair] = &[
         unsaid: |talk| speaks(talk, 4, 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Security protocol 4 does not exist, which makes the controller fail and resign",
+        says: "Security protocol 4 does not exist: the controller answers UNKNOWN_SERVER_ERROR (-1) and resigns",
     },
     Pair {
         rule: "controller_failed",
@@ -132,7 +131,7 @@ const UNSUPPORTED: &[Pair] = &[
         unsaid: |talk| gets(talk, &inverted(), &accepted(7)),
         at: "ErrorCode",
         by: Some(1),
-        says: "kraft.version 1-0 of the broker has its minimum above its maximum",
+        says: "kraft.version 1-0 has its minimum above its maximum, so no level is supported",
     },
     Pair {
         rule: "unsupported_feature",
@@ -441,7 +440,7 @@ const INVALID: &[Pair] = &[
         unsaid: |talk| names(talk, &[directory(1), Uuid::from_u128(2)], 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved. Check directory.id in meta.properties",
+        says: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved: check directory.id in meta.properties",
     },
     Pair {
         // The controller looks for reserved ids first.
@@ -450,7 +449,7 @@ const INVALID: &[Pair] = &[
         unsaid: |talk| names(talk, &[directory(1), directory(1), Uuid::from_u128(2)], 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved. Check directory.id in meta.properties",
+        says: "Directory id AAAAAAAAAAAAAAAAAAAAAg is reserved: check directory.id in meta.properties",
     },
     Pair {
         rule: "invalid_registration",

@@ -1,12 +1,10 @@
 //! Test cases for the rules about the bytes of a message.
 
-use kraft::state::broker::Address;
-
 use super::edit::{replaced, shortened, with_length};
 use super::messages::{heartbeat, listener, registration};
 use super::pair::Pair;
 use super::scenes::{NEWEST, asking, asks};
-use crate::support::talk::{CONTROLLER, HOST_1, Talk};
+use crate::support::talk::{Address, CONTROLLER, HOST_1, Talk};
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[REJECTED, TOLERATED, UNDECODED];

@@ -1,0 +1,173 @@
+//! Applies the rules to what happens on a connection apart from Kafka's messages, and then updates the state.
+
+use super::pdu::Pdu;
+use crate::bytes::name::{Machine, Name};
+use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
+use crate::facts::client::ClientKey;
+use crate::findings::check::{ConnectionEvent, EventCase, EventCheck};
+use crate::findings::journal::Journal;
+use crate::findings::reporter::{Occasion, Reporter};
+use crate::findings::subject::{Party, Purpose, Subject, Who};
+use crate::findings::trouble::Site;
+use crate::net::call::Call;
+use crate::net::framing::{ForeignProtocol, Segment};
+use crate::net::ports::{is_brokers, is_of_examples};
+use crate::net::recognize::Side;
+use crate::net::tcp::{IDLE, LARGE, OVERDUE, TcpEvent, TcpFrame};
+use crate::net::tls::TlsEvent;
+use crate::rules::OF_EVENTS;
+use crate::state::State;
+use crate::state::connection::Pending;
+
+/// A segment that begins with a TLS record.
+#[derive(Clone, Copy, Debug)]
+pub struct TlsSegment<'a> {
+    /// Its bytes.
+    pub segment: Segment<'a>,
+    /// Its connection.
+    pub connection: ConnectionId,
+    /// Its frame.
+    pub sighting: Sighting,
+    /// The side that has sent it.
+    pub sender: Side,
+}
+
+/// Processes a frame of TCP.
+pub fn see_tcp(frame: &TcpFrame, id: Option<ConnectionId>, state: &mut State, journal: &mut Journal) {
+    state.now = frame.sighting.time;
+    let event = state.streams.see(frame);
+    let side = frame.client.or_else(|| state.connection(id?).client);
+    if let Some((event, side)) = event.zip(side).filter(|(_, side)| id.is_some() || may_be_kafkas(frame, *side, state))
+    {
+        let ends = frame.ends.map(|end| state.names.machine(end));
+        let happens = ConnectionEvent::Tcp(event);
+        let case = EventCase { tcp: Some(frame), ..case(&happens, frame.sighting, (ends, side), id, state) };
+        look(&case, Site::Frame(frame.sighting.frame), journal);
+        let (client, server, has_failed) = (case.client, case.server, case.is_unanswered() || case.waiting().is_some());
+        learn(event, frame, (client.host, server), id.map(|id| (id, has_failed)), state);
+        if event == TcpEvent::Accepted {
+            journal.reach((Party::Client(client), None), Purpose::Connects(server), (frame.sighting, None));
+        }
+    }
+    let Some(id) = id else { return };
+    let connection = state.connection_mut(id);
+    connection.has_gaps |= frame.follows_gap;
+    for side in [Side::A, Side::B] {
+        connection.seen[side as usize] |= side == frame.sender || frame.sent[side as usize].is_some();
+    }
+    if event == Some(TcpEvent::Repeats) {
+        connection.repeated_at = Some(frame.sighting.time);
+    }
+    if event == Some(TcpEvent::Closed) {
+        connection.close(frame.sender);
+        connection.tls.end().into_iter().for_each(|news| tell_of_tls(news, id, frame.sighting, state, journal));
+    }
+}
+
+/// Whether anything speaks for Kafka at the server of a connection on which nothing was read. All others are not even remembered.
+fn may_be_kafkas(frame: &TcpFrame, client: Side, state: &State) -> bool {
+    let server = frame.ends[client.other() as usize];
+    let (host, port) = (state.names.known_host(server.ip()), server.port());
+    is_brokers(port)
+        || is_of_examples(port)
+        || state.advertised.has_port(port)
+        || state.servers.kind(host, port, frame.is_controllers_port).is_some()
+        || host.is_some_and(|host| state.servers.get(Machine { host, port }).is_kafka)
+}
+
+/// Records what an event says about a server, and about the way there. `connection` also tells whether a request has no answer.
+fn learn(
+    event: TcpEvent,
+    frame: &TcpFrame,
+    path @ (_, server): (Name, Machine),
+    connection: Option<(ConnectionId, bool)>,
+    state: &mut State,
+) {
+    let Sighting { frame: number, time: now } = frame.sighting;
+    match (event, connection) {
+        (TcpEvent::Accepted, _) => {
+            state.servers.accepts(server, number);
+            state.clients.lost.remove(&path);
+        }
+        (TcpEvent::Refused | TcpEvent::AskedAgain, _) => {
+            state.servers.all.entry(server).unreached_frame = number;
+            state.servers.fails(server, now);
+            state.clients.lost.remove(&path);
+            state.advertised.is_refused |= state.advertised.find(server, &state.names).is_some();
+        }
+        (TcpEvent::Closed, Some((id, true))) if !state.connection(id).calls.is_answered() => {
+            state.servers.fails(server, now)
+        }
+        // A large request may get lost because of its size.
+        (TcpEvent::Repeats, Some((id, _))) if frame.lost[frame.sender as usize] < LARGE => {
+            let calls = &state.connection(id).calls;
+            let is_lost = |call: &&Call<Pending>| {
+                calls.silence_before(call) >= IDLE && !call.fact.asked.is_of_node() && now - call.asked_at >= OVERDUE
+            };
+            match calls.next().filter(is_lost).map(|call| call.request) {
+                Some(request) => _ = state.clients.lost.insert(path, (id, request)),
+                None => _ = state.clients.lost.remove(&path),
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Reads a segment with TLS records. Returns whether more of the connection could tell something.
+pub fn see_tls(tls: &TlsSegment, state: &mut State, journal: &mut Journal) -> bool {
+    let connection = state.connection_mut(tls.connection);
+    let news = connection.tls.read(&tls.segment, tls.sender, connection.expected, connection.client.is_some());
+    news.into_iter().for_each(|news| tell_of_tls(news, tls.connection, tls.sighting, state, journal));
+    state.connection(tls.connection).tls.needs_more()
+}
+
+/// Something has become clear of a TLS connection. The side is the client.
+fn tell_of_tls(
+    (side, news): (Side, TlsEvent),
+    id: ConnectionId,
+    at: Sighting,
+    state: &mut State,
+    journal: &mut Journal,
+) {
+    let (ends, event) = (state.connection(id).ends, ConnectionEvent::Tls(news));
+    let case = case(&event, at, (ends, side), Some(id), state);
+    let (client, server) = (case.client, case.server);
+    look(&case, Site::Frame(at.frame), journal);
+    match event {
+        ConnectionEvent::Tls(TlsEvent::Works) => {
+            journal.reach((Party::Client(client), None), Purpose::Encrypts(server), (at, None))
+        }
+        ConnectionEvent::Tls(TlsEvent::Unreadable { .. }) => state.coverage.count_encrypted(server),
+        _ => {}
+    }
+}
+
+/// A server answers with the PDU `id` in another protocol.
+pub fn see_foreign(protocol: ForeignProtocol, id: PduId, pdu: &Pdu, state: &State, journal: &mut Journal) {
+    let (ends, event) = (state.connection(pdu.connection).ends, ConnectionEvent::Answers(protocol));
+    look(&case(&event, pdu.sighting, (ends, pdu.sender.other()), Some(pdu.connection), state), Site::Pdu(id), journal);
+}
+
+fn case<'a>(
+    event: &'a ConnectionEvent,
+    at: Sighting,
+    (ends, side): ([Machine; 2], Side),
+    id: Option<ConnectionId>,
+    state: &'a State,
+) -> EventCase<'a> {
+    let connection = id.map(|id| state.connection(id));
+    let client = ClientKey {
+        host: ends[side as usize].host,
+        id: connection.and_then(|connection| connection.client_ids.last()?),
+    };
+    EventCase { event, at, tcp: None, side, client, server: ends[side.other() as usize], connection, state }
+}
+
+fn look(case: &EventCase, site: Site, journal: &mut Journal) {
+    let subject = Subject { who: Who::Client(case.client), scope: None, target: None, server: case.server };
+    EventCheck::look_at(
+        &OF_EVENTS,
+        case,
+        &mut Reporter::new(journal, Occasion { at: case.at, site, subject, api: None, aim: None }),
+    );
+}

@@ -1,0 +1,53 @@
+//! What Wireshark must know of a kind of finding or fault. Each becomes an expert item `kraft.expert.<name>`.
+
+/// How serious a finding is. These are Wireshark's four levels (`PI_CHAT` to `PI_ERROR`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Part of the normal conversation.
+    Chat,
+    /// Legal, but notable.
+    Note,
+    /// Likely trouble.
+    #[serde(rename = "warning")]
+    Warn,
+    /// A refused request, or bytes that Kafka rejects.
+    Error,
+}
+
+/// Wireshark's expert groups (`PI_MALFORMED` and so on).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Group {
+    /// The bytes break the encoding.
+    Malformed,
+    /// Bytes that the plugin cannot read: unknown, but not necessarily wrong.
+    Undecoded,
+    /// The encoding is unusual, but Kafka accepts it.
+    Protocol,
+    /// About the content of a request.
+    Request,
+    /// About the content of a response.
+    Response,
+    /// About the sequence of messages.
+    Sequence,
+}
+
+/// A kind of expert item.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpertInfo {
+    /// Last part of the filter name `kraft.expert.<name>`.
+    pub name: &'static str,
+    /// How serious it is.
+    pub severity: Severity,
+    /// Wireshark's expert group.
+    pub group: Group,
+    /// One line for Wireshark's list of expert items. The text of a single finding has the details.
+    pub summary: &'static str,
+}
+
+impl ExpertInfo {
+    /// A kind of expert item.
+    pub const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> ExpertInfo {
+        ExpertInfo { name, severity, group, summary }
+    }
+}

@@ -1,0 +1,122 @@
+//! Moments and spans of time. The times in a capture can be anything, so all arithmetic saturates.
+
+use std::ops::{Add, Mul, Sub};
+
+const NANOS_PER_MILLI: i64 = 1_000_000;
+const NANOS_PER_SECOND: i64 = 1_000_000_000;
+
+/// A moment, in nanoseconds since 1970 (UTC).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Timestamp(pub i64);
+
+/// The time from one moment to another, in nanoseconds. It is negative if a capture is out of order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Span(pub i64);
+
+impl Timestamp {
+    /// Before everything.
+    pub const MIN: Timestamp = Timestamp(i64::MIN);
+
+    /// A moment as Kafka writes it: milliseconds since 1970.
+    pub const fn from_millis(millis: i64) -> Timestamp {
+        Timestamp(Span::millis(millis).0)
+    }
+
+    /// A moment as certificates and tokens write it: seconds since 1970.
+    pub const fn from_secs(secs: i64) -> Timestamp {
+        Timestamp(Span::secs(secs).0)
+    }
+
+    /// The date and the time of day, in UTC.
+    pub fn date_time(self) -> time::OffsetDateTime {
+        time::OffsetDateTime::UNIX_EPOCH + time::Duration::nanoseconds(self.0)
+    }
+}
+
+impl Span {
+    /// No time.
+    pub const ZERO: Span = Span(0);
+    /// Longer than everything.
+    pub const MAX: Span = Span(i64::MAX);
+
+    /// So many seconds.
+    pub const fn secs(secs: i64) -> Span {
+        Span(secs.saturating_mul(NANOS_PER_SECOND))
+    }
+
+    /// So many milliseconds.
+    pub const fn millis(millis: i64) -> Span {
+        Span(millis.saturating_mul(NANOS_PER_MILLI))
+    }
+
+    /// Its length in seconds.
+    pub const fn seconds(self) -> f64 {
+        self.0 as f64 / NANOS_PER_SECOND as f64
+    }
+}
+
+impl Sub<Timestamp> for Timestamp {
+    type Output = Span;
+
+    fn sub(self, other: Timestamp) -> Span {
+        Span(self.0.saturating_sub(other.0))
+    }
+}
+
+impl Add<Span> for Timestamp {
+    type Output = Timestamp;
+
+    fn add(self, other: Span) -> Timestamp {
+        Timestamp(self.0.saturating_add(other.0))
+    }
+}
+
+impl Add<Span> for Span {
+    type Output = Span;
+
+    fn add(self, other: Span) -> Span {
+        Span(self.0.saturating_add(other.0))
+    }
+}
+
+impl Sub<Span> for Span {
+    type Output = Span;
+
+    fn sub(self, other: Span) -> Span {
+        Span(self.0.saturating_sub(other.0))
+    }
+}
+
+impl Mul<i64> for Span {
+    type Output = Span;
+
+    fn mul(self, other: i64) -> Span {
+        Span(self.0.saturating_mul(other))
+    }
+}
+
+impl serde::Serialize for Timestamp {
+    /// As in RFC 3339: `2026-12-25T12:04:10.5Z`.
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let text = self.date_time().format(&time::format_description::well_known::Rfc3339);
+        serializer.serialize_str(&text.map_err(serde::ser::Error::custom)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn absurd_times_do_not_overflow() {
+        let last = Timestamp::from_millis(i64::MAX);
+        assert_eq!((last - Timestamp::MIN, last + Span::secs(1), Span::MAX * 2), (Span::MAX, last, Span::MAX));
+        assert_eq!([Timestamp::MIN, last].map(|time| time.date_time().year()), [1677, 2262]);
+    }
+
+    #[test]
+    fn json_has_a_moment_as_in_rfc_3339() {
+        let json = serde_json::to_string(&Timestamp::from_millis(1_798_200_250_500)).expect("it has a date");
+        assert_eq!(json, r#""2026-12-25T12:04:10.5Z""#);
+    }
+}

@@ -1,0 +1,141 @@
+//! A message with everything that was read of it: the input of rules, and of updates of the state.
+
+use super::client::ClientKey;
+use super::errors::Refusals;
+use super::fetch::Lag;
+use super::group::{MemberAsks, Request, Response};
+use super::log::Entry;
+use super::login::LoginStep;
+use super::quorum::{Question, QuorumMessage};
+use super::registration::{Beat, BeatAnswer, Registration};
+use super::versions::SupportedApis;
+use crate::bytes::name::{Machine, Name};
+use crate::bytes::pdu::{ConnectionId, PduId};
+use crate::bytes::tape::{Place, View};
+use crate::bytes::time::Timestamp;
+use crate::schema::{Direction, Message};
+
+/// What a message says, if both rules and the state need it.
+#[derive(Clone, Debug)]
+pub enum Content<'a> {
+    /// Nothing of that kind.
+    Other,
+    /// A broker wants to be registered.
+    Registration(Registration),
+    /// A broker sends a heartbeat.
+    Beat(Beat),
+    /// A controller answers a heartbeat.
+    BeatAnswer(BeatAnswer),
+    /// A server says which APIs it supports.
+    Offer(SupportedApis),
+    /// A step of a SASL login.
+    Login(LoginStep),
+    /// A request of a member to its group.
+    Member(Request<'a>),
+    /// The answer of the group.
+    MemberAnswer(Response<'a>),
+    /// How far a member of a group is behind in the partitions of a Fetch response.
+    Lags(Vec<Lag>),
+}
+
+/// What a request asks for, as far as its response does not repeat it.
+#[derive(Clone, Debug, Default)]
+pub enum Asked {
+    /// Nothing that is needed later.
+    #[default]
+    Other,
+    /// A registration.
+    Registration(Box<Registration>),
+    /// A heartbeat of a broker.
+    Beat(Beat),
+    /// A request to the quorum.
+    Quorum(Question),
+    /// A request of a member to its group.
+    Member(MemberAsks),
+    /// Records are written. Contains the size of the largest batch, if the request is large.
+    Produce(u32),
+}
+
+impl Asked {
+    /// Whether a node of the cluster asks a controller.
+    pub const fn is_of_node(&self) -> bool {
+        matches!(self, Asked::Registration(_) | Asked::Beat(_) | Asked::Quorum(_))
+    }
+
+    /// The request to the quorum, if it is one.
+    pub const fn question(&self) -> Option<&Question> {
+        if let Asked::Quorum(question) = self { Some(question) } else { None }
+    }
+
+    /// The size of the largest batch, if it is a large Produce request.
+    pub const fn largest_batch(&self) -> Option<u32> {
+        if let Asked::Produce(size) = self { Some(*size) } else { None }
+    }
+}
+
+/// A message and its position.
+#[derive(Debug)]
+pub struct Facts<'a> {
+    /// The type of the message.
+    pub kind: &'static Message,
+    /// Its fields.
+    pub message: View<'a>,
+    /// Whether it is a request or a response.
+    pub direction: Direction,
+    /// Its version.
+    pub version: i16,
+    /// The PDU.
+    pub id: PduId,
+    /// The time at which it was complete.
+    pub now: Timestamp,
+    /// Its connection.
+    pub connection: ConnectionId,
+    /// Who sends the request. Inside an Envelope, the id is that of the client for which a broker forwards it.
+    pub client: ClientKey,
+    /// The SASL user of that client, if it is known.
+    pub user: Option<Name>,
+    /// The server.
+    pub server: Machine,
+    /// Whether client and server are on the same machine.
+    pub is_local: bool,
+    /// Whether the message was decoded completely. If not, a missing field means nothing.
+    pub is_whole: bool,
+    /// The request of a response.
+    pub request: Option<PduId>,
+    /// What that has asked for.
+    pub asked: &'a Asked,
+    /// The error code of a response and its place. 0 means that there was no error.
+    pub error: Option<(i64, Place)>,
+    /// What a response refuses to a client of brokers.
+    pub refusals: &'a Refusals<'a>,
+    /// The correlation id of a request.
+    pub correlation_id: Option<i32>,
+    /// What it says.
+    pub content: &'a Content<'a>,
+    /// The metadata records in it.
+    pub log: &'a [Entry],
+    /// What it says about the quorum, and the cluster of the quorum.
+    pub quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,
+}
+
+impl Facts<'_> {
+    /// The error code of a response.
+    pub fn code(&self) -> Option<i64> {
+        self.error.map(|(code, _)| code)
+    }
+
+    /// The place of the error code.
+    pub fn place_of_error(&self) -> Place {
+        self.error.map_or(Place::WHOLE, |(_, place)| place)
+    }
+
+    /// The cluster and the id of the broker that registers or sends a heartbeat.
+    pub fn broker(&self) -> Option<(Name, i32)> {
+        match (self.content, self.asked) {
+            (Content::Registration(asked), _) => Some((asked.cluster, asked.broker)),
+            (_, Asked::Registration(asked)) => Some((asked.cluster, asked.broker)),
+            (Content::Beat(beat), _) | (_, Asked::Beat(beat)) => Some((beat.cluster, beat.broker)),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Reads BrokerRegistration and BrokerHeartbeat.
+
+use crate::bytes::text::beginning;
+use smallvec::SmallVec;
+
+use crate::bytes::name::{Dictionary, Machine, Name, NameKind};
+use crate::bytes::tape::{Place, View};
+use crate::schema::messages::{
+    BROKER_HEARTBEAT_REQUEST as BEAT, BROKER_HEARTBEAT_RESPONSE as BEAT_ANSWER, BROKER_REGISTRATION_REQUEST as REGISTER,
+};
+
+/// The maximum number of log directories that are stored per registration or heartbeat.
+pub const MAX_DIRECTORIES: usize = 64;
+
+/// The log directories of a registration. Up to four need no extra allocation.
+pub type Directories = SmallVec<[[u8; 16]; 4]>;
+
+/// The maximum length of a host name in a text.
+const MAX_HOST: usize = 64;
+
+/// Where a registration came from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Origin {
+    /// The first listener of the broker.
+    pub listener: Machine,
+    /// The host that sent it; unknown if the registration is only known from the metadata log.
+    pub sender: Machine,
+}
+
+/// The first listener of a broker, which other brokers use. Takes the `ord`s of the listeners, their hosts and their ports.
+pub fn first_listener(message: &View, [listeners, host, port]: [u16; 3], names: &Dictionary) -> Machine {
+    let read = || {
+        let first = message.structs(listeners).next()?;
+        let host = first.text(host).filter(|host| !host.is_empty())?;
+        let host = names.of(NameKind::Host, beginning(host, MAX_HOST));
+        Some(Machine { host, port: first.int(port)?.try_into().ok()? })
+    };
+    read().unwrap_or(Machine::UNKNOWN)
+}
+
+/// A request of a broker to be registered.
+#[derive(Clone, Debug)]
+pub struct Registration {
+    /// Its cluster id.
+    pub cluster: Name,
+    /// The broker.
+    pub broker: i32,
+    /// Its incarnation id.
+    pub incarnation: [u8; 16],
+    /// Where it comes from.
+    pub origin: Origin,
+    /// Whether it has a rack.
+    pub rack: bool,
+    /// Its log directories.
+    pub directories: Directories,
+    /// Whether the request was decoded completely.
+    pub is_whole: bool,
+}
+
+impl Registration {
+    /// Reads the request of a host; `None` if it ends before it says who the broker is.
+    pub fn read(view: &View, sender: Name, is_whole: bool, names: &Dictionary) -> Option<Registration> {
+        const LISTENER: [u16; 3] = [
+            REGISTER.ord("Listeners"),
+            REGISTER.ord("Listeners.Listener.Host"),
+            REGISTER.ord("Listeners.Listener.Port"),
+        ];
+        let directories = view.values(const { REGISTER.ord("LogDirs") }).take(MAX_DIRECTORIES);
+        Some(Registration {
+            broker: view.int(const { REGISTER.ord("BrokerId") })?.try_into().ok()?,
+            // Clusters for whose names there is no room cannot be told apart.
+            cluster: Some(names.of(NameKind::Cluster, view.text(const { REGISTER.ord("ClusterId") })?))
+                .filter(|name| name.is_known())?,
+            incarnation: view.uuid(const { REGISTER.ord("IncarnationId") })?,
+            origin: Origin { listener: first_listener(view, LISTENER, names), sender: Machine::at(sender) },
+            rack: view.text(const { REGISTER.ord("Rack") }).is_some_and(|rack| !rack.is_empty()),
+            directories: directories.filter_map(|found| found.uuid()).collect(),
+            is_whole,
+        })
+    }
+}
+
+/// A heartbeat of a broker.
+#[derive(Clone, Copy, Debug)]
+pub struct Beat {
+    /// The cluster of the broker, or the placeholder for it. The message itself does not say it.
+    pub cluster: Name,
+    /// The broker.
+    pub broker: i32,
+    /// Its epoch.
+    pub epoch: i64,
+    /// The offset up to which it has read the metadata log.
+    pub offset: i64,
+    /// Whether it asks to be (or stay) fenced.
+    pub wants_fence: bool,
+    /// Whether it asks to shut down.
+    pub wants_shutdown: bool,
+}
+
+impl Beat {
+    /// Reads the request; `None` if it ends before the epoch.
+    pub fn read(view: &View, cluster: Name) -> Option<Beat> {
+        Some(Beat {
+            cluster,
+            broker: view.int(const { BEAT.ord("BrokerId") })?.try_into().ok()?,
+            epoch: view.int(const { BEAT.ord("BrokerEpoch") })?,
+            offset: view.int(const { BEAT.ord("CurrentMetadataOffset") }).unwrap_or(-1),
+            wants_fence: view.boolean(const { BEAT.ord("WantFence") }) == Some(true),
+            wants_shutdown: view.boolean(const { BEAT.ord("WantShutDown") }) == Some(true),
+        })
+    }
+}
+
+/// The log directories that a heartbeat calls failed, each with its place.
+pub fn failed_directories<'a>(view: &View<'a>) -> impl Iterator<Item = ([u8; 16], Place)> + use<'a> {
+    let all = view.values(const { BEAT.ord("OfflineLogDirs") }).take(MAX_DIRECTORIES);
+    all.filter_map(|found| Some((found.uuid()?, found.place())))
+}
+
+/// The answer to a heartbeat. After an error, its fields have no meaning.
+#[derive(Clone, Copy, Debug)]
+pub struct BeatAnswer {
+    /// Whether the broker has caught up with the metadata log.
+    pub is_caught_up: bool,
+    /// Whether it is fenced, and the place of that.
+    pub is_fenced: Option<(bool, Place)>,
+    /// Whether it may shut down, and the place of that.
+    pub may_shut_down: Option<(bool, Place)>,
+}
+
+impl BeatAnswer {
+    /// Reads the response.
+    pub fn read(view: &View) -> BeatAnswer {
+        let flag = |ord| Some((view.boolean(ord)?, view.find(ord)?.place()));
+        BeatAnswer {
+            is_caught_up: view.boolean(const { BEAT_ANSWER.ord("IsCaughtUp") }) == Some(true),
+            is_fenced: flag(const { BEAT_ANSWER.ord("IsFenced") }),
+            may_shut_down: flag(const { BEAT_ANSWER.ord("ShouldShutDown") }),
+        }
+    }
+}

@@ -1,0 +1,294 @@
+//! All troubles of a capture, and where they were found.
+//!
+//! A broker in trouble has the same findings for hours. So a repetition is recognized by its key, and only counted.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, Hash};
+
+use foldhash::HashMap;
+use foldhash::quality::RandomState;
+use smallvec::SmallVec;
+
+use super::rule::Tier;
+use super::subject::{Party, Purpose, Subject, Who};
+use super::trouble::{Explanation, Finding, Site, Streak, Trouble, TroubleId};
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::cursor::Cursor;
+use crate::bytes::name::Name;
+use crate::bytes::pdu::{PduId, Sighting};
+use crate::facts::errors::Target;
+
+/// The maximum number of troubles in each [`Room`].
+const MAX_TROUBLES: usize = 12_000;
+
+/// Where a trouble is kept. Each room has its own limit, so notes never use the room of errors, and what is over does not use that of what
+/// goes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Room {
+    Notes,
+    Open,
+    Over,
+}
+
+impl Room {
+    const ALL: [Room; 3] = [Room::Open, Room::Notes, Room::Over];
+
+    fn of(trouble: &Trouble) -> Room {
+        let is_serious = trouble.explanation().is_some_and(|said| matches!(said.rule.tier, Tier::Trouble));
+        match trouble.ended {
+            _ if !is_serious => Room::Notes,
+            None => Room::Open,
+            Some(_) => Room::Over,
+        }
+    }
+}
+
+/// The troubles that wait for each purpose of a party, each with its [scope](Subject::scope).
+type Awaited = BTreeMap<Purpose, SmallVec<[(TroubleId, Option<Name>); 1]>>;
+
+/// All troubles and findings.
+#[derive(Debug, Default)]
+pub struct Journal {
+    rooms: [BoundedMap<TroubleId, Box<Trouble>, MAX_TROUBLES>; Room::ALL.len()],
+    /// The troubles that can still be repeated, by key.
+    open: HashMap<u64, (TroubleId, Room)>,
+    hasher: RandomState,
+    /// The number of the next new trouble.
+    next: u32,
+    awaited: BoundedMap<Party, Awaited, { 5 * MAX_TROUBLES }>,
+    /// The findings in PDUs, in the order of the capture.
+    in_pdus: Vec<Finding>,
+    /// The findings about connections, in the same order.
+    in_frames: Vec<Finding>,
+    /// The PDUs that repeat a trouble without a finding of their own, so that a filter can count them.
+    repeats: Vec<(PduId, TroubleId)>,
+    /// Where the last searches in `in_pdus` and `repeats` ended.
+    places: [Cursor; 2],
+}
+
+impl Journal {
+    /// A trouble, unless it had to make room.
+    pub fn trouble(&self, id: TroubleId) -> Option<&Trouble> {
+        Room::ALL.iter().find_map(|room| self.rooms[*room as usize].get(&id)).map(|trouble| &**trouble)
+    }
+
+    /// All troubles, in the order in which they have opened.
+    pub fn troubles(&self) -> Vec<(TroubleId, &Trouble)> {
+        let mut all: Vec<_> =
+            self.rooms.iter().flat_map(BoundedMap::iter).map(|(id, trouble)| (id, &**trouble)).collect();
+        all.sort_unstable_by_key(|(id, _)| *id);
+        all
+    }
+
+    /// What a finding says, unless its trouble had to make room.
+    pub fn explanation(&self, finding: &Finding) -> Option<&Explanation> {
+        self.trouble(finding.trouble)?.said_by(finding.rule)
+    }
+
+    /// The findings in a PDU. The newest one usually has none, and then nothing is searched.
+    #[inline]
+    pub fn findings_of(&self, pdu: PduId) -> &[Finding] {
+        let is_before = |finding: &Finding| matches!(finding.site, Site::Pdu(of) if of < pdu);
+        if self.in_pdus.last().is_none_or(is_before) {
+            return &[];
+        }
+        let rest = &self.in_pdus[self.places[0].partition_point(&self.in_pdus, is_before)..];
+        &rest[..rest.iter().take_while(|finding| finding.site == Site::Pdu(pdu)).count()]
+    }
+
+    /// Each PDU in which a trouble was found, with that trouble.
+    pub fn occurrences(&self) -> impl Iterator<Item = (PduId, TroubleId)> {
+        let shown = self
+            .in_pdus
+            .iter()
+            .filter_map(|it| if let Site::Pdu(pdu) = it.site { Some((pdu, it.trouble)) } else { None });
+        shown.chain(self.repeats.iter().copied())
+    }
+
+    /// The findings about all connections.
+    pub fn of_connections(&self) -> &[Finding] {
+        &self.in_frames
+    }
+
+    /// The findings about the connection in a frame.
+    #[inline]
+    pub fn findings_in(&self, frame: u32) -> &[Finding] {
+        let start = self.in_frames.partition_point(|finding| matches!(finding.site, Site::Frame(of) if of < frame));
+        let rest = &self.in_frames[start..];
+        &rest[..rest.iter().take_while(|finding| finding.site == Site::Frame(frame)).count()]
+    }
+
+    /// The troubles that a PDU repeats without a finding of its own.
+    pub fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
+        let start = self.places[1].partition_point(&self.repeats, |(of, _)| *of < pdu);
+        self.repeats[start..].iter().take_while(move |(of, _)| *of == pdu).map(|(_, trouble)| *trouble)
+    }
+
+    /// What had to make room for newer things, with the number of each.
+    pub fn forgotten(&self) -> [(&'static str, u64); 2] {
+        let [notes, open, over] =
+            [Room::Notes, Room::Open, Room::Over].map(|room| self.rooms[room as usize].forgotten());
+        [("troubles", open + over + self.awaited.forgotten()), ("notes", notes)]
+    }
+
+    /// The key of a trouble. It is another one in each run, so no capture can be made to confuse two.
+    pub(super) fn key(&self, values: impl Hash) -> u64 {
+        self.hasher.hash_one(values)
+    }
+
+    /// The trouble with this key that can still be repeated.
+    pub(super) fn current(&self, key: u64) -> Option<&Trouble> {
+        let (id, room) = self.open.get(&key)?;
+        self.rooms[*room as usize].get(id).map(|trouble| &**trouble)
+    }
+
+    /// Counts that something has happened. If it has not before, or `goes_on` denies that it is the same, a trouble opens.
+    pub(super) fn count(
+        &mut self,
+        key: u64,
+        subject: &Subject,
+        at: Sighting,
+        goes_on: &dyn Fn(&Streak) -> bool,
+    ) -> (TroubleId, &Trouble) {
+        let known = self.open.get(&key).copied();
+        let repeated = known.filter(|(id, room)| {
+            let trouble = self.rooms[*room as usize].get_mut(id).filter(|trouble| goes_on(&trouble.streak));
+            trouble.map(|it| (it.streak.last, it.streak.count) = (at, it.streak.count.saturating_add(1))).is_some()
+        });
+        let (id, room) = repeated.unwrap_or_else(|| {
+            let (id, streak) = (TroubleId(self.next), Streak { first: at, last: at, count: 1 });
+            self.next += 1;
+            self.open.insert(key, (id, Room::Notes));
+            (
+                id,
+                self.keep(
+                    id,
+                    Box::new(Trouble {
+                        subject: *subject,
+                        others: Vec::new(),
+                        streak,
+                        said: SmallVec::new(),
+                        ended: None,
+                        awaits: SmallVec::new(),
+                        key,
+                    }),
+                ),
+            )
+        });
+        (id, self.rooms[room as usize].get(&id).expect("it was just put there"))
+    }
+
+    /// Puts a trouble into its room.
+    fn keep(&mut self, id: TroubleId, trouble: Box<Trouble>) -> Room {
+        let (room, key) = (Room::of(&trouble), trouble.key);
+        if self.open.get(&key).is_some_and(|(current, _)| *current == id) {
+            match trouble.ended {
+                Some(_) => self.open.remove(&key),
+                None => self.open.insert(key, (id, room)),
+            };
+        }
+        if let Some((id, idlest)) = self.rooms[room as usize].insert(id, trouble) {
+            if self.open.get(&idlest.key) == Some(&(id, room)) {
+                self.open.remove(&idlest.key);
+            }
+            self.stop_waiting(id, &idlest);
+        }
+        room
+    }
+
+    /// A trouble that has made room waits for nothing.
+    fn stop_waiting(&mut self, id: TroubleId, trouble: &Trouble) {
+        let party = trouble.subject.who.party();
+        let Some(all) = self.awaited.get_mut(&party) else { return };
+        for purpose in &trouble.awaits {
+            let Some(waiting) = all.get_mut(purpose) else { continue };
+            if let Some(place) = waiting.iter().position(|(other, _)| *other == id) {
+                waiting.remove(place);
+            }
+            if waiting.is_empty() {
+                all.remove(purpose);
+            }
+        }
+        if all.is_empty() {
+            self.awaited.remove(&party);
+        }
+    }
+
+    /// Changes a trouble that has not ended in a way that may move it to another room.
+    fn change(&mut self, id: TroubleId, change: impl FnOnce(&mut Trouble)) {
+        if let Some(mut trouble) =
+            [Room::Notes, Room::Open].iter().find_map(|room| self.rooms[*room as usize].remove(&id))
+        {
+            change(&mut trouble);
+            self.keep(id, trouble);
+        }
+    }
+
+    /// Adds what a rule says of a trouble.
+    pub(super) fn explain(&mut self, id: TroubleId, explanation: Explanation) {
+        self.change(id, |trouble| trouble.said.push(explanation));
+    }
+
+    /// Records that a trouble hits another client, too.
+    pub(super) fn hit(&mut self, id: TroubleId, who: Who) {
+        self.change(id, |trouble| trouble.others.push(who));
+    }
+
+    /// Adds a finding about the newest PDU or frame.
+    pub(super) fn show(&mut self, finding: Finding) {
+        match finding.site {
+            Site::Pdu(_) => self.in_pdus.push(finding),
+            Site::Frame(_) => self.in_frames.push(finding),
+        }
+    }
+
+    /// Records that the newest PDU repeats a trouble.
+    pub(super) fn repeat(&mut self, pdu: PduId, trouble: TroubleId) {
+        self.repeats.push((pdu, trouble));
+    }
+
+    /// Lets a trouble wait until its party reaches a purpose. If it waits for several, one is enough.
+    pub(super) fn wait(&mut self, id: TroubleId, subject: &Subject, purpose: Purpose) {
+        self.awaited.entry(subject.who.party()).entry(purpose).or_default().push((id, subject.scope));
+        self.rooms.iter_mut().find_map(|room| room.get_mut(&id)).into_iter().for_each(|it| it.awaits.push(purpose));
+    }
+
+    /// Whether any trouble waits for a purpose. In a healthy capture, none does.
+    #[inline]
+    pub fn awaits_any(&self) -> bool {
+        !self.awaited.is_empty()
+    }
+
+    /// Whether any trouble of a party does.
+    pub fn awaits(&self, party: Party) -> bool {
+        self.awaited.get(&party).is_some()
+    }
+
+    /// Whether a trouble of a party waits for a server, whatever that answers.
+    pub fn awaits_server(&self, party: Party) -> bool {
+        let last = self.awaited.get(&party).and_then(|all| all.last_key_value());
+        last.is_some_and(|(purpose, _)| {
+            !matches!(purpose, Purpose::Succeeds(..) | Purpose::SucceedsFor(..) | Purpose::Uses(..))
+        })
+    }
+
+    /// Whether a trouble of a party waits until an API succeeds for a topic or partition.
+    pub fn awaits_target(&self, party: Party, api: i16) -> bool {
+        let next = self.awaited.get(&party).and_then(|all| all.range(Purpose::Uses(api, Target::FIRST)..).next());
+        matches!(next, Some((Purpose::Uses(of, _), _)) if *of == api)
+    }
+
+    /// A party has reached a purpose. The troubles that wait for it are over, unless they have another scope.
+    pub fn reach(&mut self, (party, scope): (Party, Option<Name>), purpose: Purpose, at: (Sighting, Option<PduId>)) {
+        let Some(all) = self.awaited.get_mut(&party) else { return };
+        let Some(waiting) = all.remove(&purpose) else { return };
+        let (over, others): (SmallVec<_>, _) =
+            waiting.into_iter().partition(|(_, of)| of.zip(scope).is_none_or(|(of, scope)| of == scope));
+        if !others.is_empty() {
+            all.insert(purpose, others);
+        } else if all.is_empty() {
+            self.awaited.remove(&party);
+        }
+        over.into_iter().for_each(|(id, _)| self.change(id, |trouble| _ = trouble.ended.get_or_insert(at)));
+    }
+}

@@ -1,0 +1,259 @@
+//! What a rule tells its findings to.
+
+use std::hash::Hash;
+
+use super::journal::Journal;
+use super::rule::{Rule, Until};
+use super::sentence::Sentence;
+use super::subject::{Purpose, Subject, Who};
+use super::trouble::{Explanation, Finding, Site, Streak, TroubleId};
+use crate::bytes::expert::{Group, Severity};
+use crate::bytes::name::Name;
+use crate::bytes::pdu::{PduId, Sighting};
+use crate::bytes::tape::Place;
+use crate::facts::errors::Target;
+
+/// The number of findings in a PDU beyond which each rule only gets its first one. The troubles are counted all the same.
+const MAX_FINDINGS: usize = 100;
+
+/// The number of clients of a trouble among which another one is searched.
+const RECENT: usize = 16;
+
+/// What rules run on: a message, an event of a connection, or the end.
+#[derive(Clone, Copy, Debug)]
+pub struct Occasion {
+    /// Its frame and time.
+    pub at: Sighting,
+    /// Where its findings stand.
+    pub site: Site,
+    /// What they are about, unless a rule says otherwise.
+    pub subject: Subject,
+    /// The API of the message.
+    pub api: Option<i16>,
+    /// The group or the transactional id that it is for.
+    pub aim: Option<Name>,
+}
+
+/// Collects the findings of rules.
+#[derive(Debug)]
+pub struct Reporter<'a> {
+    journal: &'a mut Journal,
+    occasion: Occasion,
+    /// The rule that is checked, and what its next findings are about.
+    rule: &'static Rule,
+    subject: Subject,
+    /// The voter that the request is meant for, if only success there ends them.
+    voter: Option<i32>,
+    /// The trouble that was counted last.
+    counted: Option<TroubleId>,
+    /// The number of findings, and the rule of the last one.
+    shown: (usize, Option<&'static Rule>),
+    /// Whether a trouble waits until the request as a whole succeeds.
+    is_refused: bool,
+}
+
+impl<'a> Reporter<'a> {
+    /// Findings on an occasion go to the journal.
+    pub fn new(journal: &'a mut Journal, occasion: Occasion) -> Reporter<'a> {
+        static NO_RULE: Rule = Rule::new("", Severity::Chat, Group::Sequence, "");
+        let subject = occasion.subject;
+        Reporter {
+            journal,
+            occasion,
+            rule: &NO_RULE,
+            subject,
+            voter: None,
+            counted: None,
+            shown: (0, None),
+            is_refused: false,
+        }
+    }
+
+    /// Sets the rule that is checked.
+    #[inline]
+    pub(super) fn check(&mut self, rule: &'static Rule) {
+        (self.rule, self.subject, self.voter) = (rule, self.occasion.subject, None);
+    }
+
+    /// Whether a rule has counted anything.
+    pub(super) const fn has_counted(&self) -> bool {
+        self.counted.is_some()
+    }
+
+    /// Whether a finding, or one that is repeated, says that the request was refused.
+    pub const fn is_refused(&self) -> bool {
+        self.is_refused
+    }
+
+    /// Says which topic or partition the next findings of the rule are about. Their trouble is over when that one works, whatever
+    /// others do.
+    pub const fn about(&mut self, target: Option<Target>) -> &mut Self {
+        self.subject.target = target;
+        self
+    }
+
+    /// Says who has the next findings of the rule, if that is not the sender of the request.
+    pub const fn of(&mut self, who: Who) -> &mut Self {
+        self.subject.who = who;
+        self
+    }
+
+    /// Says that the next findings of the rule are about the rights of a user. What other users may do ends nothing.
+    pub fn of_user(&mut self, user: Option<Name>) -> &mut Self {
+        self.subject.scope = user.or(self.subject.scope);
+        self
+    }
+
+    /// Says that the next findings of the rule are about a request for this voter. What other voters answer ends nothing.
+    pub const fn meant_for(&mut self, voter: Option<i32>) -> &mut Self {
+        self.voter = voter;
+        self
+    }
+
+    /// Adds a finding of the current rule: its place, its evidence, the cause, and what to do. It is shown each time.
+    pub fn find(
+        &mut self,
+        place: Place,
+        evidence: Option<PduId>,
+        cause: impl Into<Sentence>,
+        remedy: impl Into<Sentence>,
+    ) {
+        self.find_each(place, evidence, cause.into(), remedy.into());
+    }
+
+    fn find_each(&mut self, place: Place, evidence: Option<PduId>, cause: Sentence, remedy: Sentence) {
+        let (id, is_said) = self.count_key(self.key((&cause, &remedy)));
+        if !is_said {
+            self.explain(id, cause, remedy);
+        }
+        self.show(id, place, evidence, false);
+    }
+
+    /// The same for a cause that is shown once and then counted. `key` tells it from other causes of the same rule and party.
+    pub fn find_once(
+        &mut self,
+        key: impl Hash,
+        place: Place,
+        evidence: Option<PduId>,
+        cause: impl Into<Sentence>,
+        remedy: impl Into<Sentence>,
+    ) {
+        if self.is_new(key) {
+            self.say(place, evidence, cause.into(), remedy.into());
+        }
+    }
+
+    /// The first half of [`find_once`](Reporter::find_once), for a sentence that takes work: counts a cause, and returns whether the rule has to
+    /// [`say`](Reporter::say) what it is.
+    pub fn is_new(&mut self, key: impl Hash) -> bool {
+        let (id, is_said) = self.count_key(self.key(key));
+        if is_said {
+            self.repeat(id);
+        }
+        !is_said
+    }
+
+    /// Says what the cause is that was counted last.
+    pub fn say(
+        &mut self,
+        place: Place,
+        evidence: Option<PduId>,
+        cause: impl Into<Sentence>,
+        remedy: impl Into<Sentence>,
+    ) {
+        if let Some(id) = self.counted {
+            self.explain(id, cause.into(), remedy.into());
+            self.show(id, place, evidence, true);
+        }
+    }
+
+    /// What was said of a request by one of these rules, if any.
+    pub fn foretold(&self, request: PduId, rules: &[&Rule]) -> impl Iterator<Item = (&Finding, &Explanation)> {
+        let findings = self.journal.findings_of(request).iter().filter(move |finding| rules.contains(&finding.rule));
+        findings.filter_map(|finding| Some((finding, self.journal.explanation(finding)?)))
+    }
+
+    /// Counts an event of a connection, together with earlier ones of the same rule, host, server and `key` for which `goes_on` holds. They are
+    /// over when the party reaches one of the purposes. Nothing is said of them until the rule [raises](Reporter::raise) them.
+    pub fn count(&mut self, key: impl Hash, until: &[Purpose], goes_on: impl Fn(&Streak) -> bool) -> Streak {
+        let key = self.key_of_path(self.rule, key);
+        let (id, trouble) = self.journal.count(key, &self.subject, self.occasion.at, &goes_on);
+        let (streak, who) = (trouble.streak, self.subject.who);
+        let is_named = matches!(who, Who::Client(client) if client.id.is_some());
+        if is_named && trouble.subject.who != who && !trouble.others.iter().rev().take(RECENT).any(|it| *it == who) {
+            self.journal.hit(id, who);
+        }
+        if streak.count == 1 {
+            until.iter().for_each(|purpose| self.journal.wait(id, &self.subject, *purpose));
+        }
+        self.counted = Some(id);
+        streak
+    }
+
+    /// What [`count`](Reporter::count) has counted for a rule between this host and this server, unless it is over.
+    pub fn streak(&self, rule: &Rule, host: Name) -> Option<Streak> {
+        Some(self.journal.current(self.journal.key((rule.name, Some(host), self.subject.server, ())))?.streak)
+    }
+
+    /// Says what the events are that were counted last, unless something as serious was said before.
+    pub fn raise(&mut self, rule: &'static Rule, cause: impl Into<Sentence>, remedy: impl Into<Sentence>) {
+        let Some((id, trouble)) = self.counted.and_then(|id| Some((id, self.journal.trouble(id)?))) else { return };
+        if trouble.explanation().is_none_or(|said| said.rule.severity < rule.severity) {
+            self.rule = rule;
+            self.say(Place::WHOLE, None, cause, remedy);
+        } else {
+            self.repeat(id);
+        }
+    }
+
+    fn key(&self, key: impl Hash) -> u64 {
+        let Subject { who, scope, target, .. } = self.subject;
+        // Only what ends with a success depends on what the request is for.
+        let aim = self.occasion.aim.filter(|_| matches!(self.rule.until, Until::Succeeds));
+        self.journal.key((self.rule.name, who, scope, target, aim, key))
+    }
+
+    /// Many programs take a new client id for each attempt, so only the host counts.
+    fn key_of_path(&self, rule: &Rule, key: impl Hash) -> u64 {
+        let host = if let Who::Client(client) = self.subject.who { Some(client.host) } else { None };
+        self.journal.key((rule.name, host, self.subject.server, key))
+    }
+
+    /// Counts a cause. Returns its trouble, and whether something was said of it before.
+    fn count_key(&mut self, key: u64) -> (TroubleId, bool) {
+        let (id, trouble) = self.journal.count(key, &self.subject, self.occasion.at, &|_| true);
+        let is_said = !trouble.said.is_empty();
+        self.counted = Some(id);
+        if let (Until::Succeeds, Some(api)) = (self.rule.until, self.occasion.api) {
+            self.is_refused |= self.subject.target.is_none();
+            if !is_said {
+                let purpose = match (self.subject.target, self.occasion.aim) {
+                    (Some(target), _) => Purpose::Uses(api, target),
+                    (None, Some(aim)) => Purpose::SucceedsFor(api, aim),
+                    (None, None) => Purpose::Succeeds(api, self.voter),
+                };
+                self.journal.wait(id, &self.subject, purpose);
+            }
+        }
+        (id, is_said)
+    }
+
+    fn explain(&mut self, id: TroubleId, cause: Sentence, remedy: Sentence) {
+        self.journal.explain(id, Explanation { rule: self.rule, cause, remedy, at: self.occasion.at });
+    }
+
+    fn repeat(&mut self, id: TroubleId) {
+        if let Site::Pdu(pdu) = self.occasion.site {
+            self.journal.repeat(pdu, id);
+        }
+    }
+
+    fn show(&mut self, trouble: TroubleId, place: Place, evidence: Option<PduId>, counts_repetitions: bool) {
+        let (rule, (count, last)) = (self.rule, self.shown);
+        if count >= MAX_FINDINGS && last.is_some_and(|last| last == rule) {
+            return self.repeat(trouble);
+        }
+        self.shown = (count + 1, Some(rule));
+        self.journal.show(Finding { rule, trouble, site: self.occasion.site, place, evidence, counts_repetitions });
+    }
+}

@@ -1,0 +1,164 @@
+//! What a rule says of itself: how serious it is, where the report has it, and when it is over.
+
+use std::ops::Deref;
+
+use super::sentence::Certainty;
+use super::subject::Subject;
+use crate::bytes::expert::{ExpertInfo, Group, Severity};
+use crate::bytes::time::Timestamp;
+use crate::state::State;
+
+/// What the evidence is to the message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Evidence {
+    /// The cause (`kraft.evidence`).
+    Cause,
+    /// The previous attempt to register (`kraft.retry_of`).
+    RetryOf,
+    /// The last accepted registration with the same broker id (`kraft.previous_registration`).
+    PreviousRegistration,
+}
+
+/// When a trouble is over.
+#[derive(Clone, Copy, Debug)]
+pub enum Until {
+    /// The same request of the same party has succeeded, for the same topic or partition if the finding is about one.
+    Succeeds,
+    /// The state shows it. The function gets the time at which the trouble was last found.
+    Shown(fn(&Subject, Timestamp, &State) -> bool),
+    /// It lasts as long as the capture, unless the rule names a purpose when it finds it.
+    Never,
+}
+
+/// Where the report has the findings of a rule.
+#[derive(Clone, Copy, Debug)]
+pub enum Tier {
+    /// Nowhere: they are only expert items.
+    Detail,
+    /// Among the events.
+    Event,
+    /// Also among the notes, unless they are over.
+    Note,
+    /// The same, but among the troubles if this holds at the end. Some things are normal, but only for a while.
+    TroubleIf(fn(&Subject, &State) -> bool),
+    /// Among the troubles, or the earlier ones.
+    Trouble,
+}
+
+/// A kind of finding.
+#[derive(Debug)]
+pub struct Rule {
+    /// Name, severity, group and summary.
+    pub info: ExpertInfo,
+    /// What its evidence is.
+    pub evidence: Evidence,
+    /// Whether its texts only repeat the error of a response.
+    pub repeats_error: bool,
+    /// When it is over.
+    pub until: Until,
+    /// Where the report has it.
+    pub tier: Tier,
+    /// How sure it is at best.
+    pub certainty: Certainty,
+    /// The error code with which a registration is refused for this cause. The story tells both as one event.
+    pub leads_to: Option<i64>,
+    /// Whether it is a trouble of its own. The other troubles of a node follow from each other, and only the worst is named.
+    pub stands_alone: bool,
+    /// Whether it is about a record of the metadata log, and not about the node that reads the record.
+    pub is_of_log: bool,
+    /// What becomes of the connection, if it fails: `refused`.
+    pub outcome: Option<&'static str>,
+}
+
+impl Deref for Rule {
+    type Target = ExpertInfo;
+
+    fn deref(&self) -> &ExpertInfo {
+        &self.info
+    }
+}
+
+impl PartialEq for Rule {
+    /// Some messages have their own copy of a rule.
+    fn eq(&self, other: &Rule) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Rule {
+    /// A rule whose evidence is a cause. A refused request is over when it succeeds, and anything else lasts. Warnings and errors are troubles.
+    pub const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> Rule {
+        let tier = match severity {
+            Severity::Chat => Tier::Detail,
+            Severity::Note => Tier::Event,
+            Severity::Warn | Severity::Error => Tier::Trouble,
+        };
+        let is_refusal = matches!((group, tier), (Group::Response, Tier::Trouble));
+        Rule {
+            info: ExpertInfo::new(name, severity, group, summary),
+            evidence: Evidence::Cause,
+            repeats_error: false,
+            until: if is_refusal { Until::Succeeds } else { Until::Never },
+            tier,
+            certainty: Certainty::Proven,
+            leads_to: None,
+            stands_alone: false,
+            is_of_log: false,
+            outcome: None,
+        }
+    }
+
+    /// Sets when it is over.
+    pub const fn until(mut self, until: Until) -> Rule {
+        self.until = until;
+        self
+    }
+
+    /// Sets where the report has it.
+    pub const fn tier(mut self, tier: Tier) -> Rule {
+        self.tier = tier;
+        self
+    }
+
+    /// Says that it only tells what can be seen, and knows no cause.
+    pub const fn symptom(mut self) -> Rule {
+        self.certainty = Certainty::Symptom;
+        self
+    }
+
+    /// Sets the error code with which a registration is refused for this cause.
+    pub const fn leads_to(mut self, error: i64) -> Rule {
+        self.leads_to = Some(error);
+        self
+    }
+
+    /// Sets what the evidence is.
+    pub const fn evidence(mut self, evidence: Evidence) -> Rule {
+        self.evidence = evidence;
+        self
+    }
+
+    /// Says that the texts only repeat the error of a response, which the Info column shows anyway.
+    pub const fn repeats_error(mut self) -> Rule {
+        (self.repeats_error, self.certainty) = (true, Certainty::Symptom);
+        self
+    }
+
+    /// Says that it does not follow from other troubles of the same node.
+    pub const fn stands_alone(mut self) -> Rule {
+        self.stands_alone = true;
+        self
+    }
+
+    /// Says that it is about a record of the metadata log.
+    pub const fn of_log(mut self) -> Rule {
+        self.is_of_log = true;
+        self
+    }
+
+    /// Says that a connection fails, and what becomes of it.
+    pub const fn fails(mut self, outcome: &'static str) -> Rule {
+        self.outcome = Some(outcome);
+        self
+    }
+}

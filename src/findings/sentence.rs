@@ -1,0 +1,286 @@
+//! The texts of findings and events: a template, and its values by name. Nothing is written until somebody reads it.
+//!
+//! People read these texts in a list that is cut off after some 80 characters. So a text begins with the cause and the machines that matter;
+//! then comes what to do. The same cause has the same values each time: frames and counts are shown beside the text.
+
+use std::fmt::Write;
+use std::hash::{Hash, Hasher};
+use std::rc::Rc;
+
+use smallvec::SmallVec;
+
+use crate::bytes::name::{Dictionary, Machine, Name, NameKind, Page};
+use crate::bytes::text::kafka_uuid;
+use crate::bytes::time::{Span, Timestamp};
+use crate::facts::client::ClientKey;
+use crate::schema::values::{self, Names};
+
+/// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
+macro_rules! say {
+    ($text:literal $(, $name:ident $(= $value:expr)?)* $(,)?) => {{
+        // `concat!` keeps the text from using variables that are not listed.
+        let _ = format_args!(concat!($text) $(, $name = "")*);
+        $crate::findings::sentence::Sentence::new(
+            &$crate::findings::sentence::Template { text: $text, names: &[$(stringify!($name)),*] },
+            smallvec::smallvec![$($crate::findings::sentence::Value::from(say!(@value $name $($value)?))),*],
+        )
+    }};
+    (@value $name:ident) => { $name };
+    (@value $name:ident $value:expr) => { $value };
+}
+pub(crate) use say;
+
+/// How sure a finding is of its cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Certainty {
+    /// The bytes prove it.
+    Proven,
+    /// It fits, but something else may look the same.
+    Likely,
+    /// The cause is unknown. The finding says what can be seen.
+    Symptom,
+}
+
+/// A value in a sentence.
+#[derive(Clone, Debug)]
+pub enum Value {
+    /// Words of the plugin or of Kafka's protocol.
+    Term(&'static str),
+    /// The id of a broker or a node.
+    Node(i32),
+    /// Several of them: `3001, 3002`.
+    Nodes(Rc<[i32]>),
+    /// Another number.
+    Number(i64),
+    /// A number that was measured. The cause is the same if it is another one next time.
+    Measure(i64),
+    /// A name from the wire.
+    Name(Name),
+    /// The client that has the trouble, by its id or else by its host. The cause is the same if it hits another one.
+    Party(Name),
+    /// An address.
+    Machine(Machine),
+    /// An id, as Kafka writes it.
+    Uuid([u8; 16]),
+    /// A process, by the start of its incarnation id. That is enough to tell it from others.
+    Process([u8; 16]),
+    /// An error by its name in Kafka and its code: `NOT_CONTROLLER (41)`.
+    Error(i64),
+    /// A level of metadata.version, with its release if that is known: `21 (3.9-IV0)`.
+    Level(i64),
+    /// A time in seconds: `2.5 s`.
+    Seconds(Span),
+    /// A day in UTC: `2026-01-01`.
+    Day(Timestamp),
+    /// A part of the sentence that has values of its own.
+    Part(Rc<Sentence>),
+}
+
+/// The number of ids that a list shows.
+const MOST_LISTED: usize = 5;
+
+impl Value {
+    /// The ids of nodes. Only the first ones of a long list are shown.
+    pub fn nodes(ids: impl Iterator<Item = i32>) -> Value {
+        Value::Nodes(ids.take(MOST_LISTED + 1).collect())
+    }
+
+    /// Writes it for people.
+    pub fn write(&self, names: &Dictionary, out: &mut impl Page) {
+        let _ = match self {
+            Value::Name(name) | Value::Party(name) => return names.write(*name, out),
+            Value::Machine(machine) => return names.write_machine(*machine, out),
+            Value::Uuid(id) => return out.name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id))),
+            Value::Process(id) => return out.name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id)[..6])),
+            Value::Part(part) => return part.write(names, out),
+            Value::Term(term) => out.text().write_str(term),
+            Value::Node(id) => write!(out.text(), "{id}"),
+            Value::Nodes(ids) => ids.iter().enumerate().try_for_each(|(place, id)| match place {
+                0 => write!(out.text(), "{id}"),
+                MOST_LISTED => write!(out.text(), " ..."),
+                _ => write!(out.text(), ", {id}"),
+            }),
+            Value::Number(number) | Value::Measure(number) => write!(out.text(), "{number}"),
+            Value::Error(code) => {
+                write!(out.text(), "{} ({code})", Names::ErrorCodes.of(*code).unwrap_or("an unknown error"))
+            }
+            Value::Level(level) => match values::metadata_version(*level) {
+                Some(release) => write!(out.text(), "{level} ({release})"),
+                None => write!(out.text(), "{level}"),
+            },
+            Value::Seconds(span) => write!(out.text(), "{} s", (span.seconds() * 1e3).round() / 1e3),
+            Value::Day(time) => write!(out.text(), "{}", time.date_time().date()),
+        };
+    }
+}
+
+impl Hash for Value {
+    /// Only what makes a cause another one.
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        match self {
+            Value::Party(_) | Value::Measure(_) => {}
+            Value::Term(term) => term.hash(hasher),
+            Value::Node(id) => id.hash(hasher),
+            Value::Nodes(ids) => ids.hash(hasher),
+            Value::Number(number) | Value::Error(number) | Value::Level(number) => number.hash(hasher),
+            Value::Name(name) => name.hash(hasher),
+            Value::Machine(machine) => machine.hash(hasher),
+            Value::Uuid(id) | Value::Process(id) => id.hash(hasher),
+            Value::Seconds(span) => span.hash(hasher),
+            Value::Day(time) => time.hash(hasher),
+            Value::Part(part) => part.hash(hasher),
+        }
+    }
+}
+
+macro_rules! values_from {
+    ($($from:ty => $make:expr),* $(,)?) => {$(
+        impl From<$from> for Value {
+            fn from(value: $from) -> Value {
+                $make(value)
+            }
+        }
+    )*};
+}
+values_from!(
+    &'static str => Value::Term,
+    i32 => Value::Node,
+    i64 => Value::Number,
+    i16 => |number: i16| Value::Number(number.into()),
+    u16 => |number: u16| Value::Number(number.into()),
+    u32 => |number: u32| Value::Number(number.into()),
+    usize => |number: usize| Value::Number(number as i64),
+    Name => Value::Name,
+    ClientKey => |client: ClientKey| Value::Party(client.id.unwrap_or(client.host)),
+    Machine => Value::Machine,
+    Span => Value::Seconds,
+    Sentence => |part| Value::Part(Rc::new(part)),
+    Option<Sentence> => |part: Option<Sentence>| part.map_or(Value::Term(""), Value::from),
+);
+
+/// A text with `{name}` at the place of each value.
+#[derive(Debug)]
+pub struct Template {
+    /// The text.
+    pub text: &'static str,
+    /// The names of its values.
+    pub names: &'static [&'static str],
+}
+
+/// A cause, a remedy or an event. Two that have the same hash say the same, whichever client they are about.
+#[derive(Clone, Debug)]
+pub struct Sentence {
+    template: &'static Template,
+    values: SmallVec<[Value; 3]>,
+    certainty: Certainty,
+}
+
+impl Sentence {
+    /// A sentence with the values of its template. Use `say!`.
+    #[inline]
+    pub const fn new(template: &'static Template, values: SmallVec<[Value; 3]>) -> Sentence {
+        Sentence { template, values, certainty: Certainty::Proven }
+    }
+
+    /// Says that this cause is only likely.
+    pub const fn likely(mut self) -> Sentence {
+        self.certainty = Certainty::Likely;
+        self
+    }
+
+    /// Says that this is no cause, only what can be seen.
+    pub const fn symptom(mut self) -> Sentence {
+        self.certainty = Certainty::Symptom;
+        self
+    }
+
+    /// How sure it is: as sure as its weakest part.
+    pub fn certainty(&self) -> Certainty {
+        let parts =
+            self.values.iter().filter_map(|value| if let Value::Part(part) = value { Some(part) } else { None });
+        parts.map(|part| part.certainty()).fold(self.certainty, Ord::max)
+    }
+
+    /// Its values with their names, and those of its parts.
+    pub fn values(&self) -> Vec<(&'static str, &Value)> {
+        let all = self.template.names.iter().zip(&self.values).flat_map(|(name, value)| match value {
+            Value::Part(part) => part.values(),
+            _ => vec![(*name, value)],
+        });
+        all.collect()
+    }
+
+    /// The value with this name.
+    pub fn value(&self, name: &str) -> Option<&Value> {
+        self.values.get(self.template.names.iter().position(|known| *known == name)?)
+    }
+
+    /// Whether it names a broker or node.
+    pub fn names_node(&self, node: i32) -> bool {
+        self.values().iter().any(|(_, value)| matches!(value, Value::Node(id) if *id == node))
+    }
+
+    /// Writes it for people.
+    pub fn write(&self, names: &Dictionary, out: &mut impl Page) {
+        let mut rest = self.template.text;
+        while let Some((before, (name, behind))) =
+            rest.split_once('{').and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
+        {
+            out.text().push_str(before);
+            self.value(name).into_iter().for_each(|value| value.write(names, out));
+            rest = behind;
+        }
+        out.text().push_str(rest);
+    }
+
+    /// Writes it behind another sentence. One without words adds nothing.
+    pub fn write_next(&self, names: &Dictionary, out: &mut impl Page) {
+        let (end, start) = (out.full_stop(), out.text().len());
+        self.write(names, out);
+        if out.text().len() == start {
+            out.text().truncate(end);
+        }
+    }
+}
+
+impl From<&'static str> for Sentence {
+    fn from(text: &'static str) -> Sentence {
+        static PLAIN: Template = Template { text: "{}", names: &[""] };
+        Sentence::new(&PLAIN, smallvec::smallvec![Value::Term(text)])
+    }
+}
+
+impl Hash for Sentence {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.template.text.hash(hasher);
+        self.values.iter().for_each(|value| value.hash(hasher));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::hash::BuildHasher;
+
+    use super::*;
+
+    #[test]
+    fn a_name_is_only_a_value() {
+        let (names, mut text) = (Dictionary::default(), String::new());
+        let sentence = say!("{host} refuses node {id}", host = names.of(NameKind::Host, b"unlikely{id}\n"), id = 7);
+        sentence.write(&names, &mut text);
+        assert_eq!((&*text, sentence.certainty()), ("unlikely{id}\u{240a} refuses node 7", Certainty::Proven));
+        assert_eq!(say!("{why}", why = say!("late").likely()).certainty(), Certainty::Likely);
+    }
+
+    #[test]
+    fn a_cause_is_the_same_for_each_client_that_it_hits() {
+        let names = Dictionary::default();
+        let hash = |client: &[u8], topic: &[u8]| {
+            let (client, topic) = (Value::Party(names.of(NameKind::Client, client)), names.of(NameKind::Topic, topic));
+            foldhash::fast::FixedState::default().hash_one(say!("{client} cannot write to {topic}", client, topic))
+        };
+        assert_eq!(hash(b"shop", b"orders"), hash(b"till", b"orders"));
+        assert_ne!(hash(b"shop", b"orders"), hash(b"shop", b"prices"));
+    }
+}

@@ -1,0 +1,98 @@
+//! Who has a trouble, and what they want to reach.
+
+use crate::bytes::name::{Machine, Name};
+use crate::facts::client::ClientKey;
+use crate::facts::errors::Target;
+
+/// Who a finding is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Who {
+    /// A broker, with its cluster.
+    Broker(Name, i32),
+    /// A node that reads the metadata log or votes, with its cluster.
+    Node(Name, i32),
+    /// The quorum of a cluster.
+    Quorum(Name),
+    /// Another client.
+    Client(ClientKey),
+}
+
+/// Who stays the same while the capture goes on. A broker and the node with its id are one process, and their cluster may get its name late.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Party {
+    /// A broker or node.
+    Node(i32),
+    /// A quorum.
+    Quorum,
+    /// A client.
+    Client(ClientKey),
+}
+
+impl Who {
+    /// The id of the broker or node.
+    pub const fn id(self) -> Option<i32> {
+        match self {
+            Who::Broker(_, id) | Who::Node(_, id) => Some(id),
+            Who::Quorum(_) | Who::Client(_) => None,
+        }
+    }
+
+    /// Its cluster, or the placeholder for it.
+    pub const fn cluster(self) -> Option<Name> {
+        match self {
+            Who::Broker(cluster, _) | Who::Node(cluster, _) | Who::Quorum(cluster) => Some(cluster),
+            Who::Client(_) => None,
+        }
+    }
+
+    /// The party that it is.
+    pub const fn party(self) -> Party {
+        match self {
+            Who::Broker(_, id) | Who::Node(_, id) => Party::Node(id),
+            Who::Quorum(_) => Party::Quorum,
+            Who::Client(client) => Party::Client(client),
+        }
+    }
+}
+
+/// What a trouble is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Subject {
+    /// Who has it.
+    pub who: Who,
+    /// What tells it from others that are the same party, if that is known: the cluster of a node, or the user who lacks a right.
+    pub scope: Option<Name>,
+    /// The topic or partition.
+    pub target: Option<Target>,
+    /// The server that was asked.
+    pub server: Machine,
+}
+
+/// What a party wants to reach. When it does, its troubles that wait for this are over. Those of requests sort before those of servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Purpose {
+    /// A request of this API succeeds, at any server. A request for a vote is meant for one voter.
+    Succeeds(i16, Option<i32>),
+    /// A request of this API succeeds for a group or a transactional id, at any server.
+    SucceedsFor(i16, Name),
+    /// A request of this API succeeds for a topic or partition, at any server.
+    Uses(i16, Target),
+    /// This server accepts a connection.
+    Connects(Machine),
+    /// A TLS handshake with this server works.
+    Encrypts(Machine),
+    /// This server answers more than the greeting and the login.
+    Served(Machine),
+    /// It does so on a new connection.
+    Admits(Machine),
+    /// It answers more than the search for brokers.
+    Works(Machine),
+    /// A message of several packets gets to this server, or comes from it.
+    Carries(Machine),
+    /// This broker answers, at any address.
+    Broker(i32),
+    /// Any server answers in Kafka's protocol.
+    Kafka,
+    /// The active controller answers, at any address.
+    Leader,
+}

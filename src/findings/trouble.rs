@@ -1,0 +1,149 @@
+//! A trouble, and the findings that show it.
+
+use std::hash::BuildHasher;
+
+use foldhash::quality::FixedState;
+use smallvec::SmallVec;
+
+use super::rule::{Rule, Until};
+use super::sentence::{Certainty, Sentence};
+use super::subject::{Purpose, Subject, Who};
+use crate::bytes::expert::{Group, Severity};
+use crate::bytes::name::{Dictionary, Page};
+use crate::bytes::pdu::{PduId, Sighting};
+use crate::bytes::tape::Place;
+use crate::bytes::time::Span;
+use crate::state::State;
+
+/// The number of a trouble, in the order in which they have opened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TroubleId(pub u32);
+
+/// What a rule says: why something goes wrong, and what to do.
+#[derive(Clone, Debug)]
+pub struct Explanation {
+    /// The rule.
+    pub rule: &'static Rule,
+    /// The cause.
+    pub cause: Sentence,
+    /// What to do. It may be empty.
+    pub remedy: Sentence,
+    /// Where it was first said.
+    pub at: Sighting,
+}
+
+impl Explanation {
+    /// How sure it is.
+    pub fn certainty(&self) -> Certainty {
+        self.rule.certainty.max(self.cause.certainty())
+    }
+
+    /// A number that is the same for the same cause, whichever rule has found it and whichever client it hits.
+    pub fn cause_key(&self) -> u64 {
+        FixedState::default().hash_one(&self.cause)
+    }
+
+    /// Writes the cause and the remedy.
+    pub fn write(&self, names: &Dictionary, out: &mut impl Page) {
+        self.cause.write(names, out);
+        self.remedy.write_next(names, out);
+    }
+}
+
+/// How often the same has happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Streak {
+    /// The first time.
+    pub first: Sighting,
+    /// The last time.
+    pub last: Sighting,
+    /// The number of times.
+    pub count: u32,
+}
+
+impl Streak {
+    /// The time from the first to the last.
+    pub fn lasts(&self) -> Span {
+        self.last.time - self.first.time
+    }
+}
+
+/// One cause that hits one party, from when it is found until it is over. If it comes back, that is a new one.
+#[derive(Clone, Debug)]
+pub struct Trouble {
+    /// What it is about.
+    pub subject: Subject,
+    /// Other clients on the same host whose connections fail in the same way.
+    pub others: Vec<Who>,
+    /// How often it was found.
+    pub streak: Streak,
+    /// What rules have said of it, the most serious last. Something that happens once may not be worth a word yet.
+    pub said: SmallVec<[Explanation; 1]>,
+    /// Where the party has reached its purpose, if it has: the frame, and the PDU if one shows it.
+    pub ended: Option<(Sighting, Option<PduId>)>,
+    /// The purposes that it waits for.
+    pub(super) awaits: SmallVec<[Purpose; 1]>,
+    /// What the journal finds it by.
+    pub(super) key: u64,
+}
+
+impl Trouble {
+    /// All who have it. One may come several times.
+    pub fn who(&self) -> impl Iterator<Item = Who> {
+        std::iter::once(self.subject.who).chain(self.others.iter().copied())
+    }
+
+    /// The most serious thing that was said of it.
+    pub fn explanation(&self) -> Option<&Explanation> {
+        self.said.last()
+    }
+
+    /// What a rule has said of it.
+    pub fn said_by(&self, rule: &Rule) -> Option<&Explanation> {
+        self.said.iter().find(|said| said.rule == rule)
+    }
+
+    /// Whether it is over now.
+    pub fn is_over(&self, state: &State) -> bool {
+        match self.explanation().map(|said| said.rule.until) {
+            _ if self.ended.is_some() => true,
+            Some(Until::Shown(is_over)) => is_over(&self.subject, self.streak.last.time, state),
+            _ => false,
+        }
+    }
+}
+
+/// Where a finding stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Site {
+    /// In a PDU.
+    Pdu(PduId),
+    /// In a frame. It is about the connection.
+    Frame(u32),
+}
+
+/// A place at which a trouble is shown: an expert item.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Finding {
+    /// The rule that found it.
+    pub rule: &'static Rule,
+    /// The trouble, which has the text.
+    pub trouble: TroubleId,
+    /// The PDU or the frame.
+    pub site: Site,
+    /// The bytes it is about.
+    pub place: Place,
+    /// The PDU that is evidence.
+    pub evidence: Option<PduId>,
+    /// Whether it stands for the repetitions of its trouble, too. Otherwise, each has its own finding.
+    pub counts_repetitions: bool,
+}
+
+impl Finding {
+    /// Whether the finding explains the error of a response. A text that only repeats the error does not, and neither does a
+    /// note without evidence.
+    pub fn is_reason(&self) -> bool {
+        let counts = self.rule.severity > Severity::Note || self.evidence.is_some();
+        self.rule.group == Group::Response && counts && !self.rule.repeats_error
+    }
+}

@@ -1,0 +1,189 @@
+//! Requests that wait for their response.
+//!
+//! On each connection, Kafka identifies a response only by its correlation id. A server answers in order. If several requests
+//! with the same id wait, the response belongs to the first of them that was not skipped.
+
+use std::collections::BTreeMap;
+
+use crate::bytes::pdu::PduId;
+use crate::bytes::time::{Span, Timestamp};
+
+/// The first bytes of an incomplete correlation id.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct IdBeginning {
+    bytes: [u8; 3],
+    count: u8,
+}
+
+impl IdBeginning {
+    /// Takes the bytes of an incomplete correlation id. The result is empty if the id is complete.
+    pub fn of(bytes: &[u8]) -> IdBeginning {
+        let mut beginning = IdBeginning::default();
+        if let Some(there) = beginning.bytes.get_mut(..bytes.len()) {
+            there.copy_from_slice(bytes);
+            beginning.count = bytes.len() as u8;
+        }
+        beginning
+    }
+
+    /// Whether this correlation id starts with these bytes.
+    fn begins(self, correlation_id: i32) -> bool {
+        self.count > 0 && correlation_id.to_be_bytes().starts_with(&self.bytes[..usize::from(self.count)])
+    }
+}
+
+/// A request that waits for its response.
+#[derive(Clone, Debug)]
+pub struct Call<F> {
+    /// The request.
+    pub request: PduId,
+    /// API key and version.
+    pub api: (i16, i16),
+    /// When it was sent.
+    pub asked_at: Timestamp,
+    /// Its size in bytes.
+    pub length: u32,
+    /// What it asks for, as far as the response does not repeat it.
+    pub fact: F,
+}
+
+/// The last call of a connection that was answered.
+#[derive(Clone, Copy, Debug)]
+struct Answered {
+    correlation_id: i32,
+    /// The newest request that was answered, and the last response.
+    request: PduId,
+    response: PduId,
+    time: Timestamp,
+}
+
+/// The calls of a connection.
+#[derive(Debug)]
+pub struct Calls<F> {
+    /// By correlation id, then in the order of the capture.
+    waiting: BTreeMap<(i32, PduId), Call<F>>,
+    answered: Option<Answered>,
+}
+
+impl<F> Default for Calls<F> {
+    fn default() -> Self {
+        Calls { waiting: BTreeMap::new(), answered: None }
+    }
+}
+
+impl<F> Calls<F> {
+    /// Adds a request.
+    pub fn ask(&mut self, correlation_id: i32, call: Call<F>) {
+        self.waiting.insert((correlation_id, call.request), call);
+    }
+
+    /// The requests with this correlation id, from a request on.
+    fn with_id(&self, id: i32, from: PduId) -> impl DoubleEndedIterator<Item = PduId> {
+        self.waiting.range((id, from)..=(id, PduId(u32::MAX))).map(|((_, request), _)| *request)
+    }
+
+    /// Whether a request with this correlation id waits.
+    pub fn awaits(&self, correlation_id: i32) -> bool {
+        self.with_id(correlation_id, PduId(0)).next().is_some()
+    }
+
+    /// Removes the call that a response answers.
+    pub fn answer(&mut self, correlation_id: i32, response: PduId, time: Timestamp) -> Option<Call<F>> {
+        let last = self.answered.map_or(PduId(0), |last| last.request);
+        let is_next = |(id, request): &(i32, PduId)| *id == correlation_id && *request >= last;
+        let call = match self.waiting.first_entry().filter(|first| is_next(first.key())) {
+            Some(first) => first.remove(),
+            None => {
+                // A server answers in order, so requests before the last answered one get no response any more.
+                let skipped = || self.with_id(correlation_id, PduId(0)).next_back();
+                let request = self.with_id(correlation_id, last).next().or_else(skipped)?;
+                self.waiting.remove(&(correlation_id, request))?
+            }
+        };
+        self.answered = Some(Answered { correlation_id, request: last.max(call.request), response, time });
+        Some(call)
+    }
+
+    /// The request of a response that ends within its correlation id: the only one that waits, if its id starts with the same bytes.
+    /// It keeps waiting, because the complete response may still follow.
+    pub fn answered_in_part(&self, beginning: IdBeginning) -> Option<PduId> {
+        let ((id, request), _) = self.waiting.first_key_value().filter(|_| self.len() == 1)?;
+        beginning.begins(*id).then_some(*request)
+    }
+
+    /// The call that the server has to answer next. Clients count their correlation ids upwards.
+    pub fn next(&self) -> Option<&Call<F>> {
+        let Some(last) = self.answered else { return self.waiting.values().next() };
+        let later = self.waiting.range((last.correlation_id, PduId(u32::MAX))..).next();
+        // A capture of several interfaces may have copies of requests that were answered.
+        let again = || self.waiting.last_key_value().filter(|((_, request), _)| *request > last.response);
+        later.or_else(again).map(|(_, call)| call).filter(|call| call.request >= last.request)
+    }
+
+    /// How long the connection was silent before a call; no time if nothing was answered before.
+    pub fn silence_before(&self, call: &Call<F>) -> Span {
+        self.answered.map_or(Span::ZERO, |last| (call.asked_at - last.time).max(Span::ZERO))
+    }
+
+    /// Whether any call was answered.
+    pub fn is_answered(&self) -> bool {
+        self.answered.is_some()
+    }
+
+    /// The number of calls that wait.
+    pub fn len(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// Whether none waits.
+    pub fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// Frees what an empty list keeps for the next call.
+    pub fn shrink(&mut self) {
+        if self.is_empty() {
+            self.waiting = BTreeMap::new();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Plays requests (positive ids) and responses (negative ids). Returns the place of the request of each response, and of the call
+    /// that is next.
+    fn paired(ids: &[i32]) -> (Vec<Option<u32>>, Option<u32>) {
+        let (mut calls, mut paired, time) = (Calls::default(), Vec::new(), Timestamp(0));
+        for (pdu, id) in (0..).map(PduId).zip(ids) {
+            match *id > 0 {
+                true => calls.ask(*id, Call { request: pdu, api: (0, 0), asked_at: time, length: 0, fact: () }),
+                false => paired.push(calls.answer(-id, pdu, time).map(|call| call.request.0)),
+            }
+        }
+        (paired, calls.next().map(|call| call.request.0))
+    }
+
+    #[test]
+    fn a_response_belongs_to_the_request_with_its_id() {
+        assert_eq!(paired(&[1, 2, -2, -1, -1, -3]), (vec![Some(1), Some(0), None, None], None));
+    }
+
+    #[test]
+    fn an_id_that_is_outstanding_twice_is_answered_in_order() {
+        assert_eq!(paired(&[7, 7, -7, -7, -7]).0, [Some(0), Some(1), None]);
+    }
+
+    #[test]
+    fn a_request_that_was_skipped_does_not_take_a_later_response() {
+        assert_eq!(paired(&[7, 8, -8, 7, -7]), (vec![Some(1), Some(3)], None));
+    }
+
+    #[test]
+    fn the_next_call_is_neither_skipped_nor_a_copy() {
+        assert_eq!(paired(&[1, 2, 3, 4, -2]).1, Some(2));
+        assert_eq!(paired(&[1, 1, -1]).1, None);
+        assert_eq!(paired(&[1, -1, 1]).1, Some(2));
+    }
+}

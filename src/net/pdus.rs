@@ -1,0 +1,195 @@
+//! What is kept of each PDU. The first pass records it once; later passes use its [`PduId`].
+
+use foldhash::HashMap;
+
+use super::call::IdBeginning;
+use crate::bytes::cursor::Cursor;
+use crate::bytes::pdu::{PduId, Sighting};
+use crate::bytes::time::Timestamp;
+use crate::schema::Direction;
+
+/// The kind of data in a PDU.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PduKind {
+    /// A request or a response.
+    Message,
+    /// A token after SaslHandshake v0: a size prefix and the token of the SASL mechanism, without a Kafka header.
+    SaslToken,
+    /// Bytes after framing was lost, which cannot be assigned to a message.
+    Stray,
+}
+
+/// What the header of a PDU contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Heading {
+    /// Which way it goes.
+    pub direction: Direction,
+    /// The correlation id; `None` if the PDU ends before it.
+    pub correlation_id: Option<i32>,
+    /// API key and version. For a response, they come from its request.
+    pub api: Option<(i16, i16)>,
+    /// What kind of bytes they are.
+    pub nature: PduKind,
+    /// The first bytes of the correlation id, if a response ends within it.
+    pub id_beginning: IdBeginning,
+}
+
+/// The broker that a request names. Only a limited number of brokers is distinguished, so that the statistics stay small.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NamedBroker {
+    /// The broker with this id.
+    Id(i32),
+    /// A broker beyond the limit.
+    Other,
+}
+
+/// The maximum number of brokers that are distinguished.
+const MAX_NAMED: usize = 1000;
+
+const NOBODY: u32 = u32::MAX;
+
+const NO_BROKER: u16 = u16::MAX;
+
+/// The record of a PDU.
+#[derive(Clone, Copy, Debug)]
+struct Record {
+    time: Timestamp,
+    frame: u32,
+    /// The request or response that belongs to it, or `NOBODY`.
+    partner: u32,
+    api: (i16, i16),
+    /// The index in `Pdus::named` of the broker that a request names, or `NO_BROKER`.
+    broker: u16,
+    direction: Direction,
+    nature: PduKind,
+}
+
+const _: () = assert!(size_of::<Record>() <= 24);
+
+/// All PDUs of a capture.
+#[derive(Debug, Default)]
+pub struct Pdus {
+    records: Vec<Record>,
+    /// The first PDU of each frame.
+    firsts: Vec<PduId>,
+    /// Where the last search in `firsts` ended.
+    read: Cursor,
+    /// The ids of the first brokers that requests name, and the index of each.
+    named: Vec<i32>,
+    named_places: HashMap<i32, u16>,
+    /// The API key and version inside each Envelope request.
+    forwarded: HashMap<PduId, (i16, i16)>,
+}
+
+impl Pdus {
+    /// The id that the next PDU will get.
+    pub fn next_id(&self) -> PduId {
+        PduId(self.records.len() as u32)
+    }
+
+    /// Starts a new frame in the first pass.
+    pub fn begin_frame(&mut self) {
+        let next = self.next_id();
+        // A frame without the end of a PDU has none.
+        if self.firsts.last() != Some(&next) {
+            self.firsts.push(next);
+        }
+    }
+
+    /// The first PDU of a frame. If several frames had this number, it is that of the last one: frames that do not match
+    /// Wireshark's read filter pass their number on to the next frame.
+    pub fn first_of_frame(&self, frame: u32) -> Option<PduId> {
+        let frame_of = |first: &PduId| self.get(*first).map_or(u32::MAX, |record| record.frame);
+        let behind = self.read.partition_point(&self.firsts, |first| frame_of(first) <= frame);
+        self.firsts.get(behind.checked_sub(1)?).copied().filter(|first| frame_of(first) == frame)
+    }
+
+    /// Records a PDU that could not be dissected, so that the PDUs after it in the same frame get the right ids. It does not
+    /// count as stray, so decoding continues after it.
+    pub fn record_undissected(&mut self, id: PduId, sighting: Sighting) {
+        if self.next_id() == id {
+            let (direction, nature, id_beginning) = (Direction::Request, PduKind::Message, IdBeginning::default());
+            self.record(sighting, &Heading { direction, correlation_id: None, api: None, nature, id_beginning }, None);
+        }
+    }
+
+    /// Records a PDU, with the request that it answers.
+    pub fn record(&mut self, Sighting { frame, time }: Sighting, heading: &Heading, request: Option<PduId>) -> PduId {
+        let (id, Heading { direction, nature, api, .. }) = (self.next_id(), *heading);
+        let mut record =
+            Record { time, frame, partner: NOBODY, api: api.unwrap_or((-1, -1)), broker: NO_BROKER, direction, nature };
+        if let Some(PduId(request)) = request {
+            let asked = &mut self.records[request as usize];
+            (asked.partner, record.partner, record.api) = (id.0, request, asked.api);
+        }
+        self.records.push(record);
+        id
+    }
+
+    fn get(&self, id: PduId) -> Option<&Record> {
+        self.records.get(id.0 as usize)
+    }
+
+    /// Records the API key and version inside an Envelope request.
+    pub fn forward(&mut self, envelope: PduId, api: (i16, i16)) {
+        self.forwarded.insert(envelope, api);
+    }
+
+    /// The API key and version inside an Envelope request.
+    pub fn forwarded(&self, envelope: PduId) -> Option<(i16, i16)> {
+        self.forwarded.get(&envelope).copied()
+    }
+
+    /// Records the broker that a request names.
+    pub fn set_named_broker(&mut self, request: PduId, broker: i32) {
+        let next = self.named.len();
+        let place = self.named_places.get(&broker).copied().unwrap_or(next as u16);
+        if usize::from(place) == next && next < MAX_NAMED {
+            self.named.push(broker);
+            self.named_places.insert(broker, place);
+        }
+        self.records[request.0 as usize].broker = place;
+    }
+
+    /// The broker that a request names. For a response, the one in its request.
+    pub fn named_broker(&self, id: PduId) -> Option<NamedBroker> {
+        let request = match self.direction(id)? {
+            Direction::Request => id,
+            Direction::Response => self.partner_id(id)?,
+        };
+        let place = self.get(request)?.broker;
+        let named = self.named.get(usize::from(place)).map_or(NamedBroker::Other, |id| NamedBroker::Id(*id));
+        (place != NO_BROKER).then_some(named)
+    }
+
+    /// The frame and time at which a PDU was complete.
+    pub fn sighting(&self, id: PduId) -> Option<Sighting> {
+        self.get(id).map(|record| Sighting { frame: record.frame, time: record.time })
+    }
+
+    /// That frame.
+    pub fn frame(&self, id: PduId) -> Option<u32> {
+        Some(self.get(id)?.frame)
+    }
+
+    /// The direction of a PDU.
+    pub fn direction(&self, id: PduId) -> Option<Direction> {
+        Some(self.get(id)?.direction)
+    }
+
+    /// The kind of data in a PDU.
+    pub fn nature(&self, id: PduId) -> Option<PduKind> {
+        Some(self.get(id)?.nature)
+    }
+
+    /// The response to the request `id`, or the request of the response `id`.
+    pub fn partner_id(&self, id: PduId) -> Option<PduId> {
+        let partner = self.get(id)?.partner;
+        (partner != NOBODY).then_some(PduId(partner))
+    }
+
+    /// API key and version of a request.
+    pub fn api(&self, request: PduId) -> Option<(i16, i16)> {
+        Some(self.get(request)?.api)
+    }
+}

@@ -1,0 +1,24 @@
+//! The ports that people choose for Kafka.
+
+/// Whether controllers often use this port. Kafka's examples have 9093; people who need more ports take 9094, 19093, 9193 and
+/// the like. 9093 itself is left out, because the user can configure it.
+pub const fn is_customary(port: u16) -> bool {
+    const CONTROLLERS: u16 = 9093;
+    port > 9000 && port % 100 >= 90 && !is_brokers(port) && port != CONTROLLERS
+}
+
+/// Whether brokers usually use this port, so that nobody expects a controller there.
+pub const fn is_brokers(port: u16) -> bool {
+    port % 10_000 == 9092
+}
+
+/// Whether a port is like those in Kafka's examples: 9092 to 9094, 19092 or 9192. Hardly anybody else uses such ports for TLS.
+pub const fn is_of_examples(port: u16) -> bool {
+    matches!(port % 10_000, 9092..=9094) || (port / 1000 == 9 && matches!(port % 100, 92..=94))
+}
+
+/// Whether a port may be a typing error for the port of a controller.
+pub fn is_near(port: u16, controllers: u16) -> bool {
+    const NEAR: u16 = 10;
+    port.abs_diff(controllers) <= NEAR && !is_brokers(port)
+}

@@ -1,0 +1,192 @@
+//! A line of the verdict: one cause, and all whom it hits.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use foldhash::HashSet;
+
+use super::rows::Cell;
+use crate::bytes::expert::Severity;
+use crate::bytes::name::{Dictionary, Prose};
+use crate::bytes::time::Timestamp;
+use crate::facts::client::ClientKey;
+use crate::findings::sentence::{Certainty, Value, say};
+use crate::findings::subject::Who;
+use crate::findings::trouble::{Explanation, Trouble};
+
+/// The number of parties that a text names, and of frames that a filter does.
+const MOST_NAMED: usize = 3;
+const MOST_FRAMES: usize = 20;
+
+/// A trouble or a note.
+#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+pub struct Entry {
+    /// The name of the rule.
+    pub rule: &'static str,
+    /// How serious it is.
+    pub severity: Severity,
+    /// How sure it is of the cause.
+    pub certainty: Certainty,
+    /// Who, what and why.
+    pub text: Prose,
+    /// What to do. It may be empty.
+    pub remedy: Prose,
+    /// All who have it.
+    pub who: Vec<Prose>,
+    /// The values in the text and in the remedy.
+    pub values: BTreeMap<&'static str, Cell>,
+    /// How often it has happened.
+    pub count: u64,
+    /// The frame of the first time.
+    pub first_frame: u32,
+    /// The frame of the last time.
+    pub last_frame: u32,
+    /// The first time.
+    pub first_time: Timestamp,
+    /// The last time.
+    pub last_time: Timestamp,
+    /// A display filter for its packets.
+    pub filter: String,
+    /// Whether the text begins with a label for the broker or node that has it.
+    #[serde(skip)]
+    pub is_labelled: bool,
+}
+
+/// A trouble with the most serious thing that was said of it.
+#[derive(Clone, Copy, Debug)]
+pub struct Explained<'a> {
+    /// The trouble.
+    pub trouble: &'a Trouble,
+    /// What was said.
+    pub said: &'a Explanation,
+    /// Whether it was found at the end, so that no packet has an expert item for it.
+    pub is_of_end: bool,
+}
+
+impl Entry {
+    /// The entry for troubles with the same cause. The first one has the words. If other entries share its rule, the filter names frames.
+    pub fn of(all: &[Explained], shares_rule: bool, names: &Dictionary) -> Option<Entry> {
+        let Explained { trouble, said, is_of_end } = *all.first()?;
+        let mut parties = HashSet::default();
+        let who: Vec<Who> =
+            all.iter().flat_map(|it| it.trouble.who()).filter(|who| parties.insert(who.party())).collect();
+        let (mut text, mut remedy) = (Prose::default(), Prose::default());
+        let is_labelled = who.len() == 1 && write_label(trouble.subject.who, said, &mut text);
+        said.cause.write(names, &mut text);
+        write_parties(&who, names, &mut text);
+        said.remedy.write(names, &mut remedy);
+        // A request and its refusal may have the same cause. It has happened once.
+        let of_rule = || all.iter().filter(|it| it.said.rule == said.rule);
+        let first = of_rule().map(|it| it.trouble.streak.first).min_by_key(|at| at.frame)?;
+        let last = of_rule().map(|it| it.trouble.streak.last).max_by_key(|at| at.frame)?;
+        let mut frames: Vec<u32> =
+            of_rule().take(MOST_FRAMES).map(|it| it.said.at.frame).chain(is_of_end.then_some(first.frame)).collect();
+        frames.sort_unstable();
+        frames.dedup();
+        // The first failures of connections are counted, but not worth a word yet.
+        let or_first =
+            if frames.contains(&first.frame) { String::new() } else { format!(" or frame.number == {}", first.frame) };
+        let frames = frames.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+        let values = said.remedy.values().into_iter().chain(said.cause.values());
+        Some(Entry {
+            rule: said.rule.name,
+            severity: said.rule.severity,
+            certainty: said.certainty(),
+            text,
+            remedy,
+            who: who.iter().map(|who| prose(|out| write_who(*who, names, out))).collect(),
+            values: values
+                .filter(|(name, _)| !name.is_empty())
+                .map(|(name, value)| (name, cell(value, names)))
+                .collect(),
+            count: of_rule().map(|it| u64::from(it.trouble.streak.count)).sum(),
+            first_frame: first.frame,
+            last_frame: last.frame,
+            first_time: first.time,
+            last_time: last.time,
+            filter: match (is_of_end, shares_rule) {
+                (true, _) => format!("frame.number in {{{frames}}}"),
+                (false, true) => format!("kraft.expert.{} and frame.number in {{{frames}}}{or_first}", said.rule.name),
+                (false, false) => format!("kraft.expert.{}{or_first}", said.rule.name),
+            },
+            is_labelled,
+        })
+    }
+}
+
+/// What a function writes.
+pub fn prose(write: impl FnOnce(&mut Prose)) -> Prose {
+    let mut prose = Prose::default();
+    write(&mut prose);
+    prose
+}
+
+fn cell(value: &Value, names: &Dictionary) -> Cell {
+    match *value {
+        Value::Node(id) => Cell::Number(id.into()),
+        Value::Number(number) | Value::Measure(number) | Value::Error(number) | Value::Level(number) => {
+            Cell::Number(number)
+        }
+        Value::Seconds(span) => Cell::Seconds(span.seconds()),
+        _ => prose(|out| value.write(names, out)).into(),
+    }
+}
+
+/// Writes `Broker 3: `, unless the cause names it. Returns whether it has.
+pub fn write_label(who: Who, said: &Explanation, out: &mut Prose) -> bool {
+    let label = match who {
+        _ if said.rule.is_of_log || who.id().is_some_and(|id| said.cause.names_node(id)) => None,
+        Who::Broker(_, id) => Some(("Broker", id)),
+        Who::Node(_, id) => Some(("Node", id)),
+        Who::Quorum(_) | Who::Client(_) => None,
+    };
+    label.is_some_and(|(kind, id)| write!(out.text, "{kind} {id}: ").is_ok())
+}
+
+/// Writes `broker 1`, or `shop (10.0.0.7)`.
+fn write_who(who: Who, names: &Dictionary, out: &mut Prose) {
+    match who {
+        Who::Broker(_, id) => _ = write!(out.text, "broker {id}"),
+        Who::Node(_, id) => _ = write!(out.text, "node {id}"),
+        Who::Quorum(_) => out.text.push_str("the quorum"),
+        Who::Client(ClientKey { host, id: Some(id) }) => say!("{id} ({host})", id, host).write(names, out),
+        Who::Client(ClientKey { host, id: None }) => names.write(host, out),
+    }
+}
+
+/// Writes whom a cause hits, if they are several.
+fn write_parties(all: &[Who], names: &Dictionary, out: &mut Prose) {
+    if all.len() < 2 {
+        return;
+    }
+    say!("It affects ").write_next(names, out);
+    for (place, who) in all.iter().enumerate().take(MOST_NAMED) {
+        out.text.push_str(if place == 0 {
+            ""
+        } else if place + 1 == all.len() {
+            " and "
+        } else {
+            ", "
+        });
+        write_who(*who, names, out);
+    }
+    if all.len() > MOST_NAMED {
+        let _ = write!(out.text, " and {} more", all.len() - MOST_NAMED);
+    }
+}
+
+/// Puts `Warning: ` or `Error: ` before a text. A label goes on in lower case: `Warning, broker 3: `.
+pub fn introduce(severity: Severity, is_labelled: bool, text: &Prose) -> Prose {
+    let word = match severity {
+        Severity::Chat | Severity::Note => return text.clone(),
+        Severity::Warn => "Warning",
+        Severity::Error => "Error",
+    };
+    let mut out = Prose { text: format!("{word}{} ", if is_labelled { ',' } else { ':' }), names: Vec::new() };
+    let start = out.text.len();
+    out.push(text);
+    if is_labelled {
+        out.text[start..=start].make_ascii_lowercase();
+    }
+    out
+}

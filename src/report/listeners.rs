@@ -1,0 +1,98 @@
+//! Who listens to the packets: the tables, the story, and the report as a whole. Each has a display filter of its own.
+
+use super::rows::Section;
+use super::selection::{CountedPdu, Selection};
+use super::tables::ALL;
+use super::tables::table::Table;
+use super::{Report, story};
+use crate::analysis::Analysis;
+
+/// The number of the story. The tables come before it.
+pub const STORY: usize = ALL.len();
+/// The number of the whole report, which is no table.
+pub const WHOLE: usize = STORY + 1;
+
+/// What a listener has counted.
+pub struct Listener {
+    selection: Selection,
+    tables: Vec<Box<dyn Table>>,
+}
+
+impl Listener {
+    /// The listener with this number, before it has counted anything.
+    pub fn new(number: usize) -> Listener {
+        let tables = ALL.iter().enumerate().filter(|(of, _)| *of == number || number == WHOLE);
+        Listener { selection: Selection::default(), tables: tables.map(|(_, new)| new()).collect() }
+    }
+
+    /// Its name in `-z kraft,NAME` and its title, if it is a table or the story.
+    pub fn names(&self) -> (&'static str, &'static str) {
+        self.tables.first().map_or(("story", "Kafka KRaft Story"), |table| table.names())
+    }
+
+    /// Counts a PDU, unless it has.
+    pub fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
+        if self.selection.add(seen) {
+            self.tables.iter_mut().for_each(|table| table.count(seen, analysis));
+        }
+    }
+
+    /// Counts the findings about the connection in a frame.
+    pub fn count_frame(&mut self, frame: u32) {
+        self.selection.add_frame(frame);
+    }
+
+    /// The report of what it has counted, with its tables.
+    pub fn report(&mut self, analysis: &Analysis) -> Report {
+        Report::new(analysis, &self.selection, &mut self.tables)
+    }
+
+    /// What it shows, if it is a table or the story. The first section has all columns.
+    pub fn sections(&mut self, analysis: &Analysis) -> Vec<Section> {
+        match self.tables.first_mut() {
+            Some(table) => table.sections(analysis, &self.selection),
+            None => story::sections(self.report(analysis)),
+        }
+    }
+}
+
+/// The open listeners, and the packet that is being dissected.
+#[derive(Default)]
+pub struct Listeners {
+    open: [Option<Listener>; WHOLE + 1],
+    pdus: Vec<CountedPdu>,
+}
+
+impl Listeners {
+    /// A new packet is being dissected.
+    pub fn begin_packet(&mut self) {
+        self.pdus.clear();
+    }
+
+    /// Adds a PDU of the current packet. A response counts if its request has, whatever a filter says of it.
+    pub fn add(&mut self, seen: CountedPdu, analysis: &Analysis) {
+        let waiting =
+            self.open.iter_mut().flatten().filter(|it| seen.request.is_some_and(|request| it.selection.has(request)));
+        waiting.for_each(|listener| listener.count(&seen, analysis));
+        self.pdus.push(seen);
+    }
+
+    /// The current packet passes the filter of a listener.
+    pub fn count(&mut self, number: usize, frame: u32, analysis: &Analysis) {
+        let listener = self.open[number].get_or_insert_with(|| Listener::new(number));
+        self.pdus.iter().filter(|seen| seen.at.frame == frame).for_each(|seen| listener.count(seen, analysis));
+        if !analysis.journal.findings_in(frame).is_empty() {
+            listener.count_frame(frame);
+        }
+    }
+
+    /// A listener, if a packet has passed its filter.
+    pub fn get_mut(&mut self, number: usize) -> Option<&mut Listener> {
+        self.open[number].as_mut()
+    }
+
+    /// A listener forgets what it has counted.
+    pub fn close(&mut self, number: usize) {
+        self.open[number] = None;
+    }
+}

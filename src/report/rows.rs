@@ -1,0 +1,255 @@
+//! The parts of a table: a section has rows, and columns that know how to make their cells.
+
+use crate::bytes::name::Page;
+use std::fmt::Write;
+use std::hash::Hash;
+
+use serde::ser::{Serialize, SerializeMap, Serializer};
+
+use crate::analysis::Analysis;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Name, Prose};
+use crate::bytes::pdu::Sighting;
+use crate::bytes::time::{Span, Timestamp};
+
+/// The maximum number of rows in a section.
+pub const MAX_ROWS: usize = 12_000;
+
+/// The type of a column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ColumnType {
+    /// Text.
+    Text,
+    /// An id or a small number, which may be unknown.
+    Number,
+    /// A count of frames or messages.
+    Count,
+    /// A count of bytes or records, or an offset. It may need more than 32 bits, and may be unknown.
+    Total,
+    /// A number of seconds.
+    Seconds,
+}
+
+/// The content of a cell.
+#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+#[serde(untagged)]
+pub enum Cell {
+    /// Nothing is known.
+    Unknown,
+    /// A text.
+    Text(Box<Prose>),
+    /// A whole number.
+    Number(i64),
+    /// A number of seconds.
+    Seconds(f64),
+}
+
+impl From<Prose> for Cell {
+    fn from(prose: Prose) -> Cell {
+        if prose.text.is_empty() { Cell::Unknown } else { Cell::Text(Box::new(prose)) }
+    }
+}
+
+/// A column of rows of type `R`.
+#[derive(Debug)]
+pub struct Column<R> {
+    name: &'static str,
+    content: Content<R>,
+}
+
+/// The function that makes the cells of a column.
+#[derive(Debug)]
+enum Content<R> {
+    Text(fn(&R, &Analysis, &mut Prose)),
+    Number(fn(&R, &Analysis) -> Option<i32>),
+    Count(fn(&R) -> u32),
+    Total(fn(&R, &Analysis) -> Option<i64>),
+    Seconds(fn(&R) -> Span),
+    Moment(fn(&R) -> Timestamp),
+}
+
+/// A column with text.
+pub const fn text<R>(name: &'static str, of: fn(&R, &Analysis, &mut Prose)) -> Column<R> {
+    Column { name, content: Content::Text(of) }
+}
+
+/// A column with ids or small numbers.
+pub const fn number<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i32>) -> Column<R> {
+    Column { name, content: Content::Number(of) }
+}
+
+/// A column with counts of frames or messages.
+pub const fn count<R>(name: &'static str, of: fn(&R) -> u32) -> Column<R> {
+    Column { name, content: Content::Count(of) }
+}
+
+/// A column with counts of bytes or records, or with offsets.
+pub const fn total<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
+    Column { name, content: Content::Total(of) }
+}
+
+/// A column with spans of time.
+pub const fn seconds<R>(name: &'static str, of: fn(&R) -> Span) -> Column<R> {
+    Column { name, content: Content::Seconds(of) }
+}
+
+/// A column with moments, in seconds since the first frame.
+pub const fn moment<R>(name: &'static str, of: fn(&R) -> Timestamp) -> Column<R> {
+    Column { name, content: Content::Moment(of) }
+}
+
+impl<R> Column<R> {
+    const fn kind(&self) -> ColumnType {
+        match self.content {
+            Content::Text(_) => ColumnType::Text,
+            Content::Number(_) => ColumnType::Number,
+            Content::Count(_) => ColumnType::Count,
+            Content::Total(_) => ColumnType::Total,
+            Content::Seconds(_) | Content::Moment(_) => ColumnType::Seconds,
+        }
+    }
+
+    fn cell(&self, row: &R, analysis: &Analysis) -> Cell {
+        match self.content {
+            Content::Text(write) => {
+                let mut prose = Prose::default();
+                write(row, analysis, &mut prose);
+                prose.into()
+            }
+            Content::Number(of) => of(row, analysis).map_or(Cell::Unknown, |number| Cell::Number(number.into())),
+            Content::Count(of) => Cell::Number(of(row).into()),
+            Content::Total(of) => of(row, analysis).map_or(Cell::Unknown, Cell::Number),
+            Content::Seconds(of) => Cell::Seconds(of(row).seconds()),
+            Content::Moment(of) => Cell::Seconds((of(row) - analysis.state.coverage.start).seconds()),
+        }
+    }
+}
+
+/// What a row of a section consists of.
+pub trait Row: Sized + 'static {
+    /// The name of the section in JSON, and its title.
+    const SECTION: (&'static str, &'static str);
+    /// Its columns.
+    const COLUMNS: &'static [Column<Self>];
+}
+
+/// Rows by key, in the order in which they were added.
+#[derive(Debug)]
+pub struct Rows<K: Eq + Hash, R, const MOST: usize = MAX_ROWS> {
+    rows: BoundedMap<K, (u64, R), MOST>,
+    added: u64,
+}
+
+impl<K: Eq + Hash, R, const MOST: usize> Default for Rows<K, R, MOST> {
+    fn default() -> Self {
+        Rows { rows: BoundedMap::default(), added: 0 }
+    }
+}
+
+impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
+    /// The row with this key, to change it. `new` makes it if there is none.
+    pub fn of(&mut self, key: K, new: impl FnOnce() -> R) -> &mut R {
+        self.added += 1;
+        &mut self.rows.get_or(key, || (self.added, new())).1
+    }
+
+    /// The row with this key, to change it, if there is one.
+    pub fn get_mut(&mut self, key: &K) -> Option<&mut R> {
+        Some(&mut self.rows.get_mut(key)?.1)
+    }
+
+    /// All rows.
+    pub fn in_order(&self) -> impl Iterator<Item = &R> {
+        let mut all: Vec<&(u64, R)> = self.rows.values().collect();
+        all.sort_unstable_by_key(|(place, _)| *place);
+        all.into_iter().map(|(_, row)| row)
+    }
+
+    /// The number of rows that had to make room.
+    pub fn forgotten(&self) -> u64 {
+        self.rows.forgotten()
+    }
+
+    /// The cells of all rows.
+    pub fn section(&self, analysis: &Analysis) -> Section
+    where
+        R: Row,
+    {
+        let cells = |row: &R| R::COLUMNS.iter().map(|column| column.cell(row, analysis)).collect();
+        Section {
+            name: R::SECTION.0,
+            title: R::SECTION.1,
+            columns: R::COLUMNS.iter().map(|column| (column.name, column.kind())).collect(),
+            rows: self.in_order().map(cells).collect(),
+            left_out: self.forgotten(),
+        }
+    }
+}
+
+/// A section of a table, as it is shown.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Section {
+    /// Its name in JSON.
+    pub name: &'static str,
+    /// Its title.
+    pub title: &'static str,
+    /// The names and types of its columns.
+    pub columns: Vec<(&'static str, ColumnType)>,
+    /// Its cells, row by row.
+    pub rows: Vec<Vec<Cell>>,
+    /// The number of rows for which there was no room.
+    pub left_out: u64,
+}
+
+impl Serialize for Section {
+    /// A list of objects. The column *Last seen* is the key `last_seen`.
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        struct Object<'a>(&'a [String], &'a [Cell]);
+        impl Serialize for Object<'_> {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                let mut object = serializer.serialize_map(None)?;
+                self.0.iter().zip(self.1).try_for_each(|(key, cell)| object.serialize_entry(key, cell))?;
+                object.end()
+            }
+        }
+        let keys: Vec<String> =
+            self.columns.iter().map(|(name, _)| name.to_lowercase().replace([' ', '-'], "_")).collect();
+        serializer.collect_seq(self.rows.iter().map(|row| Object(&keys, row)))
+    }
+}
+
+/// Writes `0.123 s, frame 12`.
+pub fn write_at(at: Sighting, analysis: &Analysis, out: &mut Prose) {
+    let _ = write!(out.text, "{:.3} s, frame {}", (at.time - analysis.state.coverage.start).seconds(), at.frame);
+}
+
+/// Writes the display filter for a name: `kraft.group_id == "billing"`. A name that is long or has special characters has none.
+pub fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut Prose) {
+    const LONGEST: usize = 255;
+    let bytes = analysis.state.names.bytes(name);
+    let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
+    if name.is_known() && bytes.len() <= LONGEST && bytes.iter().all(is_plain) {
+        let _ = write!(out.text, "{field} == \"");
+        out.name(name.kind(), |text| text.extend(bytes.iter().map(|byte| char::from(*byte))));
+        out.text.push('"');
+    }
+}
+
+/// Writes the first items of a list.
+pub fn write_list<T>(items: impl Iterator<Item = T>, out: &mut Prose, mut write: impl FnMut(T, &mut Prose)) {
+    const MOST_LISTED: usize = 5;
+    for (place, item) in items.enumerate().take(MOST_LISTED + 1) {
+        out.text.push_str(if place > 0 { ", " } else { "" });
+        if place == MOST_LISTED {
+            return out.text.push_str("...");
+        }
+        write(item, out);
+    }
+}
+
+/// Writes a cluster id, if it is known and the capture has several.
+pub fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mut Prose) {
+    if let Some(cluster) = cluster.filter(|_| analysis.state.has_several_clusters()) {
+        analysis.state.names.write(cluster, out);
+    }
+}

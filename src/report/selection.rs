@@ -1,0 +1,145 @@
+//! What passes a display filter. It chooses the rows of tables and what is counted in them, and which troubles and events are told. What a
+//! broker or a trouble is at the end does not depend on it.
+
+use foldhash::HashSet;
+
+use crate::analysis::{Pdu, Summary};
+use crate::bytes::name::Machine;
+use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
+use crate::bytes::tape::{Tape, View};
+use crate::facts::client::{ClientKey, is_follower};
+use crate::facts::traffic::{Cargo, TopicUse};
+use crate::findings::journal::Journal;
+use crate::findings::trouble::{Finding, Site, Trouble, TroubleId};
+use crate::schema::Direction;
+use crate::state::State;
+
+/// A PDU that is counted.
+#[derive(Clone, Debug)]
+pub struct CountedPdu {
+    /// The PDU.
+    pub id: PduId,
+    /// The request, if the PDU is a response.
+    pub request: Option<PduId>,
+    /// API key and version.
+    pub api: Option<(i16, i16)>,
+    /// Its direction.
+    pub direction: Direction,
+    /// Its connection.
+    pub connection: ConnectionId,
+    /// Who sends the request.
+    pub client: ClientKey,
+    /// Who answers it.
+    pub server: Machine,
+    /// Whether the client is a broker or node that copies partitions.
+    pub is_replica: bool,
+    /// Its position.
+    pub at: Sighting,
+    /// Its size.
+    pub bytes: u32,
+    /// What it carries.
+    pub cargo: Cargo,
+}
+
+impl CountedPdu {
+    /// The PDU that was dissected last; `None` if it has no id.
+    pub fn of(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<CountedPdu> {
+        let (id, connection) = (summary.id?, state.connection(pdu.connection));
+        let cargo = summary
+            .body
+            .map(|message| Cargo::of(message, &View::new(tape.body(), pdu.captured, message.id), &state.names));
+        let side = if summary.direction == Direction::Request { pdu.sender } else { pdu.sender.other() };
+        let client = connection.client_key(side, summary.request.unwrap_or(id));
+        Some(CountedPdu {
+            id,
+            request: summary.request,
+            api: summary.api,
+            direction: summary.direction,
+            connection: pdu.connection,
+            client,
+            server: connection.ends[side.other() as usize],
+            is_replica: connection.requesters.at(id).is_some()
+                || client.id.is_some_and(|id| is_follower(&state.names.bytes(id))),
+            at: pdu.sighting,
+            bytes: pdu.length,
+            cargo: cargo.unwrap_or_default(),
+        })
+    }
+
+    /// The request: this PDU, or the one that it answers.
+    pub fn asked(&self) -> PduId {
+        self.request.unwrap_or(self.id)
+    }
+
+    /// Whether this is a request of an API.
+    pub fn requests(&self, key: i16) -> bool {
+        self.direction == Direction::Request && self.api.is_some_and(|(of, _)| of == key)
+    }
+}
+
+/// The PDUs and frames that have passed.
+#[derive(Debug, Default)]
+pub struct Selection {
+    /// A bit for each PDU.
+    pdus: Vec<u64>,
+    /// The frames with findings about connections.
+    frames: HashSet<u32>,
+    /// The number of PDUs.
+    pub messages: u64,
+    /// The number of records that producers have sent.
+    pub records_written: u64,
+    /// The number of records that consumers have got.
+    pub records_read: u64,
+}
+
+impl Selection {
+    /// Adds a PDU. Returns whether it is new.
+    pub fn add(&mut self, seen: &CountedPdu) -> bool {
+        if self.has(seen.id) {
+            return false;
+        }
+        let word = seen.id.0 as usize / 64;
+        self.pdus.resize(self.pdus.len().max(word + 1), 0);
+        self.pdus[word] |= 1 << (seen.id.0 % 64);
+        self.messages += 1;
+        for load in &seen.cargo.topics {
+            match load.does {
+                TopicUse::Write => self.records_written += u64::from(load.records),
+                TopicUse::Read if seen.is_replica => {}
+                TopicUse::Read => self.records_read += u64::from(load.records),
+            }
+        }
+        true
+    }
+
+    /// Adds a frame with findings about its connection.
+    pub fn add_frame(&mut self, frame: u32) {
+        self.frames.insert(frame);
+    }
+
+    /// Whether a PDU has passed.
+    pub fn has(&self, pdu: PduId) -> bool {
+        self.pdus.get(pdu.0 as usize / 64).is_some_and(|word| word >> (pdu.0 % 64) & 1 == 1)
+    }
+
+    /// The PDUs that have passed, in the order of the capture.
+    pub fn pdus(&self) -> impl Iterator<Item = PduId> {
+        (0..self.pdus.len() as u32 * 64).map(PduId).filter(|pdu| self.has(*pdu))
+    }
+
+    /// The findings about connections in the frames that have passed.
+    pub fn of_connections<'a>(&self, journal: &'a Journal) -> impl Iterator<Item = &'a Finding> {
+        journal
+            .of_connections()
+            .iter()
+            .filter(|finding| matches!(finding.site, Site::Frame(frame) if self.frames.contains(&frame)))
+    }
+
+    /// The troubles that were found in anything that has passed, in the order in which they have opened.
+    pub fn troubles<'a>(&self, journal: &'a Journal) -> Vec<&'a Trouble> {
+        let in_pdus = journal.occurrences().filter(|(pdu, _)| self.has(*pdu)).map(|(_, trouble)| trouble);
+        let ids: HashSet<TroubleId> =
+            in_pdus.chain(self.of_connections(journal).map(|finding| finding.trouble)).collect();
+        journal.troubles().into_iter().filter(|(id, _)| ids.contains(id)).map(|(_, trouble)| trouble).collect()
+    }
+}

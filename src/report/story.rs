@@ -1,0 +1,76 @@
+//! The report as the table *Story*: first what is wrong at the end, then what happened.
+
+use crate::bytes::name::Page;
+use std::fmt::Write;
+
+use super::entry::{Entry, introduce};
+use super::rows::{Cell, ColumnType, Section};
+use super::{Capture, Report, Verdict};
+use crate::bytes::name::Prose;
+use crate::bytes::time::Timestamp;
+
+const COLUMNS: [(&str, ColumnType); 6] = [
+    ("Time", ColumnType::Seconds),
+    ("Frame", ColumnType::Count),
+    ("Count", ColumnType::Count),
+    ("Last frame", ColumnType::Count),
+    ("What happened", ColumnType::Text),
+    ("Filter", ColumnType::Text),
+];
+
+/// The sections. A window of Wireshark sorts them by their titles, so these are in alphabetical order.
+pub fn sections(report: Report) -> Vec<Section> {
+    let start = report.capture.start.unwrap_or_default();
+    let row = |(time, frame): (Timestamp, u32), count: u64, last: u32, text: Prose, filter: String| {
+        let numbers = [frame.into(), count as i64, last.into()].map(Cell::Number);
+        let texts = [text, filter.into()].map(Cell::from);
+        [Cell::Seconds((time - start).seconds())].into_iter().chain(numbers).chain(texts).collect()
+    };
+    let of_entry = |entry: Entry| {
+        let text = with_remedy(introduce(entry.severity, entry.is_labelled, &entry.text), &entry.remedy);
+        row((entry.first_time, entry.first_frame), entry.count, entry.last_frame, text, entry.filter)
+    };
+    let plain = |text: Prose, count| row((start, 0), count, 0, text, String::new());
+    let head = (report.verdict != Verdict::Trouble).then(|| plain(head(&report).into(), 0));
+    let not_read =
+        report.not_read.into_iter().map(|it| plain(with_remedy(it.text, &it.remedy.to_owned().into()), it.count));
+    let events = report
+        .events
+        .into_iter()
+        .map(|it| row((it.time, it.frame), it.count.into(), it.last_frame, it.text, String::new()));
+    let section = |name, title, rows| Section { name, title, columns: COLUMNS.into(), rows, left_out: 0 };
+    vec![
+        section("troubles", "Trouble", report.troubles.into_iter().map(of_entry).chain(head).collect()),
+        section("earlier", "Trouble that is over", report.earlier.into_iter().map(of_entry).collect()),
+        section("not_read", "What could not be read", not_read.collect()),
+        section("notes", "What else may matter", report.notes.into_iter().map(of_entry).collect()),
+        section("events", "What happened", events.collect()),
+    ]
+}
+
+fn with_remedy(mut text: Prose, remedy: &Prose) -> Prose {
+    if !remedy.text.is_empty() {
+        text.full_stop();
+        text.push(remedy);
+    }
+    text
+}
+
+/// `No trouble found: 3 controllers, 2 brokers, 18 s`.
+fn head(report: &Report) -> String {
+    let Capture { controllers, brokers, clients, groups, start, end, .. } = report.capture;
+    let mut text = String::from(match report.verdict {
+Verdict::NoKafka => return "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md".into(),
+Verdict::Incomplete => "No trouble in what could be read: ",
+Verdict::Healthy | Verdict::Trouble => "No trouble found: ",
+});
+    // Nodes are clients of each other.
+    let clients = if controllers == 0 && brokers == 0 { clients } else { 0 };
+    for (number, one) in [(controllers, "controller"), (brokers, "broker"), (clients, "client"), (groups, "group")] {
+        if number > 0 {
+            let _ = write!(text, "{number} {one}{}, ", if number > 1 { "s" } else { "" });
+        }
+    }
+    let _ = write!(text, "{:.0} s", (end.unwrap_or_default() - start.unwrap_or_default()).seconds());
+    text
+}

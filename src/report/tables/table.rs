@@ -1,0 +1,18 @@
+//! What a table is.
+
+use crate::analysis::Analysis;
+use crate::report::rows::Section;
+use crate::report::selection::{CountedPdu, Selection};
+
+/// A table. It counts the messages that pass a filter, and shows the state at the end of the capture. It reads no message and decides
+/// nothing, so two tables cannot contradict each other.
+pub trait Table {
+    /// Its name in `-z kraft,NAME`, and its title in Wireshark's menu.
+    fn names(&self) -> (&'static str, &'static str);
+
+    /// Counts a PDU.
+    fn count(&mut self, seen: &CountedPdu, analysis: &Analysis);
+
+    /// Its sections, from top to bottom. The columns of the first one are those of the table. The others have some of them.
+    fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<Section>;
+}

@@ -1,0 +1,166 @@
+//! Rules for connections of clients that end while a broker owes an answer. What was said on the connection before shows the cause.
+
+use super::waiting::call_of_client;
+use super::waiting::given_up;
+use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::Severity::{Error, Warn};
+use crate::bytes::time::Span;
+use crate::findings::check::{EventCase, EventCheck};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::Rule;
+use crate::findings::sentence::{Value, say};
+use crate::findings::subject::Purpose;
+use crate::net::tcp::{IDLE, seen};
+use crate::rules::stages::{first_sign, goes_on};
+use crate::rules::words::the_client;
+use crate::schema;
+use crate::schema::messages::{
+    FETCH_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_COMMIT_REQUEST, OFFSET_FETCH_REQUEST, PRODUCE_REQUEST,
+};
+use crate::state::connection::{Connection, is_work};
+
+/// Finds brokers that do not answer.
+pub static HANGING: EventCheck = EventCheck { rules: &[&BROKER_HANGS], look: hangs };
+/// Finds clients that use a version that Kafka 4 has dropped.
+pub static TOO_OLD: EventCheck = EventCheck { rules: &[&CLIENT_TOO_OLD], look: too_old };
+/// Finds requests that are too large.
+pub static TOO_LARGE: EventCheck = EventCheck { rules: &[&REQUEST_TOO_LARGE], look: too_large };
+/// Finds listeners that require a login.
+pub static NO_LOGIN: EventCheck = EventCheck { rules: &[&LOGIN_MISSING, &SASL_REQUIRED], look: no_login };
+/// Finds producers that use each connection once.
+pub static USED_ONCE: EventCheck = EventCheck { rules: &[&CONNECTION_PER_MESSAGE], look: used_once };
+
+static BROKER_HANGS: Rule = Rule::new("broker_hangs", Warn, Sequence, "Broker receives requests but does not answer")
+    .symptom()
+    .fails("no answer");
+static CLIENT_TOO_OLD: Rule =
+    Rule::new("client_too_old", Error, Sequence, "Client uses a version that Kafka 4 has dropped").fails("closed");
+static REQUEST_TOO_LARGE: Rule =
+    Rule::new("request_too_large", Error, Sequence, "Broker closes connections at large requests").fails("closed");
+static LOGIN_MISSING: Rule =
+    first_sign("login_missing", "Server closed the connection at the first request after ApiVersions")
+        .symptom()
+        .fails("closed");
+static SASL_REQUIRED: Rule =
+    Rule::new("sasl_required", Error, Sequence, "Listener likely requires SASL").fails("closed");
+static CONNECTION_PER_MESSAGE: Rule =
+    Rule::new("connection_per_message", Warn, Sequence, "Producer opens a new connection for each message");
+
+/// The number of failed connections that are no accident.
+const SEVERAL: u32 = 3;
+
+/// The oldest versions that Kafka 4 accepts (KIP-896), of the APIs that every client uses. ApiVersions responses contain Produce v0,
+/// because some clients need to see it there.
+const OLDEST: [(i16, i16); 5] = [
+    (PRODUCE_REQUEST.key, 3),
+    (FETCH_REQUEST.key, 4),
+    (LIST_OFFSETS_REQUEST.key, 1),
+    (OFFSET_COMMIT_REQUEST.key, 2),
+    (OFFSET_FETCH_REQUEST.key, 1),
+];
+
+fn api_name(key: i16) -> &'static str {
+    schema::api(key).map_or("its", |api| api.name)
+}
+
+/// The connection, if a broker closes it before it has done anything for the client.
+fn refused<'a>(case: &EventCase<'a>) -> Option<&'a Connection> {
+    case.closed_by_server()?;
+    case.connection.filter(|connection| !connection.has_worked() && !case.known_server().is_controller)
+}
+
+fn hangs(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    given_up(case).filter(|unacknowledged| *unacknowledged <= 1)?;
+    // Other threads of a broker that hangs may still answer Metadata requests.
+    let until = if is_work(case.waiting()?.api.0) { Purpose::Works } else { Purpose::Served };
+    report.count((), &[until(case.server)], goes_on(case));
+    let cause = say!(
+        "{server} receives {api} requests but does not answer them",
+        server = case.server,
+        api = api_name(case.waiting()?.api.0)
+    );
+    report.raise(&BROKER_HANGS, cause, "The broker likely hangs: check its load, its disks and its log");
+    Some(())
+}
+
+fn too_old(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    let (connection, (key, version)) = (refused(case)?, call_of_client(case)?.api);
+    let &(_, oldest) = OLDEST.iter().find(|(of, oldest)| *of == key && version < *oldest)?;
+    connection.session.offer.is_none_or(|offer| offer.is_kafka_4).then_some(())?;
+    report.count((), &[Purpose::Succeeds(key, None)], goes_on(case));
+    let (who, server, api) = (the_client(case.client), case.server, api_name(key));
+    let cause = say!("{who} is too old for {server}: it sends {api} v{version}", who, server, api, version);
+    report.raise(
+        &CLIENT_TOO_OLD,
+        cause,
+        say!("Upgrade its Kafka library: Kafka 4 accepts {api} v{oldest} and higher", api, oldest),
+    );
+    Some(())
+}
+
+/// A broker only reads the size prefix of a request that is too large, so the client may still be sending it.
+fn too_large(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    const HUGE: u32 = 100_000;
+    let (connection, client) = (refused(case)?, case.side as usize);
+    let bytes = match case.waiting() {
+        Some(_) => call_of_client(case)?.fact.asked.largest_batch()?,
+        None => {
+            let (size, _) = connection.flows[client].unfinished(case.tcp?.sent[client]?)?;
+            Some(size).filter(|size| *size >= HUGE && connection.calls.is_answered())?
+        }
+    };
+    let streak = report.count((), &[], goes_on(case));
+    let (server, bytes) = (case.server, Value::Measure(bytes.into()));
+    let cause =
+        say!("{server} closes connections at requests with {bytes} bytes: they are likely too large", server, bytes);
+    let remedy = "Send smaller ones (max.request.size), or raise socket.request.max.bytes of the broker";
+    // A broker that stops closes many connections, too, but accepts no new ones.
+    (streak.count >= SEVERAL && case.known_server().accepted_frame > streak.first.frame)
+        .then(|| report.raise(&REQUEST_TOO_LARGE, cause.likely(), remedy))
+}
+
+fn no_login(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    let (connection, server) = (refused(case)?, case.server);
+    let is_greeted =
+        connection.is_greeted() && connection.session.mechanism.is_none() && call_of_client(case).is_some();
+    // Some clients ask for the versions only on their first connection.
+    let is_recent = || report.streak(&LOGIN_MISSING, case.client.host).is_some_and(|streak| goes_on(case)(&streak));
+    let is_again = || {
+        case.is_unanswered()
+            && case.waiting().is_some()
+            && !case.asks_versions()
+            && case.login().is_none()
+            && is_recent()
+    };
+    (is_greeted || is_again()).then_some(())?;
+    if report.count((), &[Purpose::Admits(server)], goes_on(case)).count >= SEVERAL {
+        let cause = say!("{server} likely requires SASL, but its clients do not log in", server).likely();
+        report.raise(
+            &SASL_REQUIRED,
+            cause,
+            "Set security.protocol=SASL_PLAINTEXT (with TLS: SASL_SSL), sasl.mechanism, and a user for the clients",
+        );
+    } else {
+        let cause = say!("{server} closed the connection at the first request after ApiVersions", server);
+        report.raise(&LOGIN_MISSING, cause, "Does the listener require SASL?");
+    }
+    Some(())
+}
+
+fn used_once(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    /// The number of connections that show a habit, and the longest mean time between them. Tools and scripts open a few.
+    const MANY: u32 = 10;
+    const HABIT: Span = Span::secs(5);
+    let (tcp, work) = (case.closed_by_client()?, case.connection?.work?);
+    let is_short = tcp.has(seen::SYN) && case.at.time - work.asked_at < IDLE;
+    (is_short && (work.requests, work.api.0) == (1, PRODUCE_REQUEST.key)).then_some(())?;
+    let streak = report.count((), &[], goes_on(case));
+    let cause = say!(
+        "Producers open a new connection to {server} for each message, for example on {host}",
+        server = case.server,
+        host = Value::Party(case.client.host)
+    );
+    let remedy = "Create one producer when the application starts, and reuse it";
+    (streak.count >= MANY && streak.lasts() <= HABIT * i64::from(streak.count))
+        .then(|| report.raise(&CONNECTION_PER_MESSAGE, cause, remedy))
+}

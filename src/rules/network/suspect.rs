@@ -1,0 +1,69 @@
+//! Which servers may be Kafka's, if all that is known of them is that connections fail.
+//!
+//! Only servers that may be controllers count: those that have answered like one, those on a port that the user has configured, and those on
+//! a port that controllers usually have, or one near a controller's (a likely configuration error).
+
+use crate::findings::check::EventCase;
+use crate::findings::trouble::Streak;
+use crate::net::ports::{is_near, is_of_examples};
+use crate::net::tcp::seen;
+use crate::state::server::ServerKind;
+
+/// A server to which a connection fails.
+#[derive(Clone, Copy, Debug)]
+pub struct Suspect {
+    /// Why it may be Kafka's.
+    pub kind: ServerKind,
+    /// Whether it certainly is, or its client certainly uses Kafka. A port alone proves nothing.
+    pub is_certain: bool,
+    /// Whether the client has begun with TLS.
+    pub is_tls: bool,
+    /// Whether it has accepted connections before.
+    pub was_up: bool,
+}
+
+impl Suspect {
+    /// The server of an event of TCP, if it may be Kafka's.
+    pub fn of(case: &EventCase) -> Option<Suspect> {
+        // Without the start of a connection, nobody knows what the server has said on it.
+        let tcp = case.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
+        let (servers, known, is_tls) =
+            (&case.state.servers, case.known_server(), case.state.streams.is_tls(tcp.stream));
+        let by_address = servers.kind(Some(case.server.host), case.server.port, tcp.is_controllers_port);
+        let of_login = case.login().map(|_| ServerKind::Login);
+        let of_kafka = (case.asks_versions() || known.is_kafka).then_some(ServerKind::Kafka);
+        let of_tls = (is_tls && is_of_examples(case.server.port)).then_some(ServerKind::UsualPort);
+        let kind = by_address
+            .filter(|kind| *kind != ServerKind::UsualPort)
+            .or(of_login)
+            .or(of_kafka)
+            .or(by_address)
+            .or(of_tls)?;
+        let is_certain = case.connection.is_some_and(|connection| connection.client.is_some())
+            || match kind {
+                ServerKind::Controller | ServerKind::Login | ServerKind::Kafka => true,
+                ServerKind::Port => servers.has_controllers(),
+                ServerKind::Beside(_) | ServerKind::UsualPort => false,
+            };
+        Some(Suspect { kind, is_certain, is_tls, was_up: known.is_up })
+    }
+
+    /// The same, if it is likely meant to be a controller. Other programs may use the usual ports, too.
+    pub fn controller(case: &EventCase) -> Option<Suspect> {
+        Suspect::of(case).filter(|suspect| match suspect.kind {
+            ServerKind::Controller | ServerKind::Port | ServerKind::Login => true,
+            ServerKind::Beside(port) => is_near(case.server.port, port),
+            ServerKind::Kafka | ServerKind::UsualPort => false,
+        })
+    }
+
+    /// The same, or if it is known to be Kafka's.
+    pub fn kafka(case: &EventCase) -> Option<Suspect> {
+        Suspect::controller(case).or_else(|| Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::Kafka))
+    }
+
+    /// Whether it may be down, because another controller is the leader.
+    pub fn is_spared(&self, case: &EventCase, streak: &Streak) -> bool {
+        self.was_up && case.state.servers.another_answers(case.server, streak.first.time, case.at.time)
+    }
+}

@@ -1,0 +1,185 @@
+//! Rules for new connections that end before the server has answered anything but the greeting.
+
+use super::suspect::Suspect;
+use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::Severity::{Error, Warn};
+use crate::bytes::time::Span;
+use crate::findings::check::{EventCase, EventCheck};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::Rule;
+use crate::findings::sentence::say;
+use crate::findings::subject::Purpose;
+use crate::net::ports::is_of_examples;
+use crate::net::tcp::TcpEvent;
+use crate::rules::stages::{first_sign, goes_on};
+use crate::state::connection::{Connection, NextInLogin};
+use crate::state::server::ServerKind;
+
+/// Finds logins that do not come to their end.
+pub static LOGIN: EventCheck = EventCheck {
+    rules: &[&SASL_UNANSWERED, &SASL_SILENT, &SASL_CUT, &SASL_CUTS, &SASL_UNFINISHED, &SASL_NEVER_FINISHED],
+    look: login,
+};
+/// Finds servers that do not understand TLS.
+pub static NO_TLS: EventCheck = EventCheck { rules: &[&TLS_UNANSWERED, &TLS_CLIENT], look: no_tls };
+/// Finds servers that close connections.
+pub static CLOSES: EventCheck = EventCheck { rules: &[&CLOSED_UNANSWERED, &CLOSES_UNANSWERED], look: closes };
+/// Finds controllers that accept connections and are silent.
+pub static SILENT: EventCheck = EventCheck { rules: &[&GAVE_UP, &SILENT_CONTROLLER], look: silent };
+
+static SASL_UNANSWERED: Rule =
+    first_sign("sasl_unanswered", "SASL login was not answered").symptom().fails("no answer");
+static SASL_SILENT: Rule =
+    Rule::new("sasl_silent", Warn, Sequence, "Server does not answer SASL logins").symptom().fails("no answer");
+static SASL_CUT: Rule =
+    first_sign("sasl_cut", "Server closed the connection during a SASL login").symptom().fails("closed");
+static SASL_CUTS: Rule =
+    Rule::new("sasl_cuts", Warn, Sequence, "Server closes connections during SASL logins").symptom().fails("closed");
+static SASL_UNFINISHED: Rule = first_sign("sasl_unfinished", "SASL login was not finished").symptom().fails("closed");
+static SASL_NEVER_FINISHED: Rule =
+    Rule::new("sasl_never_finished", Warn, Sequence, "Clients do not finish their SASL logins")
+        .symptom()
+        .fails("closed");
+static TLS_UNANSWERED: Rule =
+    first_sign("tls_unanswered", "Server closed a TLS connection without an answer").symptom().fails("closed");
+static TLS_CLIENT: Rule =
+    Rule::new("tls_client", Error, Sequence, "TLS client of a plaintext listener").fails("closed");
+static CLOSED_UNANSWERED: Rule =
+    first_sign("closed_unanswered", "Server closed a new connection without an answer").symptom().fails("closed");
+static CLOSES_UNANSWERED: Rule =
+    Rule::new("closes_unanswered", Warn, Sequence, "Server closes new connections without an answer")
+        .symptom()
+        .fails("closed");
+static GAVE_UP: Rule =
+    first_sign("gave_up", "Client closed a connection that was never answered").symptom().fails("no answer");
+static SILENT_CONTROLLER: Rule =
+    Rule::new("silent_controller", Warn, Sequence, "Controller accepts connections but does not answer")
+        .symptom()
+        .fails("no answer");
+
+/// The number of connections that are no accident.
+const SEVERAL: u32 = 3;
+
+/// Counts a connection that ends like this. Returns how many have, and whether that has gone on for so long.
+fn count(case: &EventCase, report: &mut Reporter, key: impl std::hash::Hash, long: Span) -> (u32, bool) {
+    let streak = report.count(key, &[Purpose::Served(case.server), Purpose::Leader], goes_on(case));
+    (streak.count, streak.count >= SEVERAL && streak.lasts() >= long)
+}
+
+fn login(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    case.after(TcpEvent::Closed)?;
+    let (server, waits, by_client) =
+        (case.server, case.login()? == NextInLogin::Server, case.closed_by_client().is_some());
+    Suspect::controller(case)?;
+    let (count, lasts) = count(case, report, (waits, waits && by_client), Span::secs(1));
+    let (rule, cause, remedy) = match (waits, by_client, lasts) {
+        (true, true, false) => (
+            &SASL_UNANSWERED,
+            say!("{server} did not answer the SASL login before the client closed the connection", server),
+            "",
+        ),
+        (true, true, true) => (
+            &SASL_SILENT,
+            say!("{server} does not answer SASL logins", server),
+            "Check its load, and what it asks for credentials (LDAP, OAuth, Kerberos)",
+        ),
+        (true, false, false) => (
+            &SASL_CUT,
+            say!("{server} closed the connection instead of answering the SASL login", server),
+            "See its log for the reason",
+        ),
+        (true, false, true) => (
+            &SASL_CUTS,
+            say!("{server} closes connections instead of answering SASL logins", server),
+            "See its log for the reason",
+        ),
+        // A program that ends closes its connections, too, whatever they are doing.
+        (false, ..) if count < 2 => return None,
+        (false, _, false) => (
+            &SASL_UNFINISHED,
+            say!("The client did not finish its SASL login at {server}", server),
+            "See its log: it may lack valid credentials, such as a Kerberos ticket",
+        ),
+        (false, _, true) => (
+            &SASL_NEVER_FINISHED,
+            say!("Clients do not finish their SASL logins at {server}", server),
+            "See their logs: they may lack valid credentials, such as a Kerberos ticket",
+        ),
+    };
+    report.raise(rule, cause, remedy);
+    Some(())
+}
+
+fn no_tls(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    case.closed_by_server().filter(|_| case.is_unanswered())?;
+    let (server, known) = (case.server, case.known_server());
+    let by_port =
+        || Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::UsualPort && is_of_examples(server.port));
+    let suspect = Suspect::kafka(case).or_else(by_port).filter(|suspect| suspect.is_tls)?;
+    let streak = report.count((), &[Purpose::Encrypts(server), Purpose::Served(server)], goes_on(case));
+    let is_usual = suspect.kind == ServerKind::UsualPort;
+    if known.is_plain {
+        let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
+        report.raise(&TLS_CLIENT, cause, "Check security.protocol and listener.security.protocol.map");
+    } else if streak.count >= SEVERAL && (suspect.is_certain || (is_usual && known.accepted <= streak.count)) {
+        let cause = say!("{server} likely speaks plaintext, but the client speaks TLS", server).likely();
+        report.raise(&TLS_CLIENT, cause, "Use its port for TLS, or set security.protocol=PLAINTEXT");
+    } else if suspect.is_certain || !is_usual {
+        // On a controller port it is suspicious, whoever uses it.
+        report.raise(
+            &TLS_UNANSWERED,
+            say!("{server} closed a TLS connection without an answer", server),
+            "Is the listener plaintext?",
+        );
+    }
+    Some(())
+}
+
+fn closes(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    case.closed_by_server()?;
+    let is_greeted = case.connection.is_some_and(Connection::is_greeted);
+    let suspect = Suspect::kafka(case).filter(|suspect| is_greeted || (case.is_unanswered() && !suspect.is_tls))?;
+    let (server, at_once) = (case.server, !is_greeted && case.asks_versions());
+    let (_, lasts) = count(case, report, at_once, Span::secs(1));
+    let (rule, cause, remedy) = match (at_once, lasts) {
+        (false, false) => (
+            &CLOSED_UNANSWERED,
+            say!("{server} closed the connection instead of answering", server),
+            "Is it stopping? If this repeats: does the listener require SASL, or is the request malformed?",
+        ),
+        (true, false) => (
+            &CLOSED_UNANSWERED,
+            say!("{server} closed the connection instead of answering ApiVersions", server),
+            "Is Kafka stopping there, or is it a load balancer without Kafka behind it?",
+        ),
+        (false, true) => (
+            &CLOSES_UNANSWERED,
+            say!("{server} closes connections instead of answering", server),
+            "Does the listener require SASL or TLS? Check security.protocol, and the log of the server",
+        ),
+        (true, true) => (
+            &CLOSES_UNANSWERED,
+            say!("{server} closes connections at once: is it a load balancer without Kafka behind it?", server),
+            "Check its targets. If it is Kafka itself, check max.connections.per.ip and its log",
+        ),
+    };
+    suspect.is_certain.then(|| report.raise(rule, cause, remedy))
+}
+
+fn silent(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    case.closed_by_client().filter(|_| case.is_unanswered())?;
+    let (server, suspect) = (case.server, Suspect::controller(case)?);
+    let (rule, cause, remedy) = match count(case, report, (), Span::secs(5)) {
+        (_, true) => (
+            &SILENT_CONTROLLER,
+            say!("{server} accepts connections but does not answer", server),
+            "The controller likely hangs: check its process and its load",
+        ),
+        (_, false) => (
+            &GAVE_UP,
+            say!("{server} accepted the connection but did not answer before the client closed it", server),
+            "",
+        ),
+    };
+    suspect.is_certain.then(|| report.raise(rule, cause, remedy))
+}

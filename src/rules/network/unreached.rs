@@ -1,0 +1,212 @@
+//! Rules for servers that do not accept connections: they refuse them, or do not answer the attempt.
+
+use super::suspect::Suspect;
+use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::Severity::Warn;
+use crate::bytes::time::{Span, Timestamp};
+use crate::findings::check::{EventCase, EventCheck};
+use crate::findings::reporter::Reporter;
+use crate::findings::rule::Rule;
+use crate::findings::sentence::say;
+use crate::findings::subject::Purpose;
+use crate::findings::trouble::Streak;
+use crate::net::ports::is_brokers;
+use crate::net::tcp::TcpEvent;
+use crate::rules::stages::{first_sign, goes_on};
+use crate::state::advertised::Advertiser;
+use crate::state::server::ServerKind;
+
+/// Finds clients that do not reach their first broker.
+pub static BOOTSTRAP: EventCheck = EventCheck { rules: &[&NO_BROKER_FOUND], look: bootstrap };
+/// Finds brokers that clients do not reach at the address that they advertise.
+pub static ADVERTISED: EventCheck = EventCheck { rules: &[&ADVERTISED_ADDRESS, &BROKER_UNREACHABLE], look: advertised };
+/// Finds controllers that refuse connections.
+pub static REFUSED: EventCheck =
+    EventCheck { rules: &[&CONNECTION_REFUSED, &NO_CONTROLLER_FOUND, &NOBODY_LISTENS], look: refused };
+/// Finds controllers that do not answer connection attempts.
+pub static UNANSWERED: EventCheck = EventCheck { rules: &[&SYN_UNANSWERED, &NOBODY_ANSWERS], look: unanswered };
+
+static NO_BROKER_FOUND: Rule =
+    first_sign("no_broker_found", "Client likely does not find its first broker").symptom().fails("not reached");
+static ADVERTISED_ADDRESS: Rule =
+    Rule::new("advertised_address", Warn, Sequence, "Clients cannot reach the address that a broker advertises")
+        .fails("not reached");
+static BROKER_UNREACHABLE: Rule =
+    Rule::new("broker_unreachable", Warn, Sequence, "Clients cannot reach a broker").symptom().fails("not reached");
+static CONNECTION_REFUSED: Rule =
+    first_sign("connection_refused", "Connection to a controller was refused").symptom().fails("refused");
+static NO_CONTROLLER_FOUND: Rule =
+    first_sign("no_controller_found", "Kafka node likely does not find its controller").symptom().fails("refused");
+static NOBODY_LISTENS: Rule =
+    Rule::new("nobody_listens", Warn, Sequence, "Controller refuses all connections").symptom().fails("refused");
+static SYN_UNANSWERED: Rule =
+    first_sign("syn_unanswered", "Controller did not answer a connection attempt").symptom().fails("no answer");
+static NOBODY_ANSWERS: Rule =
+    Rule::new("nobody_answers", Warn, Sequence, "Controller does not answer connection attempts")
+        .symptom()
+        .fails("no answer");
+
+/// A restart takes up to ten seconds on a busy machine. After this time a server is considered down.
+const DOWN: Span = Span::secs(11);
+/// After this time the address of a controller is considered wrong, and a host that does not respond is reported.
+const WRONG: Span = Span::secs(8);
+/// Brokers may be started before their controllers, so a cluster that is just starting gets more time.
+const STARTS: Span = Span::secs(30);
+/// The minimum number of attempts in that time. Kafka retries within a second; TCP doubles its intervals.
+const REFUSALS: u32 = 8;
+const SYNS: u32 = 4;
+/// The minimum number of attempts of a client.
+const ATTEMPTS: u32 = 3;
+
+/// Whether a client of brokers is refused (`true`) or gets no answer, if this is the event.
+fn client_fails(case: &EventCase) -> Option<bool> {
+    let is_refused = case.after(TcpEvent::Refused).is_some();
+    ((is_refused || case.after(TcpEvent::AskedAgain).is_some()) && !case.known_server().is_controller)
+        .then_some(is_refused)
+}
+
+/// Nobody accepts connections at a usual port of brokers, and no broker is known.
+fn bootstrap(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    const FIRST_EPHEMERAL_PORT: u16 = 32768;
+    let (server, state) = (case.server, case.state);
+    let is_usual = is_brokers(server.port) && server.port < FIRST_EPHEMERAL_PORT;
+    client_fails(case).filter(|_| is_usual && state.advertised.is_empty() && !state.clients.is_any_at_work)?;
+    let streak = report.count((), &[Purpose::Connects(server), Purpose::Kafka], goes_on(case));
+    let cause = say!("{server} does not accept connections: is the broker down, or bootstrap.servers wrong?", server);
+    (streak.count >= ATTEMPTS)
+        .then(|| report.raise(&NO_BROKER_FOUND, cause, "Else check its listeners, and firewalls in between"))
+}
+
+fn advertised(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    let is_refused = client_fails(case)?;
+    // A capture may begin after the clients have learned the addresses.
+    let may_be_controller = case.tcp?.is_controllers_port && case.state.servers.has_controllers();
+    let was_used = case.known_server().is_kafka && case.state.clients.is_any_at_work && !may_be_controller;
+    let unnamed = was_used.then_some(Advertiser { address: case.server, broker: None, is_certain: true });
+    let Advertiser { address: server, broker: id, is_certain } =
+        case.state.advertised.find(case.server, &case.state.names).or(unnamed)?;
+    let connects = Purpose::Connects(case.server);
+    let streak = report.count(is_refused, &[connects, id.map_or(connects, Purpose::Broker)], goes_on(case));
+    // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
+    let is_right = case.known_server().is_up || case.state.clients.is_any_at_work;
+    if streak.count < ATTEMPTS || streak.lasts() < if is_right { DOWN } else { Span::secs(1) } {
+        return None;
+    }
+    let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
+    let (fails, or) = if is_refused { ("refuses", "") } else { ("does not answer", ", or is a firewall in between") };
+    if is_right {
+        let cause = say!("{server} {fails} clients: is {broker} down{or}?", server, fails, broker, or);
+        report.raise(&BROKER_UNREACHABLE, cause, "If it is running, check its advertised.listeners");
+    } else {
+        let cause = match is_certain {
+            true => say!("{server} {fails} clients, but {broker} advertises this address", server, fails, broker),
+            false if id.is_some() => {
+                say!("{server} {fails} clients, but {broker} advertises this address", server, fails, broker).likely()
+            }
+            false => {
+                say!("{server} {fails} clients, but a broker likely advertises this address", server, fails).likely()
+            }
+        };
+        report.raise(
+            &ADVERTISED_ADDRESS,
+            cause,
+            "Check advertised.listeners of all brokers: clients must be able to reach each of them",
+        );
+    }
+    Some(())
+}
+
+fn refused(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    /// Kafka's nodes retry every half second.
+    const PAUSE: Span = Span::secs(5);
+    case.after(TcpEvent::Refused)?;
+    // That a broker is restarted is no problem of its clients' configuration.
+    let (server, suspect) = (case.server, Suspect::of(case).filter(|suspect| suspect.kind != ServerKind::Kafka)?);
+    let streak = report
+        .count((), &[Purpose::Connects(server), Purpose::Leader], |streak| case.at.time - streak.last.time <= PAUSE);
+    let is_node = !suspect.was_up && is_at_pace(&streak);
+    let is_known = (suspect.is_certain || is_node) && suspect.kind != ServerKind::UsualPort;
+    if is_known && streak.count >= REFUSALS && !suspect.is_spared(case, &streak) && is_too_long(case, suspect, &streak)
+    {
+        let (cause, remedy) = match suspect.kind {
+            ServerKind::Beside(port) => (
+                say!(
+                    "{server} refuses all connections, a controller here has port {port}: is this one down, or the port in \
+                      controller.quorum.bootstrap.servers wrong?",
+                    server,
+                    port
+                ),
+                "",
+            ),
+            _ if suspect.was_up => (
+                say!("{server} refuses all connections: is this controller down?", server),
+                "Check its process and its log. No other controller answers",
+            ),
+            _ => (
+                say!(
+                    "{server} refuses all connections: is the controller down, or controller.quorum.bootstrap.servers wrong?",
+                    server
+                ),
+                "",
+            ),
+        };
+        report.raise(&NOBODY_LISTENS, cause, remedy);
+    } else if suspect.is_certain {
+        let cause = say!("{server} refuses connections (RST): nothing listens there", server);
+        report.raise(&CONNECTION_REFUSED, cause, "Is this controller down, or still starting?");
+    } else if is_node {
+        let cause = say!("{server} refuses connections of a Kafka node that likely looks for its controller", server);
+        report.raise(&NO_CONTROLLER_FOUND, cause, "Is the controller down, or its address wrong?");
+    }
+    Some(())
+}
+
+/// Whether attempts come at the interval of Kafka's nodes. If only the port indicates a controller, this tells them from other programs.
+fn is_at_pace(streak: &Streak) -> bool {
+    streak.count >= 6
+        && streak.lasts() >= Span::secs(2)
+        && streak.lasts() <= Span::millis(700) * i64::from(streak.count)
+}
+
+/// Whether a server has refused connections for too long, since there are controllers or since there are none.
+fn is_too_long(case: &EventCase, suspect: Suspect, streak: &Streak) -> bool {
+    let servers = &case.state.servers;
+    let patience = match suspect.was_up {
+        true => DOWN,
+        // If all controllers are known and this is not one of them, the address is wrong.
+        false if servers.has_controllers() && !case.state.quorums.awaits_voter() => WRONG,
+        false => STARTS,
+    };
+    case.at.time - streak.first.time.max(servers.controllers_since.unwrap_or(Timestamp::MIN)) >= patience
+}
+
+fn unanswered(case: &EventCase, report: &mut Reporter) -> Option<()> {
+    case.after(TcpEvent::AskedAgain)?;
+    let (server, suspect) = (case.server, Suspect::controller(case)?);
+    let streak = report.count((), &[Purpose::Connects(server), Purpose::Leader], goes_on(case));
+    let lasts = streak.lasts() >= WRONG && streak.count >= SYNS && !suspect.is_spared(case, &streak);
+    let cause = say!("{server} does not answer connection attempts", server);
+    match suspect.kind {
+        ServerKind::Beside(port) if lasts && !suspect.was_up => {
+            let cause = say!(
+                "{server} does not answer, a controller here has port {port}: is the port in \
+                 controller.quorum.bootstrap.servers wrong?",
+                server,
+                port
+            );
+            report.raise(&NOBODY_ANSWERS, cause, "");
+        }
+        ServerKind::Beside(_) => {}
+        // Any program repeats its SYN several times.
+        _ if lasts && (suspect.is_certain || streak.count >= 2 * SYNS) => {
+            report.raise(
+                &NOBODY_ANSWERS,
+                cause,
+                "Is the host down, a firewall in between, or the address in controller.quorum.bootstrap.servers wrong?",
+            );
+        }
+        _ if suspect.is_certain => report.raise(&SYN_UNANSWERED, cause, ""),
+        _ => {}
+    }
+    Some(())
+}

@@ -1,0 +1,83 @@
+//! The rule for requests that still wait at the end.
+
+use foldhash::HashSet;
+
+use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::Severity::Warn;
+use crate::bytes::time::Span;
+use crate::findings::check::{Conclusion, EndCheck};
+use crate::findings::journal::Journal;
+use crate::findings::rule::{Rule, Tier};
+use crate::findings::sentence::{Value, say};
+use crate::findings::subject::Who;
+use crate::net::framing::Flow;
+use crate::rules::network::waiting::waits_for_others;
+use crate::schema;
+use crate::state::State;
+use crate::state::connection::Connection;
+
+/// Finds requests that were sent long ago, on a connection that is still open.
+pub static NEVER_ANSWERED: EndCheck = EndCheck {
+    rule: Rule::new("never_answered", Warn, Sequence, "Request waits for its answer until the end").symptom(),
+    look: unexplained,
+};
+
+/// A server answers within `request.timeout.ms` (30 s), if only with an error.
+const PATIENCE: Span = Span::secs(35);
+
+/// If another rule has found why a host gets no answers from a server, there is nothing to add.
+fn unexplained(state: &State, journal: &Journal) -> Vec<Conclusion> {
+    let explained = journal.troubles().into_iter().filter_map(|(_, trouble)| {
+        let (rule, Who::Client(client)) = (trouble.explanation()?.rule, trouble.subject.who) else { return None };
+        let is_open = rule.outcome.is_some() && matches!(rule.tier, Tier::Trouble) && !trouble.is_over(state);
+        is_open.then_some((client.host, trouble.subject.server))
+    });
+    let explained: HashSet<_> = explained.collect();
+    let others = state.connections().iter().filter(|Connection { ends: [a, b], .. }| {
+        !explained.contains(&(a.host, *b)) && !explained.contains(&(b.host, *a))
+    });
+    others.filter_map(|connection| never_answered(connection, state)).collect()
+}
+
+fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> {
+    // What the capture lacks may have been sent.
+    let is_whole =
+        connection.is_server_heard && !connection.has_gaps && connection.flows.iter().all(Flow::is_between_messages);
+    let call = connection.calls.next().filter(|call| is_whole && call.fact.is_whole && !connection.is_closed())?;
+    let waited = state.now - call.asked_at;
+    let is_repeated = connection.repeated_at.is_some_and(|at| at > call.asked_at);
+    // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
+    let is_poll = connection.wait_of(call.api.0) > Span::ZERO && !is_repeated;
+    if waited < PATIENCE || is_poll || waits_for_others(call) {
+        return None;
+    }
+    let side = connection.client?;
+    let (client, server) = (connection.client_key(side, call.request), connection.ends[side.other() as usize]);
+    let mut others = state.clients.get(client).into_iter().flat_map(|client| state.work_of(client));
+    // The client has given the connection up without a word, and does the same on a new one.
+    if others.any(|(other, work)| {
+        other.ends.contains(&server)
+            && other.has_worked()
+            && work.api.0 == call.api.0
+            && other.first_service > Some(call.request)
+    }) {
+        return None;
+    }
+    let (api, seconds) = (schema::api(call.api.0)?.name, Value::Measure(waited.seconds() as i64));
+    Some(Conclusion {
+        who: Who::Client(client),
+        pdus: [call.request; 2],
+        count: 1,
+        cause: say!(
+            "{server} has not answered a {api} request of client {client} for {seconds} s",
+            server,
+            api,
+            client,
+            seconds
+        ),
+        remedy: match is_repeated {
+            true => say!("TCP repeats it, because it is not acknowledged: is the host down, or a firewall in between?"),
+            false => say!("The server likely hangs: check its load, its disks and its log"),
+        },
+    })
+}

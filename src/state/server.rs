@@ -1,0 +1,143 @@
+//! What is known of the addresses at which Kafka listens, or is looked for.
+
+use super::member::MemberNumber;
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::{Machine, Name};
+use crate::bytes::pdu::PduId;
+use crate::bytes::time::{Span, Timestamp};
+use crate::net::ports::{is_brokers, is_customary, is_near};
+
+/// The maximum number of servers.
+const MAX_SERVERS: usize = 100_000;
+/// A controller without responses for this time is not the leader. Brokers send a heartbeat every two seconds.
+const LEADS: Span = Span::secs(20);
+
+/// A server.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Server {
+    /// It has accepted connections.
+    pub is_up: bool,
+    /// The number of connections that it has accepted since it is known.
+    pub accepted: u32,
+    /// The last frame in which it has accepted one.
+    pub accepted_frame: u32,
+    /// The last frame in which it has refused one, or not answered the attempt.
+    pub unreached_frame: u32,
+    /// Since when connections to it fail, without an answer like a controller's in between.
+    failing_since: Option<Timestamp>,
+    /// It has answered a request.
+    pub is_kafka: bool,
+    /// It has answered like a controller.
+    pub is_controller: bool,
+    /// It has answered without TLS.
+    pub is_plain: bool,
+    /// The last cluster id that it accepted, and the response.
+    pub cluster: Option<(Name, PduId)>,
+    /// The last node that has answered from it.
+    pub node: Option<MemberNumber>,
+    /// The lowest and the highest id of the voters that requests to it were meant for.
+    pub voters: Option<[i32; 2]>,
+}
+
+/// Why a server may be a controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServerKind {
+    /// It has answered like a controller.
+    Controller,
+    /// The user has configured its port as a controller port.
+    Port,
+    /// A controller uses another port on the same host: this one.
+    Beside(u16),
+    /// A client logs in there, as to Kafka's servers.
+    Login,
+    /// It has answered requests, or a client of Kafka greets it. It may be a broker.
+    Kafka,
+    /// Its port is [usual](is_customary) for controllers. There is no other evidence.
+    UsualPort,
+}
+
+/// All servers.
+#[derive(Debug, Default)]
+pub struct Servers {
+    /// By address.
+    pub all: BoundedMap<Machine, Server, MAX_SERVERS>,
+    /// For each host, the port that has answered like a controller.
+    controllers: BoundedMap<Name, u16, MAX_SERVERS>,
+    /// When the first controller responded.
+    pub controllers_since: Option<Timestamp>,
+    /// The last two servers that answered like controllers, the newest first, and when. Two are enough to know when any server
+    /// other than a given one has last answered.
+    answering: [Option<(Machine, Timestamp)>; 2],
+    /// Whether any server has answered in Kafka's protocol.
+    pub is_any_served: bool,
+    /// When a connection to a controller last failed while no other controller responded.
+    pub cut_off_at: Option<Timestamp>,
+}
+
+impl Servers {
+    /// What is known of a server.
+    pub fn get(&self, server: Machine) -> Server {
+        self.all.get(&server).copied().unwrap_or_default()
+    }
+
+    /// A server has answered a request for the first time on a connection.
+    pub fn answers(&mut self, server: Machine, is_plain: bool) {
+        let known = self.all.entry(server);
+        (known.is_kafka, known.is_plain, known.is_up) = (true, known.is_plain | is_plain, true);
+        self.is_any_served = true;
+    }
+
+    /// A server has sent a response that only controllers send.
+    pub fn controller_answers(&mut self, server: Machine, now: Timestamp) {
+        let known = self.all.entry(server);
+        known.failing_since = None;
+        if !std::mem::replace(&mut known.is_controller, true) {
+            self.controllers.get_or(server.host, || server.port);
+        }
+        self.controllers_since.get_or_insert(now);
+        if self.answering[0].is_some_and(|(newest, _)| newest != server) {
+            self.answering[1] = self.answering[0];
+        }
+        self.answering[0] = Some((server, now));
+    }
+
+    /// A server accepts a connection.
+    pub fn accepts(&mut self, server: Machine, frame: u32) {
+        let known = self.all.entry(server);
+        (known.is_up, known.accepted_frame, known.accepted) = (true, frame, known.accepted.saturating_add(1));
+    }
+
+    /// A connection to a server fails.
+    pub fn fails(&mut self, server: Machine, now: Timestamp) {
+        let Some(known) = self.all.get_mut(&server).filter(|known| known.is_controller) else { return };
+        let since = *known.failing_since.get_or_insert(now);
+        if !self.another_answers(server, since, now) {
+            self.cut_off_at = Some(now);
+        }
+    }
+
+    /// Whether another server has answered like a controller since a time, and lately.
+    pub fn another_answers(&self, server: Machine, since: Timestamp, now: Timestamp) -> bool {
+        self.answering.iter().flatten().any(|(other, time)| *other != server && *time > since && now - *time < LEADS)
+    }
+
+    /// Whether any server has answered like a controller.
+    pub const fn has_controllers(&self) -> bool {
+        self.controllers_since.is_some()
+    }
+
+    /// Why a server may be a controller, if it may. Port 9092 and the like are ignored, because brokers use them. The host is `None` if
+    /// nothing is known of it.
+    pub fn kind(&self, host: Option<Name>, port: u16, is_controllers_port: bool) -> Option<ServerKind> {
+        if host.is_some_and(|host| self.get(Machine { host, port }).is_controller) {
+            return Some(ServerKind::Controller);
+        }
+        if is_controllers_port && !is_brokers(port) {
+            return Some(ServerKind::Port);
+        }
+        match host.and_then(|host| self.controllers.get(&host)) {
+            Some(known) if is_customary(port) || is_near(port, *known) => Some(ServerKind::Beside(*known)),
+            _ => is_customary(port).then_some(ServerKind::UsualPort),
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Topics that clients cannot use.
+
+use crate::bytes::bounded::BoundedMap;
+use crate::bytes::name::Name;
+use crate::bytes::pdu::PduId;
+use crate::bytes::time::Timestamp;
+use crate::schema::values::code;
+
+/// The maximum number of topics.
+const MAX_TOPICS: usize = 100_000;
+
+/// The topic does not exist.
+pub const MISSING: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
+/// A partition has no leader.
+pub const LEADERLESS: i64 = code("LEADER_NOT_AVAILABLE");
+/// The errors in Metadata responses that last.
+pub const LASTING: &[i64] = &[MISSING, LEADERLESS];
+
+/// For each topic and error in [`LASTING`]: since when it has had it, and the first response that says so.
+pub type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;

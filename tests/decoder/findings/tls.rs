@@ -1,0 +1,114 @@
+//! Tests what the rules say of TLS handshakes that fail.
+
+use std::ops::Range;
+
+use kraft::analysis::{Analysis, TlsSegment};
+use kraft::bytes::expert::Severity;
+use kraft::bytes::pdu::Sighting;
+use kraft::bytes::time::Timestamp;
+use kraft::facts::client::ClientKey;
+use kraft::findings::check::{ConnectionEvent, EventCase, EventCheck};
+use kraft::findings::reporter::{Occasion, Reporter};
+use kraft::findings::subject::{Subject, Who};
+use kraft::findings::trouble::Site;
+use kraft::net::certificate::Certificate;
+use kraft::net::framing::Segment;
+use kraft::net::recognize::Side;
+use kraft::net::tls::{TlsCause, TlsEvent, TlsFailure, alert};
+use kraft::rules::OF_EVENTS;
+
+use super::SHOWN;
+use crate::support::told::{Told, of_connections};
+
+const DAY_S: i64 = 86_400;
+
+/// The findings if the handshakes of a client fail on three days.
+fn findings(failure: &TlsFailure) -> Vec<Told> {
+    let mut analysis = Analysis::new();
+    let Analysis { state, journal, .. } = &mut analysis;
+    let server = state.names.machine(([10, 0, 0, 1], 9093).into());
+    let client = ClientKey { host: state.names.host([10, 0, 0, 9].into()), id: None };
+    let subject = Subject { who: Who::Client(client), scope: None, target: None, server };
+    let event = &ConnectionEvent::Tls(TlsEvent::Fails(failure.clone()));
+    for day in 1..=3 {
+        let at = Sighting { frame: day, time: Timestamp::from_secs(i64::from(day) * DAY_S) };
+        let case = EventCase { event, at, tcp: None, side: Side::A, client, server, connection: None, state };
+        let occasion = Occasion { at, site: Site::Frame(day), subject, api: None, aim: None };
+        EventCheck::look_at(&OF_EVENTS, &case, &mut Reporter::new(journal, occasion));
+    }
+    of_connections(&analysis).into_iter().map(|(_, told)| told).collect()
+}
+
+/// The text of the warning.
+fn warning(failure: &TlsFailure) -> String {
+    let mut all = findings(failure);
+    assert_eq!(all.iter().map(|told| told.rule.severity).collect::<Vec<_>>(), [Severity::Note, Severity::Warn]);
+    all.iter().for_each(|told| assert!(told.text.len() <= SHOWN, "{told}"));
+    all.remove(1).text
+}
+
+fn refused(cause: TlsCause, valid: Range<i64>, names: &[&str]) -> TlsFailure {
+    let certificate = Certificate { valid, names: names.iter().map(|name| (*name).into()).collect() };
+    TlsFailure { cause, alert: Some(46), certificate: Some(certificate), host: Some("c1.example.test".into()) }
+}
+
+#[test]
+fn a_readable_certificate_tells_what_is_wrong_with_it() {
+    let of_server = |valid, names: &[&str]| warning(&refused(TlsCause::ServerCertificate, valid, names));
+    assert!(of_server(0..DAY_S / 2, &[]).starts_with("The certificate of 10.0.0.1:9093 expired on 1970-01-01. "));
+    let early = of_server(5 * DAY_S..9 * DAY_S, &[]);
+    assert!(early.starts_with("The certificate of 10.0.0.1:9093 is only valid from 1970-01-06 on. "), "{early}");
+    let other = of_server(0..9 * DAY_S, &["a", "b", "c"]);
+    assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not for c1.example.test, only for a, b ..."));
+    let fits = of_server(0..9 * DAY_S, &["*.example.test"]);
+    assert!(fits.starts_with("10.0.0.9 refuses the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
+    let of_client = warning(&refused(TlsCause::ClientCertificate, 0..DAY_S / 2, &[]));
+    assert!(of_client.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "), "{of_client}");
+}
+
+#[test]
+fn each_cause_has_its_own_text() {
+    let text = |cause, alert| warning(&TlsFailure { cause, alert, certificate: None, host: None });
+    let texts = [
+        text(TlsCause::ServerCertificate, None),
+        text(TlsCause::ServerCertificate, Some(alert::UNKNOWN_CA)),
+        text(TlsCause::ClientCertificate, None),
+        text(TlsCause::NoClientCertificate, None),
+        text(TlsCause::NothingInCommon, Some(alert::HANDSHAKE_FAILURE)),
+        text(TlsCause::NothingInCommon, Some(alert::PROTOCOL_VERSION)),
+    ];
+    let causes = texts.map(|text| text.split_once(". ").expect("it says what to do").0.to_owned());
+    assert_eq!(
+        causes,
+        [
+            "10.0.0.9 refuses the certificate of 10.0.0.1:9093",
+            "10.0.0.9 refuses the certificate of 10.0.0.1:9093: unknown authority (CA)",
+            "10.0.0.1:9093 refuses the certificate of 10.0.0.9",
+            "10.0.0.9 sends no certificate, but 10.0.0.1:9093 requires one",
+            "10.0.0.9 and 10.0.0.1:9093 have no common TLS cipher",
+            "10.0.0.9 and 10.0.0.1:9093 have no common TLS version",
+        ]
+    );
+}
+
+#[test]
+fn only_a_working_handshake_of_the_same_host_ends_a_row_of_failures() {
+    const HELLO: &[u8] = &[22, 3, 3, 0, 4, 1, 0, 0, 0];
+    const FAILS: &[u8] = &[21, 3, 3, 0, 2, 2, alert::HANDSHAKE_FAILURE];
+    const WORKS: &[u8] = &[23, 3, 3, 0, 1, 0];
+    let warns = |answers: [(u8, &[u8]); 4]| {
+        let mut analysis = Analysis::new();
+        for (frame, (host, answer)) in (1..).zip(answers) {
+            let ends = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
+            let (connection, sighting) = (analysis.state.connect(Some(ends)), Sighting { frame, time: Timestamp(0) });
+            for (sender, captured) in [(Side::A, HELLO), (Side::B, answer)] {
+                let segment = Segment { captured, length: captured.len() as u32, sequence: None, max_size: 0 };
+                analysis.see_tls(&TlsSegment { segment, connection, sighting, sender });
+            }
+        }
+        of_connections(&analysis).iter().any(|(_, told)| told.rule.severity == Severity::Warn)
+    };
+    assert!(warns([(8, FAILS), (8, FAILS), (9, WORKS), (8, FAILS)]));
+    assert!(!warns([(8, FAILS), (8, FAILS), (8, WORKS), (8, FAILS)]));
+    assert!(!warns([(8, FAILS), (8, FAILS), (9, FAILS), (9, FAILS)]));
+}

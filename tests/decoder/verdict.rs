@@ -1,0 +1,83 @@
+//! Tests how troubles begin and end, and how the report tells them.
+
+use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
+use kraft::findings::sentence::Certainty;
+use kraft::report::{Reason, Report, Verdict};
+
+use super::tables::report;
+use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
+
+const MOVED: i16 = 6;
+const TOO_FEW_REPLICAS: i16 = 19;
+const DENIED: i16 = 29;
+
+/// A producer writes to partitions of a topic, and gets the same error for each.
+fn writes(talk: &mut Talk, line: Line, topic: &str, partitions: impl IntoIterator<Item = i32>, error: i16) {
+    let partition = |index| PartitionProduceResponse::default().with_index(index).with_error_code(error);
+    let topic = TopicProduceResponse::default()
+        .with_name(TopicName(topic.to_owned().into()))
+        .with_partition_responses(partitions.into_iter().map(partition).collect());
+    talk.ask(line, 9, &ProduceRequest::default().with_acks(-1));
+    talk.answer(line, &ProduceResponse::default().with_responses(vec![topic]));
+}
+
+/// The report after producers with one id have each written to a topic.
+fn after(writings: &[(u64, &str, i16)]) -> Report {
+    let mut talk = Talk::new();
+    for (host, topic, error) in writings {
+        let line = talk.connect(*host);
+        writes(&mut talk, line, topic, [0], *error);
+    }
+    report(&talk)
+}
+
+#[test]
+fn a_trouble_is_over_when_the_same_party_reaches_its_purpose() {
+    let refused = (HOST_1, "orders", DENIED);
+    let counts = |writings: &[_]| {
+        let report = after(writings);
+        (report.verdict, report.troubles.len(), report.earlier.len())
+    };
+    assert_eq!(counts(&[refused, (HOST_1, "orders", 0)]), (Verdict::Healthy, 0, 1));
+    assert_eq!(counts(&[refused, (HOST_2, "orders", 0)]), (Verdict::Trouble, 1, 0), "another host");
+    assert_eq!(counts(&[refused, (HOST_1, "images", 0)]), (Verdict::Trouble, 1, 0), "another topic");
+    assert_eq!(counts(&[refused, (HOST_1, "orders", MOVED)]), (Verdict::Trouble, 1, 0), "another error");
+    assert_eq!(counts(&[refused, (HOST_1, "orders", 0), refused]), (Verdict::Trouble, 1, 0), "it is back");
+}
+
+#[test]
+fn one_cause_that_hits_many_producers_is_one_entry() {
+    let report = after(&(1..=2000).map(|host| (host, "orders", TOO_FEW_REPLICAS)).collect::<Vec<_>>());
+    let [entry] = &report.troubles[..] else { panic!("{} entries", report.troubles.len()) };
+    assert_eq!((entry.count, entry.who.len()), (2000, 2000));
+    assert!(entry.text.text.ends_with(" and 1997 more"), "{}", entry.text.text);
+}
+
+#[test]
+fn a_name_does_not_change_how_sure_a_finding_is() {
+    assert_eq!(after(&[(HOST_1, "most likely", DENIED)]).troubles[0].certainty, Certainty::Proven);
+}
+
+#[test]
+fn harmless_events_do_not_use_the_room_of_troubles() {
+    let mut talk = Talk::new();
+    let line = talk.connect(HOST_1);
+    writes(&mut talk, line, "first", [0], DENIED);
+    (0..50).for_each(|topic| writes(&mut talk, line, &topic.to_string(), 0..1000, MOVED));
+    writes(&mut talk, line, "last", [0], DENIED);
+    let report = report(&talk);
+    let texts: Vec<&str> = report.troubles.iter().map(|entry| &*entry.text.text).collect();
+    assert_eq!(texts, ["Client broker lacks WRITE on topic first", "Client broker lacks WRITE on topic last"]);
+}
+
+#[test]
+fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
+    let mut talk = Talk::new();
+    let line = talk.connect(HOST_1);
+    (0..12_010).for_each(|topic| writes(&mut talk, line, &topic.to_string(), [0], DENIED));
+    let report = report(&talk);
+    assert!(report.troubles.iter().any(|entry| entry.text.text.ends_with("topic 12009")));
+    let limit = report.not_read.iter().find(|it| it.text.text.contains("more troubles")).expect("it is said");
+    assert_eq!((limit.reason, limit.count), (Reason::Limit, 10));
+}
