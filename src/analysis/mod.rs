@@ -1,4 +1,5 @@
-//! The only entry. A host passes PDUs and what TCP, TLS and DNS show; Wireshark and the offline tests get the same tape and the same troubles.
+//! The only entry. A host passes PDUs and what TCP, TLS and DNS show; Wireshark and the offline tests get the same tape and the
+//! same troubles.
 
 mod events;
 mod info;

@@ -18,8 +18,8 @@ pub fn answered(call: &Call<Pending>, response: PduId, pdu: &Pdu, state: &State,
     let connection = state.connection(pdu.connection);
     let (client, server) =
         (connection.client_key(pdu.sender.other(), call.request), connection.ends[pdu.sender as usize]);
-    // A connection that fails early does not say whose it is. A new one from the same host that works is then the next attempt of that party.
-    // An old one belongs to somebody else.
+    // A connection that fails early does not say whose it is. A new one from the same host that works is then the next attempt
+    // of that party. An old one belongs to somebody else.
     let is_new = connection.first_service == Some(response);
     for (client, is_same) in [(client, true), (ClientKey { id: None, ..client }, is_new)] {
         if !journal.awaits_server(Party::Client(client)) {

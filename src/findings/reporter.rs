@@ -143,8 +143,8 @@ impl<'a> Reporter<'a> {
         }
     }
 
-    /// The first half of [`find_once`](Reporter::find_once), for a sentence that takes work: counts a cause, and returns whether the rule has to
-    /// [`say`](Reporter::say) what it is.
+    /// The first half of [`find_once`](Reporter::find_once), for a sentence that takes work: counts a cause, and returns
+    /// whether the rule has to [`say`](Reporter::say) what it is.
     pub fn is_new(&mut self, key: impl Hash) -> bool {
         let (id, is_said) = self.count_key(self.key(key));
         if is_said {
@@ -173,8 +173,9 @@ impl<'a> Reporter<'a> {
         findings.filter_map(|finding| Some((finding, self.journal.explanation(finding)?)))
     }
 
-    /// Counts an event of a connection, together with earlier ones of the same rule, host, server and `key` for which `goes_on` holds. They are
-    /// over when the party reaches one of the purposes. Nothing is said of them until the rule [raises](Reporter::raise) them.
+    /// Counts an event of a connection, together with earlier ones of the same rule, host, server and `key` for which `goes_on`
+    /// holds. They are over when the party reaches one of the purposes. Nothing is said of them until the rule
+    /// [raises](Reporter::raise) them.
     pub fn count(&mut self, key: impl Hash, until: &[Purpose], goes_on: impl Fn(&Streak) -> bool) -> Streak {
         let key = self.key_of_path(self.rule, key);
         let (id, trouble) = self.journal.count(key, &self.subject, self.occasion.at, &goes_on);

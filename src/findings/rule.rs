@@ -86,7 +86,8 @@ impl PartialEq for Rule {
 }
 
 impl Rule {
-    /// A rule whose evidence is a cause. A refused request is over when it succeeds, and anything else lasts. Warnings and errors are troubles.
+    /// A rule whose evidence is a cause. A refused request is over when it succeeds, and anything else lasts. Warnings and
+    /// errors are troubles.
     pub const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> Rule {
         let tier = match severity {
             Severity::Chat => Tier::Detail,

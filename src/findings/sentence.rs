@@ -1,7 +1,8 @@
 //! The texts of findings and events: a template, and its values by name. Nothing is written until somebody reads it.
 //!
-//! People read these texts in a list that is cut off after some 80 characters. So a text begins with the cause and the machines that matter;
-//! then comes what to do. The same cause has the same values each time: frames and counts are shown beside the text.
+//! People read these texts in a list that is cut off after some 80 characters. So a text begins with the cause and the machines
+//! that matter; then comes what to do. The same cause has the same values each time: frames and counts are shown beside the
+//! text.
 
 use std::fmt::Write;
 use std::hash::{Hash, Hasher};

@@ -17,7 +17,8 @@ pub enum Who {
     Client(ClientKey),
 }
 
-/// Who stays the same while the capture goes on. A broker and the node with its id are one process, and their cluster may get its name late.
+/// Who stays the same while the capture goes on. A broker and the node with its id are one process, and their cluster may get
+/// its name late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Party {
     /// A broker or node.

@@ -23,9 +23,9 @@ pub enum Framing {
     Lost,
 }
 
-/// One direction of a connection: the state of framing, the first TCP sequence number and the next expected one, and the PDU that
-/// continues after the last segment. For that PDU, `open` has the sequence number of its first byte, and of the byte after its end if that is
-/// known.
+/// One direction of a connection: the state of framing, the first TCP sequence number and the next expected one, and the PDU
+/// that continues after the last segment. For that PDU, `open` has the sequence number of its first byte, and of the byte after
+/// its end if that is known.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Flow {
     framing: Framing,

@@ -144,8 +144,8 @@ const FINISHED: [usize; 2] = [4 + 32, 4 + 48];
 pub struct TlsReader(TlsState);
 
 impl TlsReader {
-    /// Reads the records of a segment that begins with one. `client` is the side that opened the connection, and `is_readable` tells whether
-    /// messages were decoded on it. Returns the client, and what becomes clear.
+    /// Reads the records of a segment that begins with one. `client` is the side that opened the connection, and `is_readable`
+    /// tells whether messages were decoded on it. Returns the client, and what becomes clear.
     pub fn read(
         &mut self,
         segment: &Segment,

@@ -1,13 +1,12 @@
 //! What happened, in order, with one sentence for each event. Repeated events are told once, with their count and the last frame.
 
-use super::entry::write_label;
 use std::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
 use foldhash::{HashMap, HashSet};
 
 use super::changes;
-use super::entry::introduce;
+use super::entry::{introduce, write_label};
 use super::rows::Rows;
 use super::selection::Selection;
 use crate::analysis::Analysis;

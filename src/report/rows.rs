@@ -1,6 +1,5 @@
 //! The parts of a table: a section has rows, and columns that know how to make their cells.
 
-use crate::bytes::name::Page;
 use std::fmt::Write;
 use std::hash::Hash;
 
@@ -8,7 +7,7 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use crate::analysis::Analysis;
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, Prose};
+use crate::bytes::name::{Name, Page, Prose};
 use crate::bytes::pdu::Sighting;
 use crate::bytes::time::{Span, Timestamp};
 

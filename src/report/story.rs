@@ -1,12 +1,11 @@
 //! The report as the table *Story*: first what is wrong at the end, then what happened.
 
-use crate::bytes::name::Page;
 use std::fmt::Write;
 
 use super::entry::{Entry, introduce};
 use super::rows::{Cell, ColumnType, Section};
 use super::{Capture, Report, Verdict};
-use crate::bytes::name::Prose;
+use crate::bytes::name::{Page, Prose};
 use crate::bytes::time::Timestamp;
 
 const COLUMNS: [(&str, ColumnType); 6] = [
@@ -56,14 +55,16 @@ fn with_remedy(mut text: Prose, remedy: &Prose) -> Prose {
     text
 }
 
+const NO_KAFKA: &str = "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md";
+
 /// `No trouble found: 3 controllers, 2 brokers, 18 s`.
 fn head(report: &Report) -> String {
     let Capture { controllers, brokers, clients, groups, start, end, .. } = report.capture;
     let mut text = String::from(match report.verdict {
-Verdict::NoKafka => return "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md".into(),
-Verdict::Incomplete => "No trouble in what could be read: ",
-Verdict::Healthy | Verdict::Trouble => "No trouble found: ",
-});
+        Verdict::NoKafka => return NO_KAFKA.into(),
+        Verdict::Incomplete => "No trouble in what could be read: ",
+        Verdict::Healthy | Verdict::Trouble => "No trouble found: ",
+    });
     // Nodes are clients of each other.
     let clients = if controllers == 0 && brokers == 0 { clients } else { 0 };
     for (number, one) in [(controllers, "controller"), (brokers, "broker"), (clients, "client"), (groups, "group")] {

@@ -1,5 +1,5 @@
-//! What rules for connections have in common. Short interruptions are part of every restart. So a cause is reported once as a note, and once
-//! more as a warning if it goes on.
+//! What rules for connections have in common. Short interruptions are part of every restart. So a cause is reported once as a
+//! note, and once more as a warning if it goes on.
 
 use crate::bytes::expert::Group::Sequence;
 use crate::bytes::expert::Severity::Note;

@@ -115,8 +115,8 @@ impl Membership {
         }
     }
 
-    /// It leaves. `connection` is the one on which it says so, if it has no reason and was a member for long. `is_late` is set if it has not
-    /// called `poll()` in time.
+    /// It leaves. `connection` is the one on which it says so, if it has no reason and was a member for long. `is_late` is set
+    /// if it has not called `poll()` in time.
     pub fn leaves(&mut self, connection: Option<ConnectionId>, is_late: bool, now: Timestamp) {
         self.left = connection;
         if is_late || !self.is_settled(now) {

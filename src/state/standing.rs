@@ -1,7 +1,7 @@
 //! What a broker or a node is at the end of the capture. This is decided here, for rules and tables.
 //!
-//! A broker's last answers from a controller say what it was then. Since then, the metadata log may have fenced it, its session may have ended,
-//! or there may be no controller left that could say anything.
+//! A broker's last answers from a controller say what it was then. Since then, the metadata log may have fenced it, its session
+//! may have ended, or there may be no controller left that could say anything.
 
 use super::State;
 use super::broker::{Broker, Standing};

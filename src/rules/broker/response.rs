@@ -311,12 +311,11 @@ fn other_cluster(case: &Case, report: &mut Reporter) {
         let cause = say!("Controller {server} does not belong to cluster {cluster}", server, cluster = meant);
         return report.find(place, None, cause, compare);
     };
-    let named = cluster;
     if cluster != meant {
-        let cause = say!("Controller {server} belongs to another cluster, likely {named}", server, named).likely();
+        let cause = say!("Controller {server} belongs to another cluster, likely {cluster}", server, cluster).likely();
         return report.find(place, Some(request), cause, compare);
     }
-    let cause = say!("Controller {server} does not belong to cluster {named}", server, named);
+    let cause = say!("Controller {server} does not belong to cluster {cluster}", server, cluster);
     let remedy = say!("Was its storage reformatted? Broker {broker} was accepted with that id", broker);
     report.find(place, Some(request), cause, remedy);
 }

@@ -68,8 +68,7 @@ pub fn unreachable_controller(case: &Case) -> Option<(i64, Machine, Place)> {
 }
 
 fn local_controller(case: &Case, report: &mut Reporter) {
-    let Some((node, machine, place)) = unreachable_controller(case) else { return };
-    let address = machine;
+    let Some((node, address, place)) = unreachable_controller(case) else { return };
     of_quorum(case, report).find_once(
         node,
         place,

@@ -159,7 +159,6 @@ fn wrong_cluster(case: &Case, report: &mut Reporter) {
         let cause = say!("The client and controller {server} belong to different clusters", server);
         return report.find_once(key, place, None, cause, compare);
     };
-    let sent = cluster;
     let differ = say!("Node {node} and controller {server} belong to different clusters", node, server);
     match case.state.servers.get(case.server).cluster {
         Some((known, seen)) if known != cluster => {
@@ -167,10 +166,11 @@ fn wrong_cluster(case: &Case, report: &mut Reporter) {
             report.find_once((key, "other"), place, Some(seen), differ, remedy);
         }
         Some((_, seen)) => {
-            let cause = say!("Controller {server} refuses cluster id {sent}, which it accepted before", server, sent);
+            let cause =
+                say!("Controller {server} refuses cluster id {cluster}, which it accepted before", server, cluster);
             report.find_once((key, "same"), place, Some(seen), cause, "Was its storage reformatted?");
         }
-        None => report.find_once(key, place, None, differ, say!("{compare}: the node has {sent}", compare, sent)),
+        None => report.find_once(key, place, None, differ, say!("{compare}: the node has {cluster}", compare, cluster)),
     }
 }
 
