@@ -305,10 +305,7 @@ impl EndCheck {
             let scope = who.cluster().and_then(|cluster| state.named(cluster));
             let subject = Subject { who, scope, target: None, server: Machine::UNKNOWN };
             let said = smallvec::smallvec![Explanation { rule: &self.rule, cause, remedy, at: streak.last }];
-            Some((
-                pdus[1],
-                Trouble { subject, others: Vec::new(), streak, said, ended: None, awaits: Default::default(), key: 0 },
-            ))
+            Some((pdus[1], Trouble { said, ..Trouble::new(subject, streak, 0) }))
         })
     }
 }

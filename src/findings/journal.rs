@@ -159,21 +159,7 @@ impl Journal {
             let (id, streak) = (TroubleId(self.next), Streak { first: at, last: at, count: 1 });
             self.next += 1;
             self.open.insert(key, (id, Room::Notes));
-            (
-                id,
-                self.keep(
-                    id,
-                    Box::new(Trouble {
-                        subject: *subject,
-                        others: Vec::new(),
-                        streak,
-                        said: SmallVec::new(),
-                        ended: None,
-                        awaits: SmallVec::new(),
-                        key,
-                    }),
-                ),
-            )
+            (id, self.keep(id, Box::new(Trouble::new(*subject, streak, key))))
         });
         (id, self.rooms[room as usize].get(&id).expect("it was just put there"))
     }

@@ -88,6 +88,19 @@ pub struct Trouble {
 }
 
 impl Trouble {
+    /// One of which nothing is said yet.
+    pub(super) fn new(subject: Subject, streak: Streak, key: u64) -> Trouble {
+        Trouble {
+            subject,
+            others: Vec::new(),
+            streak,
+            said: SmallVec::new(),
+            ended: None,
+            awaits: SmallVec::new(),
+            key,
+        }
+    }
+
     /// All who have it. One may come several times.
     pub fn who(&self) -> impl Iterator<Item = Who> {
         std::iter::once(self.subject.who).chain(self.others.iter().copied())
