@@ -167,6 +167,10 @@ impl Journal {
     /// Puts a trouble into its room.
     fn keep(&mut self, id: TroubleId, trouble: Box<Trouble>) -> Room {
         let (room, key) = (Room::of(&trouble), trouble.key);
+        // One of several purposes has ended it. While the others wait, each response is compared with them.
+        if trouble.ended.is_some() && trouble.awaits.len() > 1 {
+            self.stop_waiting(id, &trouble);
+        }
         if self.open.get(&key).is_some_and(|(current, _)| *current == id) {
             match trouble.ended {
                 Some(_) => self.open.remove(&key),
@@ -182,7 +186,7 @@ impl Journal {
         room
     }
 
-    /// A trouble that has made room waits for nothing.
+    /// A trouble that is over, or has made room, waits for nothing.
     fn stop_waiting(&mut self, id: TroubleId, trouble: &Trouble) {
         let party = trouble.subject.who.party();
         let Some(all) = self.awaited.get_mut(&party) else { return };

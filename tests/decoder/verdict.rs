@@ -3,8 +3,11 @@
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kraft::findings::sentence::Certainty;
+use kraft::net::recognize::Side;
+use kraft::net::tcp::seen;
 use kraft::report::{Reason, Report, Verdict};
 
+use super::findings::messages::{accepted, registration};
 use super::tables::report;
 use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
 
@@ -52,6 +55,22 @@ fn one_cause_that_hits_many_producers_is_one_entry() {
     let [entry] = &report.troubles[..] else { panic!("{} entries", report.troubles.len()) };
     assert_eq!((entry.count, entry.who.len()), (2000, 2000));
     assert!(entry.text.text.ends_with(" and 1997 more"), "{}", entry.text.text);
+}
+
+#[test]
+fn a_trouble_that_is_over_waits_for_no_other_purpose() {
+    // A connection that a controller refuses waits for this one, or for the leader at any address.
+    let mut talk = Talk::new();
+    let line = talk.connect(HOST_2);
+    talk.ask(line, 4, &registration(1));
+    talk.answer(line, &accepted(7));
+    let awaits = [seen::RST, seen::SYN_ACK].map(|answer| {
+        let line = talk.connect(HOST_1);
+        talk.see(line, seen::SYN, Side::A, 0);
+        talk.see(line, seen::SYN | answer, Side::B, 0);
+        talk.analysis.journal.awaits_any()
+    });
+    assert_eq!(awaits, [true, false]);
 }
 
 #[test]
