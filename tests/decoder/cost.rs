@@ -40,7 +40,8 @@ fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits()
     assert!(info.count_total <= PAIRS as u64 + GROWTH, "{} allocations of {PAIRS} pairs", info.count_total);
 }
 
-/// What is remembered of a capture: every PDU, its partner, and the findings about it. In this load, most PDUs have some.
+/// What is remembered of a capture: every PDU, its partner, and the findings about it. Here each broker has its own log
+/// directories. If all share them, troubles open and end all the time, and a PDU needs twice as much as this test allows.
 #[test]
 fn a_pdu_needs_no_more_than_a_hundred_bytes() {
     // So many records fill their list without reserve.
