@@ -1,7 +1,7 @@
 //! What Wireshark must know of a kind of finding or fault. Each becomes an expert item `kraft.expert.<name>`.
 
 /// How serious a finding is. These are Wireshark's four levels (`PI_CHAT` to `PI_ERROR`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     /// Part of the normal conversation.

@@ -1,10 +1,10 @@
 //! Names from the wire. Each is stored once, and knows what kind of thing it names.
 
 use std::cell::RefCell;
-use std::fmt::Write;
+use std::fmt::{self, Display, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU32;
-use std::ops::Range;
+use std::ops::{Deref, Range};
 use std::rc::Rc;
 
 use foldhash::HashMap;
@@ -257,12 +257,12 @@ impl Page for String {
     }
 }
 
-/// A text that knows where its names are, so that nobody has to search for them.
+/// A text that knows where its names are, so that nobody has to search for them. It reads like a `str`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Prose {
     /// The text.
     pub text: String,
-    /// The bytes of each name in it, from left to right.
+    /// The bytes of each name in it, from left to right. JSON does not keep them.
     pub names: Vec<(Range<usize>, NameKind)>,
 }
 
@@ -291,6 +291,32 @@ impl Page for Prose {
         let start = self.text.len();
         write(&mut self.text);
         self.names.push((start..self.text.len(), kind));
+    }
+}
+
+impl Deref for Prose {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        &self.text
+    }
+}
+
+impl Display for Prose {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.text)
+    }
+}
+
+impl PartialEq<&str> for Prose {
+    fn eq(&self, other: &&str) -> bool {
+        self.text == *other
+    }
+}
+
+impl<'de> serde::Deserialize<'de> for Prose {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Prose, D::Error> {
+        String::deserialize(deserializer).map(Prose::from)
     }
 }
 

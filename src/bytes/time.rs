@@ -2,6 +2,8 @@
 
 use std::ops::{Add, Mul, Sub};
 
+use time::format_description::well_known::Rfc3339;
+
 const NANOS_PER_MILLI: i64 = 1_000_000;
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
@@ -98,8 +100,16 @@ impl Mul<i64> for Span {
 impl serde::Serialize for Timestamp {
     /// As in RFC 3339: `2026-12-25T12:04:10.5Z`.
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let text = self.date_time().format(&time::format_description::well_known::Rfc3339);
+        let text = self.date_time().format(&Rfc3339);
         serializer.serialize_str(&text.map_err(serde::ser::Error::custom)?)
+    }
+}
+
+impl<'de> serde::Deserialize<'de> for Timestamp {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
+        let moment = time::OffsetDateTime::parse(&String::deserialize(deserializer)?, &Rfc3339);
+        let nanos = moment.map_err(serde::de::Error::custom)?.unix_timestamp_nanos();
+        nanos.try_into().map(Timestamp).map_err(serde::de::Error::custom)
     }
 }
 
@@ -118,5 +128,13 @@ mod tests {
     fn json_has_a_moment_as_in_rfc_3339() {
         let json = serde_json::to_string(&Timestamp::from_millis(1_798_200_250_500)).expect("it has a date");
         assert_eq!(json, r#""2026-12-25T12:04:10.5Z""#);
+    }
+
+    #[test]
+    fn each_moment_is_read_back_from_json() {
+        for moment in [Timestamp::MIN, Timestamp(-1), Timestamp(1_798_200_250_000_000_001), Timestamp(i64::MAX)] {
+            assert_eq!(serde_json::from_value(serde_json::json!(moment)).ok(), Some(moment));
+        }
+        assert!(serde_json::from_str::<Timestamp>(r#""2263-01-01T00:00:00Z""#).is_err());
     }
 }

@@ -109,8 +109,7 @@ extern "C" fn kraft_print_json() -> std::ffi::c_int {
     let printed = catch_unwind(AssertUnwindSafe(|| {
         let report = listeners.get_mut(WHOLE).unwrap_or(&mut Listener::new(WHOLE)).report(analysis);
         let mut out = std::io::BufWriter::new(std::io::stdout().lock());
-        serde_json::to_writer_pretty(&mut out, &report)?;
-        writeln!(out).and_then(|()| out.flush())
+        report.write_json(&mut out).and_then(|()| out.flush())
     }));
     // Who has closed the pipe wants no more.
     printed.is_ok_and(|written| written.err().is_none_or(|error| error.kind() == std::io::ErrorKind::BrokenPipe)).into()

@@ -19,10 +19,10 @@ const MOST_NAMED: usize = 3;
 const MOST_FRAMES: usize = 20;
 
 /// A trouble or a note.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Entry {
     /// The name of the rule.
-    pub rule: &'static str,
+    pub rule: String,
     /// How serious it is.
     pub severity: Severity,
     /// How sure it is of the cause.
@@ -34,7 +34,7 @@ pub struct Entry {
     /// All who have it.
     pub who: Vec<Prose>,
     /// The values in the text and in the remedy.
-    pub values: BTreeMap<&'static str, Cell>,
+    pub values: BTreeMap<String, Cell>,
     /// How often it has happened.
     pub count: u64,
     /// The frame of the first time.
@@ -47,9 +47,9 @@ pub struct Entry {
     pub last_time: Timestamp,
     /// A display filter for its packets.
     pub filter: String,
-    /// Whether the text begins with a label for the broker or node that has it.
+    /// Whether the text begins with a label for the broker or node that has it. Only Wireshark's table asks.
     #[serde(skip)]
-    pub is_labelled: bool,
+    pub(super) is_labelled: bool,
 }
 
 /// A trouble with the most serious thing that was said of it.
@@ -89,7 +89,7 @@ impl Entry {
         let frames = frames.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
         let values = said.remedy.values().into_iter().chain(said.cause.values());
         Some(Entry {
-            rule: said.rule.name,
+            rule: said.rule.name.to_owned(),
             severity: said.rule.severity,
             certainty: said.certainty(),
             text,
@@ -97,7 +97,7 @@ impl Entry {
             who: who.iter().map(|who| prose(|out| write_who(*who, names, out))).collect(),
             values: values
                 .filter(|(name, _)| !name.is_empty())
-                .map(|(name, value)| (name, cell(value, names)))
+                .map(|(name, value)| (name.to_owned(), cell(value, names)))
                 .collect(),
             count: of_rule().map(|it| u64::from(it.trouble.streak.count)).sum(),
             first_frame: first.frame,
@@ -173,6 +173,14 @@ fn write_parties(all: &[Who], names: &Dictionary, out: &mut Prose) {
     if all.len() > MOST_NAMED {
         let _ = write!(out.text, " and {} more", all.len() - MOST_NAMED);
     }
+}
+
+/// A text without the label that [`write_label`] has given it, and without the word of [`introduce`].
+pub fn bare(text: &str) -> &str {
+    let introduced = |word| text.strip_prefix(word)?.strip_prefix([':', ','])?.strip_prefix(' ');
+    let text = ["Warning", "Error"].into_iter().find_map(introduced).unwrap_or(text);
+    let is_label = |label: &str| matches!(label.split_once(' '), Some(("Broker" | "broker" | "Node" | "node", id)) if id.parse::<i32>().is_ok());
+    text.split_once(": ").filter(|(label, _)| is_label(label)).map_or(text, |(_, rest)| rest)
 }
 
 /// Puts `Warning: ` or `Error: ` before a text. A label goes on in lower case: `Warning, broker 3: `.

@@ -22,7 +22,7 @@ use crate::state::State;
 use crate::state::changes::{BrokerChange, Change, ChangeNumber};
 
 /// Something that happened.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Event {
     /// The first time.
     pub time: Timestamp,

@@ -1,4 +1,4 @@
-//! The report: one value that tells what is wrong in a capture. JSON and Wireshark's tables only print it.
+//! The report: one value that tells what is wrong in a capture. Text, JSON and Wireshark's tables only print it.
 
 mod changes;
 pub mod dump;
@@ -10,13 +10,15 @@ pub mod selection;
 pub mod statistics;
 pub mod story;
 pub mod tables;
+pub mod text;
 mod verdict;
 
 use std::collections::BTreeMap;
+use std::io;
 
 use self::entry::{Entry, prose};
 use self::events::Event;
-use self::rows::Section;
+use self::rows::{Section, TableRow};
 use self::selection::Selection;
 use self::tables::table::Table;
 
@@ -27,13 +29,16 @@ use crate::findings::sentence::{Sentence, say};
 use crate::state::State;
 use crate::state::coverage::Coverage;
 
-/// What a capture shows. The names of its fields are a contract: scripts read them in JSON.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+/// The version of the layout.
+const FORMAT: u32 = 1;
+
+/// What a capture shows. The names of its fields are a contract: scripts read them in JSON. `{report}` prints it as text.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Report {
     /// The version of this layout.
     pub format: u32,
     /// The version of the plugin.
-    pub version: &'static str,
+    pub version: String,
     /// The answer in one word.
     pub verdict: Verdict,
     /// What was looked at.
@@ -48,12 +53,12 @@ pub struct Report {
     pub not_read: Vec<NotRead>,
     /// What happened, in order.
     pub events: Vec<Event>,
-    /// The sections of the tables, by name.
-    pub tables: BTreeMap<&'static str, Section>,
+    /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
+    pub tables: BTreeMap<String, Vec<TableRow>>,
 }
 
 /// The answer in one word.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// There are troubles.
@@ -67,7 +72,7 @@ pub enum Verdict {
 }
 
 /// What was looked at.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Capture {
     /// The time of the first frame in the file, if there is one.
     pub start: Option<Timestamp>,
@@ -92,20 +97,20 @@ pub struct Capture {
 }
 
 /// Something that was not read.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct NotRead {
     /// Why not.
     pub reason: Reason,
     /// What it is.
     pub text: Prose,
     /// How to read it.
-    pub remedy: &'static str,
+    pub remedy: String,
     /// How many there are of it.
     pub count: u64,
 }
 
 /// Why something was not read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
     /// Connections use TLS, and their secrets are missing.
@@ -130,8 +135,29 @@ impl Report {
             (true, true, 0) => Verdict::NoKafka,
             (true, true, _) => Verdict::Healthy,
         };
-        let (version, capture) = (env!("CARGO_PKG_VERSION"), Capture::of(&analysis.state, selection));
-        Report { format: 1, version, verdict, capture, troubles, earlier, notes, not_read, events, tables }
+        let (version, capture) = (env!("CARGO_PKG_VERSION").to_owned(), Capture::of(&analysis.state, selection));
+        let tables = tables.into_iter().map(|(name, section)| (name.to_owned(), section.into_rows())).collect();
+        Report { format: FORMAT, version, verdict, capture, troubles, earlier, notes, not_read, events, tables }
+    }
+
+    /// Writes it as one JSON object, and a line break.
+    pub fn write_json(&self, out: &mut impl io::Write) -> io::Result<()> {
+        serde_json::to_writer_pretty(&mut *out, self)?;
+        writeln!(out)
+    }
+
+    /// Reads what [`write_json`](Report::write_json) or `tshark -z kraft,json` has written.
+    pub fn from_json(json: &[u8]) -> io::Result<Report> {
+        #[derive(serde::Deserialize)]
+        struct Layout {
+            format: u32,
+        }
+        let Layout { format } = serde_json::from_slice(json)?;
+        if format != FORMAT {
+            let problem = format!("The report has format {format}, but this version reads format {FORMAT}");
+            return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
+        }
+        Ok(serde_json::from_slice(json)?)
     }
 }
 
@@ -154,10 +180,10 @@ impl Capture {
 }
 
 fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static str, u64); 2]) -> Vec<NotRead> {
-    let entry = |reason, text: Sentence, remedy, count| NotRead {
+    let entry = |reason, text: Sentence, remedy: &str, count| NotRead {
         reason,
         text: prose(|out| text.write(&state.names, out)),
-        remedy,
+        remedy: remedy.to_owned(),
         count,
     };
     let encrypted = state.coverage.encrypted.map(|(count, server)| {

@@ -1,9 +1,12 @@
 //! The parts of a table: a section has rows, and columns that know how to make their cells.
 
-use std::fmt::Write;
+use std::fmt::{self, Display, Write};
 use std::hash::Hash;
+use std::ops::Index;
+use std::sync::Arc;
 
-use serde::ser::{Serialize, SerializeMap, Serializer};
+use hashlink::LinkedHashMap;
+use serde::ser::{Serialize, Serializer};
 
 use crate::analysis::Analysis;
 use crate::bytes::bounded::BoundedMap;
@@ -29,8 +32,8 @@ pub enum ColumnType {
     Seconds,
 }
 
-/// The content of a cell.
-#[derive(Clone, Debug, PartialEq, serde::Serialize)]
+/// The content of a cell, or a value of an entry. It can be compared with a number or a text.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(untagged)]
 pub enum Cell {
     /// Nothing is known.
@@ -46,6 +49,30 @@ pub enum Cell {
 impl From<Prose> for Cell {
     fn from(prose: Prose) -> Cell {
         if prose.text.is_empty() { Cell::Unknown } else { Cell::Text(Box::new(prose)) }
+    }
+}
+
+impl PartialEq<i64> for Cell {
+    fn eq(&self, other: &i64) -> bool {
+        *self == Cell::Number(*other)
+    }
+}
+
+impl PartialEq<&str> for Cell {
+    fn eq(&self, other: &&str) -> bool {
+        matches!(self, Cell::Text(prose) if **prose == *other)
+    }
+}
+
+impl Display for Cell {
+    /// What is unknown is empty.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Cell::Unknown => Ok(()),
+            Cell::Text(prose) => f.write_str(prose),
+            Cell::Number(number) => write!(f, "{number}"),
+            Cell::Seconds(seconds) => write!(f, "{seconds:.3} s"),
+        }
     }
 }
 
@@ -200,20 +227,58 @@ pub struct Section {
     pub left_out: u64,
 }
 
-impl Serialize for Section {
-    /// A list of objects. The column *Last seen* is the key `last_seen`.
+impl Section {
+    /// The keys of its columns in JSON: *Last seen* is `last_seen`.
+    pub fn keys(&self) -> Arc<[String]> {
+        self.columns.iter().map(|(name, _)| name.to_lowercase().replace([' ', '-'], "_")).collect()
+    }
+
+    /// Its rows, as the report has them.
+    pub fn into_rows(self) -> Vec<TableRow> {
+        let keys = self.keys();
+        self.rows.into_iter().map(|cells| TableRow { keys: Arc::clone(&keys), cells }).collect()
+    }
+}
+
+/// A row of a table in the report. Its cells have the keys of JSON: `row["records_written"] == 67`.
+#[derive(Clone, Debug, PartialEq, serde::Deserialize)]
+#[serde(from = "LinkedHashMap<String, Cell>")]
+pub struct TableRow {
+    keys: Arc<[String]>,
+    cells: Vec<Cell>,
+}
+
+impl TableRow {
+    /// The cell with this key, if the table has such a column.
+    pub fn get(&self, key: &str) -> Option<&Cell> {
+        self.iter().find(|(of, _)| *of == key).map(|(_, cell)| cell)
+    }
+
+    /// The keys and cells, from left to right.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &Cell)> {
+        self.keys.iter().map(String::as_str).zip(&self.cells)
+    }
+}
+
+impl Index<&str> for TableRow {
+    type Output = Cell;
+
+    /// Panics if the table has no such column.
+    fn index(&self, key: &str) -> &Cell {
+        self.get(key).unwrap_or_else(|| panic!("The table has no column {key}, only {}", self.keys.join(", ")))
+    }
+}
+
+impl From<LinkedHashMap<String, Cell>> for TableRow {
+    fn from(object: LinkedHashMap<String, Cell>) -> TableRow {
+        let (keys, cells): (Vec<String>, _) = object.into_iter().unzip();
+        TableRow { keys: keys.into(), cells }
+    }
+}
+
+impl Serialize for TableRow {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        struct Object<'a>(&'a [String], &'a [Cell]);
-        impl Serialize for Object<'_> {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let mut object = serializer.serialize_map(None)?;
-                self.0.iter().zip(self.1).try_for_each(|(key, cell)| object.serialize_entry(key, cell))?;
-                object.end()
-            }
-        }
-        let keys: Vec<String> =
-            self.columns.iter().map(|(name, _)| name.to_lowercase().replace([' ', '-'], "_")).collect();
-        serializer.collect_seq(self.rows.iter().map(|row| Object(&keys, row)))
+        serializer.collect_map(self.iter())
     }
 }
 

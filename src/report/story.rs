@@ -1,9 +1,8 @@
-//! The report as the table *Story*: first what is wrong at the end, then what happened.
-
-use std::fmt::Write;
+//! The report as the table *Story* of Wireshark's window: first what is wrong at the end, then what happened.
 
 use super::entry::{Entry, introduce};
 use super::rows::{Cell, ColumnType, Section};
+use super::text::story::{answer, parties};
 use super::{Capture, Report, Verdict};
 use crate::bytes::name::{Page, Prose};
 use crate::bytes::time::Timestamp;
@@ -30,9 +29,8 @@ pub fn sections(report: Report) -> Vec<Section> {
         row((entry.first_time, entry.first_frame), entry.count, entry.last_frame, text, entry.filter)
     };
     let plain = |text: Prose, count| row((start, 0), count, 0, text, String::new());
-    let head = (report.verdict != Verdict::Trouble).then(|| plain(head(&report).into(), 0));
-    let not_read =
-        report.not_read.into_iter().map(|it| plain(with_remedy(it.text, &it.remedy.to_owned().into()), it.count));
+    let head = head(&report).map(|head| plain(head.into(), 0));
+    let not_read = report.not_read.into_iter().map(|it| plain(with_remedy(it.text, &it.remedy.into()), it.count));
     let events = report
         .events
         .into_iter()
@@ -55,23 +53,12 @@ fn with_remedy(mut text: Prose, remedy: &Prose) -> Prose {
     text
 }
 
-const NO_KAFKA: &str = "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md";
-
 /// `No trouble found: 3 controllers, 2 brokers, 18 s`.
-fn head(report: &Report) -> String {
-    let Capture { controllers, brokers, clients, groups, start, end, .. } = report.capture;
-    let mut text = String::from(match report.verdict {
-        Verdict::NoKafka => return NO_KAFKA.into(),
-        Verdict::Incomplete => "No trouble in what could be read: ",
-        Verdict::Healthy | Verdict::Trouble => "No trouble found: ",
-    });
-    // Nodes are clients of each other.
-    let clients = if controllers == 0 && brokers == 0 { clients } else { 0 };
-    for (number, one) in [(controllers, "controller"), (brokers, "broker"), (clients, "client"), (groups, "group")] {
-        if number > 0 {
-            let _ = write!(text, "{number} {one}{}, ", if number > 1 { "s" } else { "" });
-        }
+fn head(report: &Report) -> Option<String> {
+    let (answer, Capture { start, end, .. }) = (answer(report.verdict)?, report.capture);
+    if report.verdict == Verdict::NoKafka {
+        return Some(answer.to_owned());
     }
-    let _ = write!(text, "{:.0} s", (end.unwrap_or_default() - start.unwrap_or_default()).seconds());
-    text
+    let length = format!("{:.0} s", (end.unwrap_or_default() - start.unwrap_or_default()).seconds());
+    Some(format!("{answer}: {}", parties(&report.capture).chain([length]).collect::<Vec<_>>().join(", ")))
 }

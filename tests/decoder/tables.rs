@@ -34,7 +34,7 @@ pub fn report(talk: &Talk) -> Report {
 
 /// The rules of what is wrong at the end.
 pub fn troubles(talk: &Talk) -> Vec<String> {
-    report(talk).troubles.iter().map(|entry| entry.rule.to_owned()).collect()
+    report(talk).troubles.iter().map(|entry| entry.rule.clone()).collect()
 }
 
 /// What happened.

@@ -1,0 +1,275 @@
+//! The story: the answer first, then as much of the rest as there is room for.
+
+use std::fmt::{self, Display};
+use std::io;
+
+use anstyle::AnsiColor::{Green, Red, Yellow};
+use foldhash::HashSet;
+
+use super::lines::{BOLD, Clock, FAINT, Lines, Look, NORMAL, Style, counted};
+use crate::bytes::expert::Severity;
+use crate::report::entry::{Entry, bare};
+use crate::report::events::Event;
+use crate::report::{Capture, Report, Verdict};
+
+const INDENT: &str = "  ";
+/// The maximum number of entries in a section, and of events.
+const MOST: usize = 50;
+/// So many troubles are shown even if the screen is too small for them. They are the answer.
+const ALWAYS_SHOWN: usize = 10;
+/// The lines of a screen that the command, the next prompt and the words about what is left out need.
+const RESERVED: usize = 5;
+
+impl Report {
+    /// Writes the story: what is wrong, what to do, and what happened last. It says what it leaves out.
+    pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        let room = style.height.map_or(usize::MAX, |height| height.saturating_sub(RESERVED));
+        let mut story = Story { report: self, style, room, lines: Lines::new(style), left_out: Vec::new() };
+        story.head();
+        story.entries("Trouble", "trouble", &self.troubles, ALWAYS_SHOWN);
+        not_read(self, &mut story.lines);
+        story.entries("Trouble that is over", "earlier trouble", &self.earlier, 0);
+        story.entries("Notes", "note", &self.notes, 0);
+        let events_left_out = story.history();
+        story.foot(events_left_out);
+        story.lines.write(out)
+    }
+
+    /// The clock for its times. A capture that goes past midnight needs dates.
+    pub(super) fn clock(&self) -> Clock {
+        let [start, end] = [self.capture.start, self.capture.end].map(|time| Some(time?.date_time().date()));
+        Clock { has_date: start != end }
+    }
+}
+
+impl Display for Report {
+    /// The story, as in a pipe.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut text = Vec::new();
+        self.write_text(Style::PLAIN, &mut text).map_err(|_| fmt::Error)?;
+        f.write_str(&String::from_utf8_lossy(&text))
+    }
+}
+
+impl Entry {
+    /// Writes that this trouble has begun, with its remedy, or that it has ended, with its first and last time.
+    pub fn write_news(&self, has_ended: bool, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        let (mut lines, clock, text) = (Lines::new(style), Clock { has_date: false }, sentence(&self.text));
+        if has_ended {
+            let times = clock.span(self.first_time, self.last_time);
+            lines.paragraph(Green.on_default(), "", &format!("Over, seen {times} UTC: {text}"));
+        } else {
+            lines.paragraph(self.look(), "", &format!("Trouble since {} UTC: {text}", clock.seconds(self.first_time)));
+            add_remedy(&self.remedy, &mut lines);
+        }
+        lines.write(out)
+    }
+
+    fn look(&self) -> Look {
+        match self.severity {
+            Severity::Error => Red.on_default(),
+            Severity::Warn => Yellow.on_default(),
+            Severity::Note | Severity::Chat => NORMAL,
+        }
+    }
+
+    /// What it is, what to do, and where to find it.
+    fn lines(&self, clock: Clock, style: Style) -> Lines {
+        let mut lines = Lines::new(style);
+        lines.paragraph(self.look(), INDENT, &sentence(&self.text));
+        add_remedy(&self.remedy, &mut lines);
+        let (times, frame) = (clock.span(self.first_time, self.last_time), self.first_frame);
+        let when = match self.count {
+            1 => format!("{times}, frame {frame}."),
+            count => format!("{times}, {count} times, first in frame {frame}."),
+        };
+        let both = format!("{INDENT}{when} Filter: {}", self.filter);
+        if lines.fits(&both) {
+            lines.line(FAINT, &both);
+        } else {
+            lines.paragraph(FAINT, INDENT, &when);
+            // A filter with line breaks could not be pasted.
+            lines.line(FAINT, &format!("{INDENT}Filter: {}", self.filter));
+        }
+        lines
+    }
+}
+
+impl Display for Entry {
+    /// Its text and its remedy.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&sentence(&self.text))?;
+        if self.remedy.is_empty() { Ok(()) } else { write!(f, " {}", sentence(&self.remedy)) }
+    }
+}
+
+/// A story that is being written.
+struct Story<'a> {
+    report: &'a Report,
+    style: Style,
+    /// The number of lines that it may have.
+    room: usize,
+    lines: Lines,
+    /// The entries that are not shown: `3 notes`.
+    left_out: Vec<String>,
+}
+
+impl Story<'_> {
+    /// The answer, unless the troubles are it, and what was looked at.
+    fn head(&mut self) {
+        let Report { verdict, capture, .. } = self.report;
+        if let Some(answer) = answer(*verdict) {
+            let color = if *verdict == Verdict::Healthy { Green } else { Yellow };
+            self.lines.paragraph(color.on_default().bold(), "", &sentence(answer));
+        }
+        let Some((start, end)) = capture.start.zip(capture.end) else { return };
+        let mut numbers: Vec<String> = parties(capture).collect();
+        if capture.records_written > 0 || capture.records_read > 0 {
+            let written = counted(capture.records_written, "record");
+            numbers.push(format!("{written} written, {} read", capture.records_read));
+        }
+        if numbers.is_empty() || *verdict == Verdict::NoKafka {
+            numbers = vec![counted(capture.frames.into(), "frame")];
+        }
+        let what = if *verdict == Verdict::NoKafka { "Capture" } else { "Kafka" };
+        let (start, end) = (Clock { has_date: true }.seconds(start), self.report.clock().seconds(end));
+        self.lines.paragraph(NORMAL, "", &format!("{what}, {start} to {end} UTC: {}", numbers.join(", ")));
+    }
+
+    /// A section with the first entries: `at_least` so many, and more if there is room.
+    fn entries(&mut self, title: &str, one: &str, entries: &[Entry], at_least: usize) {
+        let mut shown = 0;
+        for entry in entries.iter().take(MOST) {
+            let lines = entry.lines(self.report.clock(), self.style);
+            let above = if shown == 0 { 2 } else { 1 };
+            if shown >= at_least && self.lines.count() + above + lines.count() > self.room {
+                break;
+            }
+            self.lines.gap();
+            if shown == 0 {
+                self.lines.line(BOLD, title);
+            }
+            self.lines.append(lines);
+            shown += 1;
+        }
+        self.left_out.extend((shown < entries.len()).then(|| counted((entries.len() - shown) as u64, one)));
+    }
+
+    /// The last events, without what the entries say. Returns the number of those that have no room.
+    fn history(&mut self) -> usize {
+        let Report { troubles, earlier, notes, events, .. } = self.report;
+        let texts = [troubles, earlier, notes].into_iter().flatten().flat_map(|entry| [&entry.text, &entry.remedy]);
+        let said: HashSet<&str> = texts.flat_map(|text| sentences(text)).map(gist).collect();
+        let news = events.iter().map(|event| (event, without(&said, &event.text)));
+        let news: Vec<_> = news.filter(|(_, text)| !text.is_empty()).collect();
+        let mut needed = self.lines.count() + 2;
+        let last = news.iter().rev().take(MOST).map(|(event, text)| event.lines(text, self.report.clock(), self.style));
+        let has_room = |lines: &Lines| {
+            needed += lines.count();
+            needed <= self.room
+        };
+        let shown: Vec<Lines> = last.take_while(has_room).collect();
+        let left_out = news.len() - shown.len();
+        if !shown.is_empty() {
+            self.lines.gap();
+            self.lines.line(BOLD, if left_out == 0 { "What happened" } else { "What happened last" });
+        }
+        shown.into_iter().rev().for_each(|lines| self.lines.append(lines));
+        left_out
+    }
+
+    /// What is left out, and how to get it. The text is the same in both programs.
+    fn foot(&mut self, events: usize) {
+        if events > 0 || !self.left_out.is_empty() {
+            self.lines.gap();
+        }
+        if !self.left_out.is_empty() {
+            let Report { troubles, earlier, notes, .. } = self.report;
+            let is_all_in_pipe = [troubles, earlier, notes].iter().all(|entries| entries.len() <= MOST);
+            let how = if is_all_in_pipe { "To see all, add | more" } else { "See --json, or tshark -z kraft,json" };
+            self.lines.paragraph(NORMAL, "", &format!("Left out: {}. {how}", self.left_out.join(", ")));
+        }
+        if events > 0 {
+            let events = counted(events as u64, "event");
+            let text = format!("Left out: {events}. See --table events, or tshark -z kraft,events");
+            self.lines.paragraph(FAINT, "", &text);
+        }
+    }
+}
+
+impl Event {
+    /// Its time, this text, and its frames.
+    pub(super) fn lines(&self, text: &str, clock: Clock, style: Style) -> Lines {
+        let Event { time, frame, count, last_frame, .. } = *self;
+        let text = match count {
+            1 => format!("{text} (frame {frame})"),
+            _ if frame == last_frame => format!("{text} ({count} times, frame {frame})"),
+            _ => format!("{text} ({count} times, frames {frame} to {last_frame})"),
+        };
+        let mut lines = Lines::new(style);
+        lines.paragraph(NORMAL, &format!("{INDENT}{}  ", clock.millis(time)), &text);
+        lines
+    }
+}
+
+/// Adds the section with what could hide a trouble. It is short, so it is always whole.
+pub(super) fn not_read(report: &Report, lines: &mut Lines) {
+    for (place, it) in report.not_read.iter().enumerate() {
+        lines.gap();
+        if place == 0 {
+            lines.line(BOLD, "Not read");
+        }
+        lines.paragraph(NORMAL, INDENT, &sentence(&it.text));
+        add_remedy(&it.remedy, lines);
+    }
+}
+
+fn add_remedy(remedy: &str, lines: &mut Lines) {
+    if !remedy.is_empty() {
+        lines.paragraph(NORMAL, INDENT, &sentence(remedy));
+    }
+}
+
+/// The answer if there is no trouble to tell.
+pub const fn answer(verdict: Verdict) -> Option<&'static str> {
+    match verdict {
+        Verdict::Trouble => None,
+        Verdict::Healthy => Some("No trouble found"),
+        Verdict::Incomplete => Some("No trouble in what could be read"),
+        Verdict::NoKafka => Some(
+            "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md",
+        ),
+    }
+}
+
+/// Who takes part: `3 controllers`, `2 brokers`. A capture of clients does not show how many brokers there are, so 0 is not told.
+pub fn parties(&Capture { controllers, brokers, clients, groups, .. }: &Capture) -> impl Iterator<Item = String> {
+    // Nodes are clients of each other, so their number would mislead.
+    let clients = if controllers == 0 && brokers == 0 { clients } else { 0 };
+    let all = [(controllers, "controller"), (brokers, "broker"), (clients, "client"), (groups, "group")];
+    all.into_iter().filter(|(number, _)| *number > 0).map(|(number, one)| counted(number as u64, one))
+}
+
+/// A text with its full stop.
+fn sentence(text: &str) -> String {
+    format!("{text}{}", if text.ends_with(['.', '?']) { "" } else { "." })
+}
+
+/// The sentences of a text, each with the space behind it.
+fn sentences(text: &str) -> impl Iterator<Item = &str> {
+    let ends = text.match_indices(' ').filter(|(at, _)| text[..*at].ends_with(['.', '?'])).map(|(at, _)| at + 1);
+    ends.chain([text.len()]).scan(0, |start, end| Some(&text[std::mem::replace(start, end)..end]))
+}
+
+/// What is the same wherever a sentence stands.
+fn gist(sentence: &str) -> &str {
+    bare(sentence).trim_end_matches([' ', '.'])
+}
+
+/// A text without the sentences at its end that were `said`.
+fn without<'a>(said: &HashSet<&str>, text: &'a str) -> &'a str {
+    let all: Vec<&str> = sentences(text).collect();
+    let repeated: usize = all.iter().rev().take_while(|it| said.contains(gist(it))).map(|it| it.len()).sum();
+    let rest = text[..text.len() - repeated].trim_end();
+    if repeated > 0 { rest.trim_end_matches('.') } else { rest }
+}

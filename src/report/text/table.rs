@@ -1,0 +1,127 @@
+//! The tables of the report, with aligned columns.
+
+use std::io;
+
+use super::lines::{BOLD, Lines, NORMAL, Style, harmless, width_of};
+use super::story::not_read;
+use crate::analysis::Analysis;
+use crate::report::Report;
+use crate::report::rows::{ColumnType, Section, TableRow};
+use crate::report::selection::Selection;
+use crate::report::tables::ALL;
+
+/// The name of the whole history.
+const EVENTS: &str = "events";
+/// The column with sentences. It comes last, because they are long.
+const WHY: &str = "Why";
+/// A longer cell shifts the rest of its row, instead of widening all rows.
+const WIDEST: usize = 50;
+const BETWEEN: &str = "  ";
+
+impl Report {
+    /// The names that [`write_table`](Report::write_table) takes.
+    pub fn table_names() -> impl Iterator<Item = &'static str> {
+        ALL.iter().map(|new| new().names().0).chain([EVENTS])
+    }
+
+    /// Writes a table, and what could be missing in it. What is unknown is empty. Fails if there is no table of this name.
+    pub fn write_table(&self, name: &str, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        let mut lines = Lines::new(style);
+        if name == EVENTS {
+            add_title("What happened", self.events.is_empty(), &mut lines);
+            self.events.iter().for_each(|event| lines.append(event.lines(&event.text, self.clock(), style)));
+        } else {
+            for (place, layout) in layouts(name)?.iter().enumerate() {
+                let rows = self.tables.get(layout.name).map_or(&[][..], Vec::as_slice);
+                if place == 0 || !rows.is_empty() {
+                    add_title(layout.title, rows.is_empty(), &mut lines);
+                    add_rows(columns(layout, rows), style.width, &mut lines);
+                }
+            }
+        }
+        not_read(self, &mut lines);
+        lines.write(out)
+    }
+}
+
+/// The sections of a table, without rows. JSON has neither their titles nor the names of their columns.
+fn layouts(name: &str) -> io::Result<Vec<Section>> {
+    let Some(mut table) = ALL.iter().map(|new| new()).find(|table| table.names().0 == name) else {
+        let names = Report::table_names().collect::<Vec<_>>().join(", ");
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("There is no table {name}, only {names}")));
+    };
+    Ok(table.sections(&Analysis::new(), &Selection::default()))
+}
+
+fn add_title(title: &str, is_empty: bool, lines: &mut Lines) {
+    lines.gap();
+    lines.line(BOLD, &format!("{title}{}", if is_empty { ": none in this capture" } else { "" }));
+}
+
+/// A column, as it is printed.
+struct Column {
+    name: &'static str,
+    is_text: bool,
+    width: usize,
+    cells: Vec<String>,
+}
+
+fn columns(layout: &Section, rows: &[TableRow]) -> Vec<Column> {
+    let column = |(&(name, kind), key): (&(&'static str, ColumnType), &String)| {
+        let cell = |row: &TableRow| row.get(key).map(|cell| harmless(&cell.to_string())).unwrap_or_default();
+        let cells: Vec<String> = rows.iter().map(cell).collect();
+        let width = cells.iter().map(|cell| width_of(cell).min(WIDEST)).fold(name.len(), usize::max);
+        Column { name, is_text: kind == ColumnType::Text, width, cells }
+    };
+    let mut all: Vec<Column> = layout.columns.iter().zip(layout.keys().iter()).map(column).collect();
+    all.sort_by_key(|column| column.name == WHY);
+    all
+}
+
+/// In a pipe, a row is one line. A terminal has the columns that fit and are not empty, and the other cells below their row.
+fn add_rows(mut columns: Vec<Column>, width: Option<usize>, lines: &mut Lines) {
+    let rows = columns.first().map_or(0, |column| column.cells.len());
+    if rows == 0 {
+        return;
+    }
+    let mut below = Vec::new();
+    if let Some(width) = width {
+        columns.retain(|column| column.cells.iter().any(|cell| !cell.is_empty()));
+        let mut used = 0;
+        (columns, below) = columns.into_iter().partition(|column| {
+            let fits = used == 0 || (column.name != WHY && used + column.width <= width);
+            used += if fits { column.width + BETWEEN.len() } else { 0 };
+            fits
+        });
+    }
+    lines.line(BOLD, &aligned(&columns, |column| column.name));
+    for row in 0..rows {
+        lines.line(NORMAL, &aligned(&columns, |column| &column.cells[row]));
+        let rest = below.iter().filter(|column| !column.cells[row].is_empty());
+        let rest: Vec<String> = rest.map(|column| format!("{}: {}", column.name, column.cells[row])).collect();
+        add_cells(&rest, lines);
+    }
+}
+
+/// Adds cells with their names, as many in a line as fit.
+fn add_cells(cells: &[String], lines: &mut Lines) {
+    const MARGIN: &str = "    ";
+    let mut packed: Vec<String> = Vec::new();
+    for cell in cells {
+        match packed.last_mut().filter(|line| lines.fits(&format!("{MARGIN}{line}; {cell}"))) {
+            Some(line) => *line += &format!("; {cell}"),
+            None => packed.push(cell.clone()),
+        }
+    }
+    packed.iter().for_each(|line| lines.paragraph(NORMAL, MARGIN, line));
+}
+
+/// Texts are aligned on the left, and numbers on the right.
+fn aligned<'a>(columns: &'a [Column], text_of: impl Fn(&'a Column) -> &'a str) -> String {
+    let padded = |column: &'a Column| {
+        let text = text_of(column);
+        let spaces = " ".repeat(column.width.saturating_sub(width_of(text)));
+        if column.is_text { format!("{text}{spaces}") } else { format!("{spaces}{text}") }
+    };
+    columns.iter().map(padded).collect::<Vec<_>>().join(BETWEEN)
+}
