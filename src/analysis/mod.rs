@@ -2,6 +2,7 @@
 //! same troubles.
 
 mod events;
+mod generated;
 mod info;
 mod judge;
 mod pdu;

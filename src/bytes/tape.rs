@@ -734,6 +734,12 @@ fn body(events: &[Event], message: u16) -> &[Event] {
     events
 }
 
+/// The bytes of a value without its length prefix; none if they were not all captured.
+#[inline]
+pub fn payload(pdu: &[u8], at: u32, len: u32, prefix: u8) -> &[u8] {
+    pdu.get(at as usize + usize::from(prefix)..(at + len) as usize).unwrap_or_default()
+}
+
 /// Whether the node at the start of `events` contains something hidden. Its own bytes must then be hidden, too.
 pub fn hides(events: &[Event]) -> bool {
     node(events).iter().any(|event| matches!(event, Event::Leaf { value: Value::Hidden { .. }, .. }))

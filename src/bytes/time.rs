@@ -51,6 +51,11 @@ impl Span {
         Span(millis.saturating_mul(NANOS_PER_MILLI))
     }
 
+    /// Its length in milliseconds, rounded.
+    pub fn whole_millis(self) -> i32 {
+        (self.0 as f64 / NANOS_PER_MILLI as f64).round() as i32
+    }
+
     /// Its length in seconds.
     pub const fn seconds(self) -> f64 {
         self.0 as f64 / NANOS_PER_SECOND as f64

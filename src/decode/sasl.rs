@@ -5,6 +5,9 @@
 
 use data_encoding::BASE64URL_NOPAD;
 
+use crate::bytes::tape::FieldId;
+use crate::schema::messages::TOLD;
+
 /// The visible content of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenClaims<'a> {
@@ -12,6 +15,16 @@ pub enum TokenClaims<'a> {
     User(&'a [u8]),
     /// The server's error message (`e=` in SCRAM).
     Error(&'a [u8]),
+}
+
+impl<'a> TokenClaims<'a> {
+    /// The generated field that shows it, and its text.
+    pub fn field(self) -> (FieldId, &'a [u8]) {
+        match self {
+            TokenClaims::User(name) => (const { TOLD.id_of("User") }, name),
+            TokenClaims::Error(error) => (const { TOLD.id_of("Error") }, error),
+        }
+    }
 }
 
 /// The maximum length of a name.

@@ -10,30 +10,27 @@ use std::fmt::Write;
 use std::mem::MaybeUninit;
 use std::ptr;
 
-use super::register::{Expert, GENERATED_API, Hf, INTERNAL_ERROR, Registered, registered};
+use super::register::{Expert, Hf, INTERNAL_ERROR, Registered, registered};
 use super::sys;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::fault::Fault;
 use crate::bytes::pdu::PduId;
-use crate::bytes::tape::{Event, FieldId, Found, Place, Tape, Value, View, hides, node};
+use crate::bytes::tape::{Event, FieldId, Found, Place, Tape, Value, View, hides, node, payload};
 use crate::bytes::text;
 use crate::bytes::time::Span;
-use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::decode::records::{DELTAS, RECORD_BATCH, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::decode::sasl::{self, TokenClaims};
 use crate::facts::fetch::HIGH_WATERMARK;
 use crate::findings::rule::Evidence;
 use crate::findings::trouble::{Finding, Streak};
-use crate::net::pdus::NamedBroker;
+use crate::schema::generated::is_secret_text;
 use crate::schema::messages::{FRAME, TAGS, TOLD};
 use crate::schema::values::{self, Names};
 use crate::schema::{self, Direction, FIELDS, Field, Kind, Style};
 use crate::summary;
 
-/// Generated values that are not in the bytes.
+/// The name of a topic id, which is not in the bytes.
 const TOLD_TOPIC: FieldId = TOLD.id_of("TopicName");
-const TOLD_USER: FieldId = TOLD.id_of("User");
-const TOLD_ERROR: FieldId = TOLD.id_of("Error");
 
 /// The maximum depth of the tree. A metadata record inside a batch inside a partition needs about twenty levels.
 const DEPTH: usize = 24;
@@ -549,10 +546,7 @@ impl<'p> Painter<'p> {
         };
         let shown = match value {
             Value::Null => registered.null,
-            // For filters and exports, an empty text would be a value.
-            Value::Hidden { .. } if matches!(field.kind, Kind::String) && field.style != Style::Secret => {
-                registered.secret
-            }
+            _ if is_secret_text(field, value) => registered.secret,
             _ => hf,
         };
         // Below a UUID, there are Kafka's text form and the name of a topic, and below a SASL token the user or the server's error.
@@ -744,11 +738,7 @@ impl<'p> Painter<'p> {
 
     /// Adds the user or the server's error from a SASL token below its item.
     unsafe fn told_by_token(&mut self, field: &Field, item: *mut sys::proto_item, at: u32, token: &[u8]) {
-        let (id, said) = match sasl::token_claims(token) {
-            Some(TokenClaims::User(name)) => (TOLD_USER, name),
-            Some(TokenClaims::Error(error)) => (TOLD_ERROR, error),
-            None => return,
-        };
+        let Some((id, said)) = sasl::token_claims(token).map(TokenClaims::field) else { return };
         set_text(said, self.text);
         // SAFETY: as the caller promises.
         unsafe { self.add_generated_text(id, item, self.registered.subtree(field), at) };
@@ -933,22 +923,15 @@ impl<'p> Painter<'p> {
                 return;
             }
             self.add_generated_text(TOLD_TOPIC, below, self.registered.subtree(field), at);
-            let known = self.analysis.state.names.topic(id);
-            if let Some(seen) = known.and_then(|(_, seen)| self.analysis.state.pdus.sighting(seen)) {
-                self.generated_number(below, self.registered.evidence, seen.frame);
+            if let Some(frame) = self.analysis.frame_of_topic_name(id) {
+                self.generated_number(below, self.registered.evidence, frame);
             }
         }
     }
 
     /// Writes the name of a topic id to the current text. Returns false if it is unknown.
     fn with_topic_name(&mut self, id: [u8; 16], write: fn(&[u8], &mut String)) -> bool {
-        match self.analysis.state.names.topic(id) {
-            // The state shares the name, so it must be given back before epan is called.
-            Some((name, _)) => write(&self.analysis.state.names.bytes(name), self.text),
-            None if id == METADATA_TOPIC_ID => write(METADATA_TOPIC, self.text),
-            None => return false,
-        }
-        true
+        self.analysis.read_topic_name(id, |name| write(name, self.text)).is_some()
     }
 
     /// Adds the item of the UUID itself.
@@ -1010,8 +993,8 @@ impl<'p> Painter<'p> {
         let (tree, tvb, registered) = (self.root, self.tvb, self.registered);
         // SAFETY: as the caller promises.
         unsafe {
-            if let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) {
-                for (field, value) in GENERATED_API.into_iter().zip([key, version]) {
+            if let Some(api) = summary.api_of_request() {
+                for (field, value) in api {
                     let hf = schema::field(field).and_then(|field| registered.hf(field));
                     if let Some(hf) = hf.filter(|hf| self.shows(*hf)) {
                         generated(sys::proto_tree_add_int(tree, hf.id(), tvb, 0, 0, value.into()));
@@ -1049,7 +1032,7 @@ impl<'p> Painter<'p> {
                 }
             }
             if registered.time_ms.is_asked_for() {
-                let ms = (ns as f64 / 1e6).round() as c_int;
+                let ms = Span(ns).whole_millis();
                 sys::kraft_set_hidden(sys::proto_tree_add_int(tree, registered.time_ms.id(), tvb, 0, 0, ms));
             }
         }
@@ -1057,13 +1040,8 @@ impl<'p> Painter<'p> {
 
     /// A response gets the broker id from its request.
     unsafe fn named_broker(&self, summary: &Summary) {
-        let (Direction::Response, Some(id), Some((key, _))) = (summary.direction, summary.id, summary.api) else {
-            return;
-        };
-        let Some(NamedBroker::Id(broker)) = self.analysis.state.pdus.named_broker(id) else { return };
-        let asked = schema::api(key).map(|api| &api.request);
-        let field = asked.and_then(|request| Some(request.field_id(schema::broker_id(request)?)));
-        let hf = field.and_then(schema::field).and_then(|field| self.registered.hf(field));
+        let Some((field, broker)) = self.analysis.broker_of_request(summary) else { return };
+        let hf = schema::field(field).and_then(|field| self.registered.hf(field));
         if let Some(hf) = hf.filter(|hf| self.shows(*hf)) {
             // SAFETY: as the caller promises.
             unsafe { generated(sys::proto_tree_add_int(self.root, hf.id(), self.tvb, 0, 0, broker)) };
@@ -1072,8 +1050,10 @@ impl<'p> Painter<'p> {
 
     /// A response gets the client id from its request.
     unsafe fn named_client(&mut self, summary: &Summary) {
-        let Some(request) = summary.request.filter(|_| self.shows(self.registered.client_id)) else { return };
-        let Some(name) = self.analysis.state.connection(self.packet.connection()).client_id(request) else { return };
+        if !self.shows(self.registered.client_id) {
+            return;
+        }
+        let Some(name) = self.analysis.client_of_request(summary, self.packet.connection()) else { return };
         set_text(&self.analysis.state.names.bytes(name), self.text);
         // SAFETY: as the caller promises.
         unsafe { generated(self.string(self.root, self.registered.client_id.id(), "Client ID", Place::WHOLE)) };
@@ -1159,11 +1139,6 @@ fn offered(id: FieldId) -> Option<bool> {
         RECORD_VALUE | SET_VALUE => Some(false),
         _ => None,
     }
-}
-
-/// The bytes of a value without its length prefix.
-fn payload(pdu: &[u8], at: u32, len: u32, prefix: u8) -> &[u8] {
-    pdu.get(at as usize + usize::from(prefix)..(at + len) as usize).unwrap_or_default()
 }
 
 unsafe fn generated(item: *mut sys::proto_item) {

@@ -17,8 +17,11 @@ use crate::bytes::tape::FieldId;
 use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
 use crate::rules;
 use crate::schema::messages::{TAGS, TOLD};
+use crate::schema::subject::Subject;
 use crate::schema::values::Names;
-use crate::schema::{Class, FIELDS, FILTERS, Field, Holds, Kind, MESSAGES, METADATA_RECORDS, header, place_of};
+use crate::schema::{
+    Class, FIELDS, FILTER_NAMES, FILTERS, Field, Holds, Kind, MESSAGES, METADATA_RECORDS, generated, header, place_of,
+};
 
 /// The version of the plugin in Wireshark's list of plugins.
 #[unsafe(no_mangle)]
@@ -295,36 +298,40 @@ impl FieldList {
     /// Call this only during epan's registration.
     unsafe fn register(mut self, protocol: c_int) -> Registered {
         self.filters();
-        let null = self.field("Null", "kraft.null", sys::FT_NONE, "A value that is null");
+        let null = self.field("Null", generated::NULL, sys::FT_NONE, "A value that is null");
         let secret =
-            self.field("Secret", "kraft.secret", sys::FT_NONE, "A value that is never shown, such as a password");
+            self.field("Secret", generated::SECRET, sys::FT_NONE, "A value that is never shown, such as a password");
         let uuid = self.field(
             "UUID",
-            "kraft.uuid",
+            generated::UUID,
             sys::FT_STRING,
             "The UUID as Kafka writes it in logs and meta.properties (URL-safe base64)",
         );
-        let response_in =
-            self.frame_number("Response in", "kraft.response_in", sys::FT_FRAMENUM_RESPONSE, "Frame of the response");
+        let response_in = self.frame_number(
+            "Response in",
+            generated::RESPONSE_IN,
+            sys::FT_FRAMENUM_RESPONSE,
+            "Frame of the response",
+        );
         let response_to =
-            self.frame_number("Response to", "kraft.response_to", sys::FT_FRAMENUM_REQUEST, "Frame of the request");
+            self.frame_number("Response to", generated::RESPONSE_TO, sys::FT_FRAMENUM_REQUEST, "Frame of the request");
         let retry_of = self.frame_number(
             "Retry of",
-            "kraft.retry_of",
+            generated::RETRY_OF,
             sys::FT_FRAMENUM_NONE,
             "Frame of the previous attempt to register",
         );
         let previous_registration = self.frame_number(
             "Previous registration",
-            "kraft.previous_registration",
+            generated::PREVIOUS_REGISTRATION,
             sys::FT_FRAMENUM_NONE,
             "Frame of the last accepted registration with the same broker id",
         );
         let evidence =
-            self.frame_number("Evidence", "kraft.evidence", sys::FT_FRAMENUM_NONE, "Frame that proves the finding");
+            self.frame_number("Evidence", generated::EVIDENCE, sys::FT_FRAMENUM_NONE, "Frame that proves the finding");
         let occurrences = self.add(
             "Occurrences",
-            "kraft.occurrences",
+            generated::OCCURRENCES,
             sys::FT_UINT32,
             sys::BASE_DEC,
             ptr::null(),
@@ -332,14 +339,15 @@ impl FieldList {
         );
         let last_occurrence = self.frame_number(
             "Last occurrence",
-            "kraft.last_occurrence",
+            generated::LAST_OCCURRENCE,
             sys::FT_FRAMENUM_NONE,
             "Last frame in which the cause of the finding occurred",
         );
-        let time = self.field("Time", "kraft.time", sys::FT_RELATIVE_TIME, "Time between the request and its response");
+        let time =
+            self.field("Time", generated::TIME, sys::FT_RELATIVE_TIME, "Time between the request and its response");
         let time_ms = self.add(
             "Time (ms)",
-            "kraft.time_ms",
+            generated::TIME_MS,
             sys::FT_INT32,
             sys::BASE_DEC,
             ptr::null(),
@@ -348,7 +356,7 @@ impl FieldList {
         let codes = self.fields[FILTERS.iter().position(|filter| filter.names == Names::ErrorCodes).unwrap_or(0)];
         let error = self.add(
             "Error",
-            "kraft.error",
+            generated::ERROR,
             sys::FT_INT16,
             sys::BASE_DEC,
             codes.hfinfo.strings,
@@ -356,7 +364,7 @@ impl FieldList {
         );
         let lag = self.add(
             "Lag",
-            "kraft.lag",
+            generated::LAG,
             sys::FT_INT64,
             sys::BASE_DEC,
             ptr::null(),
@@ -377,7 +385,7 @@ impl FieldList {
         let experts = unsafe { register_experts(protocol) };
         let hf = |place: usize| Hf(&raw const fields[place].hfinfo);
         let of_schema =
-            |name| hf(FILTERS.iter().position(|filter| filter.name == name).expect("a filter of the schema"));
+            |name| hf(FILTER_NAMES.iter().position(|known| Some(*known) == name).expect("a filter of the schema"));
         let asked = |field: &&Field| match field.filter {
             _ if holds_message(field) => &raw const ALWAYS,
             Some(place) => &raw const fields[usize::from(place)].hfinfo.ref_type,
@@ -408,10 +416,10 @@ impl FieldList {
             time_ms: hf(time_ms),
             error: hf(error),
             lag: hf(lag),
-            topic_name: of_schema(c"kraft.topic.name"),
-            partition_id: of_schema(c"kraft.partition_id"),
-            group_id: of_schema(c"kraft.group_id"),
-            client_id: of_schema(c"kraft.client_id"),
+            topic_name: of_schema(Subject::Topic.filter_name()),
+            partition_id: of_schema(Subject::Partition.filter_name()),
+            group_id: of_schema(Subject::Group.filter_name()),
+            client_id: of_schema(FIELDS[place_of(header::CLIENT_ID)].filter_name()),
             retry_of: hf(retry_of),
             previous_registration: hf(previous_registration),
             evidence: hf(evidence),
@@ -606,7 +614,7 @@ fn expert_info(rule: &'static ExpertInfo) -> sys::ei_register_info {
     sys::ei_register_info {
         ids: Box::leak(Box::new(sys::expert_field { ei: -1, hf: -1 })),
         eiinfo: sys::expert_field_info {
-            name: c_text(&format!("kraft.expert.{}", rule.name)),
+            name: c_text(&[generated::EXPERT, rule.name].concat()),
             group: group as c_int,
             severity: severity as c_int,
             summary: c_text(rule.summary),
@@ -634,6 +642,3 @@ fn expert_info(rule: &'static ExpertInfo) -> sys::ei_register_info {
         },
     }
 }
-
-/// The header fields of a request that are also shown in its response, as generated items.
-pub const GENERATED_API: [FieldId; 2] = [header::API_KEY, header::API_VERSION];

@@ -6,6 +6,7 @@ use super::sentence::Certainty;
 use super::subject::Subject;
 use crate::bytes::expert::{ExpertInfo, Group, Severity};
 use crate::bytes::time::Timestamp;
+use crate::schema::generated;
 use crate::state::State;
 
 /// What the evidence is to the message.
@@ -17,6 +18,17 @@ pub enum Evidence {
     RetryOf,
     /// The last accepted registration with the same broker id (`kraft.previous_registration`).
     PreviousRegistration,
+}
+
+impl Evidence {
+    /// The filter name of the link to its frame.
+    pub const fn filter_name(self) -> &'static str {
+        match self {
+            Evidence::Cause => generated::EVIDENCE,
+            Evidence::RetryOf => generated::RETRY_OF,
+            Evidence::PreviousRegistration => generated::PREVIOUS_REGISTRATION,
+        }
+    }
 }
 
 /// When a trouble is over.

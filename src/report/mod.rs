@@ -5,12 +5,14 @@ pub mod dump;
 pub mod entry;
 pub mod events;
 pub mod listeners;
+pub mod message;
 pub mod rows;
 pub mod selection;
 pub mod statistics;
 pub mod story;
 pub mod tables;
 pub mod text;
+pub mod value;
 mod verdict;
 
 use std::collections::BTreeMap;

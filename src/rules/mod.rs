@@ -98,6 +98,12 @@ pub fn rules() -> impl Iterator<Item = &'static Rule> {
     RULES.iter().flat_map(|rules| rules.checks).map(|check| &check.rule).chain(of_events)
 }
 
+/// Those of them that can be shown at a message. An answer in another protocol is in the place of one.
+pub fn of_messages() -> impl Iterator<Item = &'static Rule> {
+    let checks = RULES.iter().flat_map(|rules| rules.checks);
+    checks.map(|check| &check.rule).chain(network::protocol::FOREIGN.rules.iter().copied())
+}
+
 /// The rules for a message. Those for responses that refuse something are the last ones.
 pub fn of(message: u16) -> &'static [&'static Rules] {
     let (place, (sorted, starts)) = (usize::from(message), &BY_MESSAGE);

@@ -6,6 +6,7 @@
 
 pub mod errors;
 pub mod feature;
+pub mod generated;
 pub mod header;
 pub mod model;
 pub mod subject;
@@ -58,17 +59,21 @@ pub fn throttle_time(message: &Message) -> Option<u16> {
     THROTTLE_TIMES[usize::from(message.id)]
 }
 
-/// The titles of [`FILTERS`] as text, so that they are not checked again at each use.
-static TITLES: [&str; FILTERS.len()] = {
-    let (mut all, mut i) = ([""; FILTERS.len()], 0);
-    while i < all.len() {
-        all[i] = match FILTERS[i].title.to_str() {
-            Ok(title) => title,
-            Err(_) => panic!("a title is text"),
+/// The names of [`FILTERS`] as text, so that they are not checked again at each use.
+pub static FILTER_NAMES: [&str; FILTERS.len()] = TEXTS.0;
+/// The same for their titles.
+static TITLES: [&str; FILTERS.len()] = TEXTS.1;
+
+const TEXTS: ([&str; FILTERS.len()], [&str; FILTERS.len()]) = {
+    let (mut names, mut titles, mut i) = ([""; FILTERS.len()], [""; FILTERS.len()], 0);
+    while i < FILTERS.len() {
+        (names[i], titles[i]) = match (FILTERS[i].name.to_str(), FILTERS[i].title.to_str()) {
+            (Ok(name), Ok(title)) => (name, title),
+            _ => panic!("names and titles are text"),
         };
         i += 1;
     }
-    all
+    (names, titles)
 };
 
 /// The API with this key.

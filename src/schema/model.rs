@@ -173,6 +173,11 @@ impl Field {
         super::FILTERS.get(usize::from(self.filter?))
     }
 
+    /// The name of its filter: `kraft.broker_id`.
+    pub fn filter_name(&self) -> Option<&'static str> {
+        super::FILTER_NAMES.get(usize::from(self.filter?)).copied()
+    }
+
     /// The name in Wireshark: `Broker ID`.
     pub fn title(&self) -> &'static str {
         self.filter.and_then(|place| super::TITLES.get(usize::from(place))).copied().unwrap_or(self.name)

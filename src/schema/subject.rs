@@ -3,9 +3,13 @@
 //! Kafka's definitions have many names for the same thing: the topic of a Produce request is its `TopicData.Name`, that of a Fetch
 //! request its `Topics.Topic`. People look for all messages about a topic, so the subject has one filter name in all of them.
 
+use std::iter;
+
+use super::generated;
 use super::model::{Class, Field, Filter};
 use super::tables::FILTERS;
 use super::values::Names;
+use crate::bytes::tape::{Event, FieldId, Value};
 use crate::bytes::text::same;
 
 /// What a field is about.
@@ -23,6 +27,56 @@ pub enum Subject {
     Offset,
 }
 
+impl Subject {
+    /// The filter name of every topic.
+    pub const TOPIC_NAME: &str = "kraft.topic.name";
+
+    /// The filter name that it has in all messages. An offset only has one of Wireshark's own dissector.
+    pub const fn filter_name(self) -> Option<&'static str> {
+        match self {
+            Subject::Error => Some(generated::ERROR),
+            Subject::Topic => Some(Subject::TOPIC_NAME),
+            Subject::Partition => Some("kraft.partition_id"),
+            Subject::Group => Some("kraft.group_id"),
+            Subject::Offset => None,
+        }
+    }
+}
+
+/// The error codes of a message, as a set of bits. The last one stands for all codes that Kafka does not have.
+#[derive(Debug, Default)]
+pub struct ErrorCodes([u64; 4]);
+
+impl ErrorCodes {
+    /// Adds a code. Returns whether it is an error, and a new one.
+    #[inline]
+    pub fn adds(&mut self, code: i64) -> bool {
+        let bit = usize::try_from(code + 1).unwrap_or(usize::MAX).min(255);
+        let is_new = code != 0 && self.0[bit / 64] & 1 << (bit % 64) == 0;
+        self.0[bit / 64] |= 1 << (bit % 64);
+        is_new
+    }
+}
+
+/// The values that can say what a message is about, with their offsets and lengths in the PDU. Records are only its contents.
+#[inline]
+pub fn values_outside_records(mut events: &[Event]) -> impl Iterator<Item = (FieldId, u32, u32, Value)> {
+    iter::from_fn(move || {
+        loop {
+            let (first, rest) = events.split_first()?;
+            events = match *first {
+                Event::Open { field, events: count, .. } if super::holds_records(field) => {
+                    events.get(count as usize..)?
+                }
+                _ => rest,
+            };
+            if let Event::Leaf { field, at, len, value } = *first {
+                return Some((field, at, len, value));
+            }
+        }
+    })
+}
+
 /// Filters whose last part says what they are about, by type.
 const ENDINGS: &[(Class, &str, Subject)] = &[
     (Class::String, "topic", Subject::Topic),
@@ -36,7 +90,7 @@ const ENDINGS: &[(Class, &str, Subject)] = &[
 
 /// Others, by their whole name.
 const OTHERS: &[(&str, Subject)] = &[
-    ("kraft.topic.name", Subject::Topic),
+    (Subject::TOPIC_NAME, Subject::Topic),
     ("kraft.topic_produce_data.name", Subject::Topic),
     ("kraft.response.name", Subject::Topic),
     ("kraft.result.name", Subject::Topic),

@@ -15,6 +15,7 @@ mod kafka_classes;
 mod layers;
 mod lines;
 mod log_dump;
+pub mod messages;
 mod nested;
 mod openings;
 mod pairing;

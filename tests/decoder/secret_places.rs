@@ -15,6 +15,7 @@ use kraft::bytes::tape::{Event, Tape, Value, View, hides, node};
 use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, Wanted};
 use kraft::net::recognize::Side;
 use kraft::report::dump;
+use kraft::report::message::Message;
 use kraft::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::schema::{self, APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, Style, header};
 use kraft::summary;
@@ -290,7 +291,8 @@ fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> W
     Pdu { length: length as u32, records, ..alone::pdu(bytes, CONNECTION, sender, frame) }
 }
 
-/// All texts about a message: the object tree, the Info column, the labels and values in the tree, and the findings.
+/// All texts about a message: the object tree, the Info column, the labels and values in the tree, the findings, and
+/// the message of the library.
 fn texts(case: &Case, captured: usize, records: fn() -> Wanted) -> String {
     let (mut analysis, mut tape, mut out) = (Analysis::new(), Tape::new(), String::new());
     assert_eq!(analysis.state.connect(None), CONNECTION);
@@ -305,6 +307,7 @@ fn texts(case: &Case, captured: usize, records: fn() -> Wanted) -> String {
     items(&tape, pdu.captured, &analysis, &mut out);
     let findings = found.id.map(|id| told(&analysis, id)).unwrap_or_default();
     findings.iter().for_each(|finding| out.push_str(&finding.text));
+    out += &format!("\n{:#}", Message::of(&found, &pdu, &tape, &analysis));
     out
 }
 

@@ -12,6 +12,7 @@ mod golden;
 mod kafka_port;
 mod large_cluster;
 mod leaks;
+mod messages;
 mod odd_names;
 mod packaging;
 mod pages;

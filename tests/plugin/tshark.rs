@@ -6,7 +6,7 @@ use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
 use kraft::analysis::Analysis;
-use kraft::bytes::tape::{Event, FieldId, Place, Value, hides, node};
+use kraft::bytes::tape::{Event, FieldId, Place, Value, hides, node, payload};
 use kraft::bytes::text;
 use kraft::bytes::time::Span;
 use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
@@ -48,7 +48,7 @@ fn shown(capture: &Path, options: &[&str]) -> Pdus {
     pdml::pdus(&tshark().run(&[options, &["-r", &tshark().readable(capture)], &pdml::OURS].concat()))
 }
 
-fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
+pub fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
     match options(capture) {
         [] => Cow::Borrowed(&printed(capture).pdus),
         options => Cow::Owned(shown(capture, &[&["-2"], options].concat())),
@@ -56,13 +56,16 @@ fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
 }
 
 /// Said of bytes after framing was lost.
-const UNFRAMED: &str = "kraft.expert.unframed";
+pub const UNFRAMED: &str = "kraft.expert.unframed";
+
+/// The captures that have the same PDUs without Wireshark. Only the ports in `PORTS` are read, and most clients use others.
+pub fn read_alike() -> Vec<PathBuf> {
+    captures().into_iter().filter(|path| !name(path).starts_with("client")).collect()
+}
 
 #[test]
 fn the_protocol_tree_agrees_with_the_tape() {
-    // Without Wireshark, only the ports in `PORTS` are read, and most clients use others.
-    let captures: Vec<_> = captures().into_iter().filter(|path| !name(path).starts_with("client")).collect();
-    let wrong = in_parallel(&captures, |capture| {
+    let wrong = in_parallel(&read_alike(), |capture| {
         let tree = in_two_passes(capture);
         let mut expected = Pdus::new();
         let Conversation { talk, analysis } = conversation(capture);
@@ -298,11 +301,6 @@ fn filter_of(field: &Field) -> &'static str {
     field.filter().map_or("", |filter| filter.name.to_str().expect("names are ASCII"))
 }
 
-/// The bytes of a value behind its length.
-fn payload(pdu: &[u8], at: u32, len: u32, prefix: u8) -> &[u8] {
-    pdu.get(at as usize + usize::from(prefix)..(at + len) as usize).unwrap_or_default()
-}
-
 fn payload_of(pdu: &[u8], at: u32, len: u32, value: Value) -> &[u8] {
     payload(pdu, at, len, value.prefix())
 }
@@ -372,7 +370,7 @@ fn text(bytes: &[u8]) -> String {
     if text.contains(char::is_control) { ESCAPED.to_owned() } else { text }
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub fn hex(bytes: &[u8]) -> String {
     let mut text = String::new();
     bytes.iter().for_each(|byte| _ = write!(text, "{byte:02x}:"));
     text.pop();

@@ -4,33 +4,22 @@
 use std::ffi::c_int;
 use std::ptr;
 
-use super::{Painter, generated, payload, set_text};
+use super::{Painter, generated, set_text};
 use crate::analysis::Summary;
-use crate::bytes::tape::{Event, FieldId, Value};
+use crate::bytes::tape::{Event, FieldId, Value, payload};
 use crate::epan::kafka::{Kafka, KafkaField, kafka};
 use crate::epan::register::Hf;
 use crate::epan::sys;
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use crate::schema::subject::{Subject, subject};
+use crate::schema::subject::{ErrorCodes, Subject, subject, values_outside_records};
 use crate::schema::{self, Direction, Field, header};
 
 /// What the tree has so far.
 #[derive(Default)]
 struct SubjectsInTree {
-    /// Error codes, as a set of bits. The last one stands for all codes that Kafka does not have.
-    errors: [u64; 4],
+    errors: ErrorCodes,
     /// Whether there is a line with a topic, a partition, a group.
     lines: [bool; 3],
-}
-
-impl SubjectsInTree {
-    /// Adds an error code. Returns false if it was there.
-    fn adds(&mut self, code: i64) -> bool {
-        let bit = usize::try_from(code + 1).unwrap_or(usize::MAX).min(255);
-        let is_new = self.errors[bit / 64] & 1 << (bit % 64) == 0;
-        self.errors[bit / 64] |= 1 << (bit % 64);
-        is_new
-    }
 }
 
 impl<'p> Painter<'p> {
@@ -46,27 +35,16 @@ impl<'p> Painter<'p> {
         if kafka.is_none() && !self.visible && !names.iter().any(|name| name.is_referenced()) {
             return;
         }
-        let (mut had, mut i) = (SubjectsInTree::default(), 0);
-        while let Some(event) = events.get(i) {
-            let mut taken = 1;
-            match *event {
-                // Records are contents, not what the message is about. They may be in other bytes than the message.
-                Event::Open { field, events, .. } if schema::holds_records(field) => taken = events as usize,
-                Event::Leaf { field: id, at, len, value } => {
-                    // SAFETY: as the caller promises.
-                    unsafe {
-                        if let Some((field, subject)) =
-                            schema::field(id).and_then(|field| Some((field, subject(field)?)))
-                        {
-                            self.subject(subject, field, (at, len, value), &mut had, kafka);
-                        } else if let Some(kafka) = kafka {
-                            self.header(kafka, id, (at, len, value));
-                        }
-                    }
+        let mut had = SubjectsInTree::default();
+        for (id, at, len, value) in values_outside_records(events) {
+            // SAFETY: as the caller promises.
+            unsafe {
+                if let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject(field)?))) {
+                    self.subject(subject, field, (at, len, value), &mut had, kafka);
+                } else if let Some(kafka) = kafka {
+                    self.header(kafka, id, (at, len, value));
                 }
-                _ => {}
             }
-            i += taken;
         }
         if let Some(kafka) = kafka {
             // SAFETY: as the caller promises.
@@ -97,7 +75,7 @@ impl<'p> Painter<'p> {
         let old = kafka.and_then(|kafka| kafka.asked_for(old));
         let has_name = registered.hf(field) == name || value == Value::Uuid;
         let is_first = match (line, value) {
-            (None, Value::Int(code)) => subject == Subject::Error && code != 0 && had.adds(code),
+            (None, Value::Int(code)) => subject == Subject::Error && had.errors.adds(code),
             (Some(line), _) => !std::mem::replace(&mut had.lines[line], true),
             _ => false,
         };

@@ -1,0 +1,135 @@
+//! The value of a field in a message of the library.
+
+use std::fmt::{self, Display};
+
+use crate::bytes::text;
+
+/// The value of a field.
+///
+/// It can be compared with a number, a boolean or a text, as in a display filter. A text is equal to
+///
+/// - the same text, or its bytes,
+/// - a number with this name: `"NOT_CONTROLLER"`,
+/// - a UUID in Kafka's form or in that of RFC 4122.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Value {
+    /// An integer of any width. For an array, it is the number of elements.
+    Int {
+        /// The number.
+        number: i64,
+        /// Kafka's name for it, if it has one: that of an error code, for example.
+        name: Option<&'static str>,
+    },
+    /// A boolean.
+    Bool(bool),
+    /// A floating point number. `kraft.time` is in seconds.
+    Float(f64),
+    /// A text. Invalid UTF-8 is replaced by U+FFFD. It may have control characters, which [`Display`] makes visible.
+    Text(String),
+    /// Bytes.
+    Bytes(Vec<u8>),
+    /// A UUID. It is displayed in Kafka's form, as in logs and `meta.properties`.
+    Uuid([u8; 16]),
+    /// The value of `kraft.null`, which is in the place of a field that is null.
+    Null,
+    /// A password, a token, or bytes that may contain one. The message does not keep it.
+    Hidden,
+    /// The start of a struct, such as `kraft.listener`. Its fields follow.
+    Struct,
+    /// The text of a finding or fault: `kraft.expert.NAME`.
+    Finding(String),
+}
+
+impl Value {
+    /// The number, if it is an integer.
+    pub fn as_int(&self) -> Option<i64> {
+        if let Value::Int { number, .. } = self { Some(*number) } else { None }
+    }
+
+    /// The boolean, if it is one.
+    pub fn as_bool(&self) -> Option<bool> {
+        if let Value::Bool(is) = self { Some(*is) } else { None }
+    }
+
+    /// The number, if it is a floating point number.
+    pub fn as_float(&self) -> Option<f64> {
+        if let Value::Float(number) = self { Some(*number) } else { None }
+    }
+
+    /// The text, if it is a text or a finding.
+    pub fn as_str(&self) -> Option<&str> {
+        if let Value::Text(text) | Value::Finding(text) = self { Some(text) } else { None }
+    }
+
+    /// The bytes, if it is bytes.
+    pub fn as_bytes(&self) -> Option<&[u8]> {
+        if let Value::Bytes(bytes) = self { Some(bytes) } else { None }
+    }
+
+    /// Kafka's name for a number, if it has one: `NOT_CONTROLLER`.
+    pub fn name(&self) -> Option<&'static str> {
+        if let Value::Int { name, .. } = self { *name } else { None }
+    }
+}
+
+impl Display for Value {
+    /// One line that is safe to print: `NOT_CONTROLLER (41)`. Bytes are in hex.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Int { number, name: Some(name) } => write!(f, "{name} ({number})"),
+            Value::Int { number, name: None } => number.fmt(f),
+            Value::Bool(is) => is.fmt(f),
+            Value::Float(number) => number.fmt(f),
+            Value::Text(raw) | Value::Finding(raw) => {
+                let mut visible = String::new();
+                text::write_text(raw.as_bytes(), &mut visible);
+                visible.fmt(f)
+            }
+            Value::Bytes(bytes) => data_encoding::HEXLOWER.encode(bytes).fmt(f),
+            Value::Uuid(id) => text::kafka_uuid(*id).fmt(f),
+            Value::Null => "(null)".fmt(f),
+            Value::Hidden => "(not shown)".fmt(f),
+            Value::Struct => "(struct)".fmt(f),
+        }
+    }
+}
+
+impl PartialEq<str> for Value {
+    fn eq(&self, other: &str) -> bool {
+        match self {
+            Value::Text(text) | Value::Finding(text) => text == other,
+            Value::Bytes(bytes) => bytes == other.as_bytes(),
+            Value::Int { name, .. } => *name == Some(other),
+            Value::Uuid(id) => *text::kafka_uuid(*id) == *other || text::rfc4122(*id).eq_ignore_ascii_case(other),
+            Value::Bool(_) | Value::Float(_) | Value::Null | Value::Hidden | Value::Struct => false,
+        }
+    }
+}
+
+impl PartialEq<&str> for Value {
+    fn eq(&self, other: &&str) -> bool {
+        *self == **other
+    }
+}
+
+/// Compares a value, and a reference to one, with a type that is passed by value.
+macro_rules! compare_with {
+    ($type:ty, $get:expr) => {
+        impl PartialEq<$type> for Value {
+            fn eq(&self, other: &$type) -> bool {
+                $get(self) == Some(*other)
+            }
+        }
+
+        impl PartialEq<$type> for &Value {
+            fn eq(&self, other: &$type) -> bool {
+                **self == *other
+            }
+        }
+    };
+}
+
+compare_with!(i64, Value::as_int);
+compare_with!(f64, Value::as_float);
+compare_with!(bool, Value::as_bool);

@@ -1,0 +1,97 @@
+//! Tests the message of the library as its users see it. `plugin::messages` compares all its fields with tshark.
+
+use std::panic::catch_unwind;
+use std::path::Path;
+
+use kraft::analysis::Pass;
+use kraft::bytes::tape::Tape;
+use kraft::report::message::Message;
+use kraft::report::value::Value;
+
+use crate::support::conversation::{PORTS, as_sent, remembering_nothing_of};
+use crate::support::reader;
+
+/// The messages of a file in `captures`, each as the first pass knows it.
+pub fn messages(capture: &str) -> Vec<Message> {
+    let pdus = reader::read(&Path::new("captures").join(capture), &PORTS).expect("a bundled capture").pdus;
+    let (mut analysis, mut tape) = (remembering_nothing_of(&pdus), Tape::new());
+    let message = |pdu| Message::of(&analysis.dissect(&pdu, Pass::First, &mut tape), &pdu, &tape, &analysis);
+    pdus.iter().map(as_sent).map(message).collect()
+}
+
+fn first(capture: &str, is_it: impl Fn(&Message) -> bool) -> Message {
+    messages(capture).into_iter().find(is_it).expect("the capture has such a message")
+}
+
+fn registration() -> Message {
+    first("ok/v4-kafka-3.9.pcap", |message| message.is_request_of("BrokerRegistration"))
+}
+
+#[test]
+fn a_message_knows_its_place_in_the_capture() {
+    let (request, response) =
+        (registration(), first("ok/v4-kafka-3.9.pcap", |it| it.is_response_of("BrokerRegistration")));
+    assert_eq!((request.frame(), request.destination().to_string()), (57, "127.0.0.1:9093".to_owned()));
+    assert_eq!((response.source(), response.destination()), (request.destination(), request.source()));
+    assert_eq!(
+        (response.api(), response.api_key(), response.api_version()),
+        (Some("BrokerRegistration"), Some(62), Some(4))
+    );
+    assert_eq!(response["kraft.response_to"], 57);
+    assert_eq!(response["kraft.time"], (response.time() - request.time()).seconds());
+    let line = format!("frame 58, 127.0.0.1:9093 > {}: BrokerRegistration v4 Response, epoch 6", request.source());
+    assert_eq!(response.to_string(), line);
+    let lines = format!("{response:#}");
+    assert!(lines.starts_with(&line) && lines.contains("\n    kraft.error_code: NONE (0)\n"), "{lines}");
+}
+
+#[test]
+fn values_are_compared_as_in_a_filter() {
+    let request = registration();
+    assert!(request["kraft.broker_id"] == 1 && request["kraft.broker_id"] != 2 && request["kraft.broker_id"] != "1");
+    assert!(request["kraft.cluster_id"] == "c2hIjqCxRUunxJ4hkHrxog" && request["kraft.cluster_id"] != "c2h");
+    assert!(request["kraft.api_key"] == "BrokerRegistration" && request["kraft.api_key"] != "Fetch");
+    assert_eq!(request["kraft.is_migrating_zk_broker"], false);
+    assert!(
+        request.values("kraft.listener.security_protocol").any(|protocol| protocol == 0 && protocol == "PLAINTEXT")
+    );
+    let process = &request["kraft.incarnation_id"];
+    assert!(process == "1WC_j0DRQyOgymQPlPiO3w" && process == "d560bf8f-40d1-4323-a0ca-640f94f88edf");
+    assert_eq!(process.to_string(), "1WC_j0DRQyOgymQPlPiO3w");
+}
+
+#[test]
+fn a_refusal_has_its_error_and_its_finding() {
+    let refusal = first("ok/errors-v4.pcap", |message| message.has("kraft.error"));
+    assert_eq!(refusal["kraft.error"].name(), Some("DUPLICATE_BROKER_REGISTRATION"));
+    assert_eq!(refusal["kraft.broker_id"], 4);
+    let mut findings = refusal.fields().filter(|(name, _)| name.starts_with("kraft.expert."));
+    assert!(findings.any(|(_, text)| text.as_str().is_some_and(|text| text.contains("node.id"))), "{refusal:#}");
+}
+
+#[test]
+fn a_login_has_the_user_but_not_the_token() {
+    let login = first("ok/sasl-kafka-4.4.pcap", |message| message.is_request_of("SaslAuthenticate"));
+    assert_eq!(login["kraft.auth_bytes"], Value::Hidden);
+    assert!(login["kraft.sasl.user"].as_str().is_some_and(|user| !user.is_empty()));
+}
+
+#[test]
+fn a_displayed_text_cannot_control_a_terminal() {
+    assert_eq!(Value::Text("a\x1b[31m\n".to_owned()).to_string(), "a\u{241b}[31m\u{240a}");
+}
+
+#[test]
+fn a_name_that_no_message_can_have_is_a_panic() {
+    let request = registration();
+    let said = |ask: fn(&Message) -> bool| {
+        *catch_unwind(|| ask(&request)).expect_err("a panic").downcast::<String>().expect("a text")
+    };
+    assert!(!request.has("kraft.error") && !request.has("kraft.group_id") && !request.has("kraft.expert.truncated"));
+    assert!(said(|it| it.has("kraft.brokerid")).starts_with("\"kraft.brokerid\" is no filter name"));
+    assert!(said(|it| it.has("kraft.expert.truncate")).starts_with("\"kraft.expert.truncate\" is no filter name"));
+    assert!(said(|it| it.has("kraft.response_in")).contains("needs later frames"));
+    assert!(said(|it| it.has("kraft.expert.connection_refused")).contains("is about a connection"));
+    assert!(said(|it| it.is_response_of("Registration")).starts_with("Kafka has no API \"Registration\""));
+    assert!(said(|it| it["kraft.group_id"] == "a").starts_with("kraft.group_id is null or missing in frame 57"));
+}
