@@ -159,7 +159,7 @@ show_example() {
     say "\$ tshark -q -r $CAPTURE -z kraft,story"
     story=$(tshark -q -r "$CAPTURE" -z kraft,story 2>"$scratch/said") || die "$(<"$scratch/said")
 tshark could not decode $CAPTURE."
-    sed -n '/^Trouble/,/^What /{/^What /!p}' <<<"$story"
+    sed '/^What happened/,$d' <<<"$story"
 }
 
 # What people need next, but the build does not. tcpdump may be in a folder that only root has in PATH.

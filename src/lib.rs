@@ -7,7 +7,7 @@
 //!
 //! ```text
 //! PDUs, and what TCP, TLS and DNS show ──► Analysis ──► Tape + Summary ──► epan (protocol tree, columns, expert items)
-//!                                             └── facts ──► rules, state ──► troubles ──► Report ──► JSON, Wireshark's tables
+//!                                             └── facts ──► rules, state ──► troubles ──► Report ──► text, JSON, Wireshark's tables
 //! ```
 //!
 //! The modules are layers. Each one imports only modules to its left: [`bytes`] < [`schema`] < [`decode`] < [`net`] < [`facts`] < [`state`] <

@@ -1,4 +1,4 @@
-//! The tables `-z kraft,NAME`, and `-z kraft,json`. They print what [`report`](crate::report) makes.
+//! The tables `-z kraft,NAME`, and the report as text and JSON. They print what [`report`](crate::report) makes.
 //!
 //! While a packet is dissected, each PDU is stored if anybody listens. After the packet, epan calls the listeners whose filter matches.
 //! `tables.c` says when rows are shown.
@@ -12,15 +12,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::{Plugin, plugin, sys};
 use crate::analysis::Analysis;
 use crate::bytes::name::Prose;
-use crate::report::listeners::{Listener, STORY, WHOLE};
+use crate::report::listeners::{EVENTS, Listener, STORY, WHOLE};
 use crate::report::rows::{Cell, ColumnType, Section};
 use crate::report::selection::CountedPdu;
+use crate::report::text::Style;
 
-/// Registers the tables. Their data is never freed.
+/// Registers the tables, and the options that print the report. Their data is never freed.
 pub fn register() {
-    let tables: Vec<sys::kraft_table> = (0..=STORY).map(|number| described(Listener::new(number))).collect();
-    // SAFETY: everything in the tables is leaked. The number of the whole report follows those of the tables.
-    unsafe { sys::kraft_register_tables(tables.leak().as_ptr(), WHOLE as u32) };
+    let tables = (0..=STORY).map(|number| described(Listener::new(number))).collect::<Vec<_>>().leak();
+    // SAFETY: everything in the tables is leaked.
+    unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };
+    for (name, listener) in [(c"kraft,story", STORY), (c"kraft,json", WHOLE), (c"kraft,events", EVENTS)] {
+        // SAFETY: the name is static.
+        unsafe { sys::kraft_register_option(name.as_ptr(), listener as u32) };
+    }
 }
 
 fn described(mut table: Listener) -> sys::kraft_table {
@@ -101,15 +106,21 @@ extern "C" fn kraft_table_reset(table: u32) {
     show(table, Listener::new(table as usize).sections(&Analysis::new()));
 }
 
-/// Prints the whole report as one JSON object. Returns false if that has failed.
+/// Prints the report of a listener. Returns false if that has failed.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_print_json() -> std::ffi::c_int {
+extern "C" fn kraft_print_report(listener: u32) -> std::ffi::c_int {
     // SAFETY: tshark calls this after the last packet.
     let Plugin { analysis, listeners, .. } = unsafe { plugin() };
     let printed = catch_unwind(AssertUnwindSafe(|| {
-        let report = listeners.get_mut(WHOLE).unwrap_or(&mut Listener::new(WHOLE)).report(analysis);
+        let listener = listener as usize;
+        let report = listeners.get_mut(listener).unwrap_or(&mut Listener::new(listener)).report(analysis);
         let mut out = std::io::BufWriter::new(std::io::stdout().lock());
-        report.write_json(&mut out).and_then(|()| out.flush())
+        match listener {
+            STORY => report.write_text(Style::of_stdout(), &mut out)?,
+            EVENTS => report.write_table("events", Style::of_stdout(), &mut out)?,
+            _ => report.write_json(&mut out)?,
+        }
+        out.flush()
     }));
     // Who has closed the pipe wants no more.
     printed.is_ok_and(|written| written.err().is_none_or(|error| error.kind() == std::io::ErrorKind::BrokenPipe)).into()

@@ -47,9 +47,6 @@ pub struct Entry {
     pub last_time: Timestamp,
     /// A display filter for its packets.
     pub filter: String,
-    /// Whether the text begins with a label for the broker or node that has it. Only Wireshark's table asks.
-    #[serde(skip)]
-    pub(super) is_labelled: bool,
 }
 
 /// A trouble with the most serious thing that was said of it.
@@ -71,7 +68,9 @@ impl Entry {
         let who: Vec<Who> =
             all.iter().flat_map(|it| it.trouble.who()).filter(|who| parties.insert(who.party())).collect();
         let (mut text, mut remedy) = (Prose::default(), Prose::default());
-        let is_labelled = who.len() == 1 && write_label(trouble.subject.who, said, &mut text);
+        if who.len() == 1 {
+            write_label(trouble.subject.who, said, &mut text);
+        }
         said.cause.write(names, &mut text);
         write_parties(&who, names, &mut text);
         said.remedy.write(names, &mut remedy);
@@ -109,7 +108,6 @@ impl Entry {
                 (false, true) => format!("kraft.expert.{} and frame.number in {{{frames}}}{or_first}", said.rule.name),
                 (false, false) => format!("kraft.expert.{}{or_first}", said.rule.name),
             },
-            is_labelled,
         })
     }
 }
@@ -132,15 +130,17 @@ fn cell(value: &Value, names: &Dictionary) -> Cell {
     }
 }
 
-/// Writes `Broker 3: `, unless the cause names it. Returns whether it has.
-pub fn write_label(who: Who, said: &Explanation, out: &mut Prose) -> bool {
+/// Writes `Broker 3: `, unless the cause names it.
+pub fn write_label(who: Who, said: &Explanation, out: &mut Prose) {
     let label = match who {
         _ if said.rule.is_of_log || who.id().is_some_and(|id| said.cause.names_node(id)) => None,
         Who::Broker(_, id) => Some(("Broker", id)),
         Who::Node(_, id) => Some(("Node", id)),
         Who::Quorum(_) | Who::Client(_) => None,
     };
-    label.is_some_and(|(kind, id)| write!(out.text, "{kind} {id}: ").is_ok())
+    if let Some((kind, id)) = label {
+        let _ = write!(out.text, "{kind} {id}: ");
+    }
 }
 
 /// Writes `broker 1`, or `shop (10.0.0.7)`.
@@ -178,18 +178,22 @@ fn write_parties(all: &[Who], names: &Dictionary, out: &mut Prose) {
 /// A text without the label that [`write_label`] has given it, and without the word of [`introduce`].
 pub fn bare(text: &str) -> &str {
     let introduced = |word| text.strip_prefix(word)?.strip_prefix([':', ','])?.strip_prefix(' ');
-    let text = ["Warning", "Error"].into_iter().find_map(introduced).unwrap_or(text);
+    without_label(["Warning", "Error"].into_iter().find_map(introduced).unwrap_or(text))
+}
+
+fn without_label(text: &str) -> &str {
     let is_label = |label: &str| matches!(label.split_once(' '), Some(("Broker" | "broker" | "Node" | "node", id)) if id.parse::<i32>().is_ok());
     text.split_once(": ").filter(|(label, _)| is_label(label)).map_or(text, |(_, rest)| rest)
 }
 
 /// Puts `Warning: ` or `Error: ` before a text. A label goes on in lower case: `Warning, broker 3: `.
-pub fn introduce(severity: Severity, is_labelled: bool, text: &Prose) -> Prose {
+pub fn introduce(severity: Severity, text: &Prose) -> Prose {
     let word = match severity {
         Severity::Chat | Severity::Note => return text.clone(),
         Severity::Warn => "Warning",
         Severity::Error => "Error",
     };
+    let is_labelled = without_label(text).len() < text.len();
     let mut out = Prose { text: format!("{word}{} ", if is_labelled { ',' } else { ':' }), names: Vec::new() };
     let start = out.text.len();
     out.push(text);

@@ -214,9 +214,9 @@ fn write(told: Told, state: &State) -> Option<Prose> {
             reason.into_iter().flat_map(|it| [&it.cause, &it.remedy]).for_each(|it| it.write_next(names, &mut out));
         }
         Told::Finding(said, who) => {
-            let is_labelled = write_label(who, said, &mut out);
+            write_label(who, said, &mut out);
             said.write(names, &mut out);
-            return Some(introduce(said.rule.severity, is_labelled, &out));
+            return Some(introduce(said.rule.severity, &out));
         }
         Told::Served(Trouble {
             subject: Subject { who: Who::Client(client), target: Some(target), .. },

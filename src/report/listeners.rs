@@ -11,6 +11,8 @@ use crate::analysis::Analysis;
 pub const STORY: usize = ALL.len();
 /// The number of the whole report, which is no table.
 pub const WHOLE: usize = STORY + 1;
+/// The number of the whole history, which is no table either.
+pub const EVENTS: usize = WHOLE + 1;
 
 /// What a listener has counted.
 pub struct Listener {
@@ -59,7 +61,7 @@ impl Listener {
 /// The open listeners, and the packet that is being dissected.
 #[derive(Default)]
 pub struct Listeners {
-    open: [Option<Listener>; WHOLE + 1],
+    open: [Option<Listener>; EVENTS + 1],
     pdus: Vec<CountedPdu>,
 }
 

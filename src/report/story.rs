@@ -25,7 +25,7 @@ pub fn sections(report: Report) -> Vec<Section> {
         [Cell::Seconds((time - start).seconds())].into_iter().chain(numbers).chain(texts).collect()
     };
     let of_entry = |entry: Entry| {
-        let text = with_remedy(introduce(entry.severity, entry.is_labelled, &entry.text), &entry.remedy);
+        let text = with_remedy(introduce(entry.severity, &entry.text), &entry.remedy);
         row((entry.first_time, entry.first_frame), entry.count, entry.last_frame, text, entry.filter)
     };
     let plain = |text: Prose, count| row((start, 0), count, 0, text, String::new());

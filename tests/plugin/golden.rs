@@ -1,6 +1,6 @@
 //! Golden text of recordings and messages, as tshark prints it. People read these files to see what a change does.
 //!
-//! - `captures/*/NAME.txt`: the findings and tables of a capture, of some also the packet list
+//! - `captures/*/NAME.txt`: the findings, story and tables of a capture, of some also the packet list
 //! - `tests/trees/*.txt`: the protocol tree of a message of each kind, and of a record of each type
 //!
 //! `UPDATE_EXPECT=1 cargo test golden` writes them anew. Review the changes before you commit them.
@@ -10,8 +10,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
+use kraft::report::Report;
 use kraft::report::listeners::{Listener, STORY};
 
+use super::report::read_back;
+use super::text::table_of;
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::printed::{table, totals};
 use crate::support::tshark::tshark;
@@ -37,7 +40,7 @@ const OVERLAPPING: &str = "tcp-overlap.pcap";
 fn captures_have_their_golden_findings_and_tables() {
     let captures: Vec<PathBuf> = all_captures().into_iter().filter(|capture| name(capture) != OVERLAPPING).collect();
     in_parallel(&captures, |capture| {
-        let text = [findings(capture), tables(capture), packet_list(capture)].concat();
+        let text = [findings(capture), story(capture), tables(capture), packet_list(capture)].concat();
         expect_file![capture.with_extension("txt")].assert_eq(&text);
     });
 }
@@ -57,10 +60,17 @@ fn findings(capture: &Path) -> String {
     text
 }
 
+/// The story with all events, instead of the last ones. That tshark prints these texts is tested in `text.rs`.
+fn story(capture: &Path) -> String {
+    let report = read_back(capture);
+    let events = table_of(&Report { not_read: Vec::new(), ..report.clone() }, "events");
+    format!("\n{}\n{events}", Report { events: Vec::new(), ..report })
+}
+
 /// The tables of the plugin, without the spaces that align them: a longer cell changes only its line.
 fn tables(capture: &Path) -> String {
     let mut text = String::new();
-    for title in (0..=STORY).rev().map(|number| Listener::new(number).names().1) {
+    for title in (0..STORY).rev().map(|number| Listener::new(number).names().1) {
         text += &format!("\n{title}:\n");
         for line in table(&totals(capture).statistics, title) {
             text += &format!("{}\n", line.split_whitespace().collect::<Vec<_>>().join(" "));

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use kraft::report::rows::Cell;
+use kraft::report::story;
 use serde_json::{Value, json};
 
+use super::report::read;
 use crate::support::capture_writer::with_broker_on_port;
 use crate::support::corpus::{all_captures, in_parallel, name};
-use crate::support::printed::table;
 use crate::support::tshark::{Tshark, tshark};
 
 /// The default port of brokers.
@@ -50,10 +52,13 @@ fn brokers_port(capture: &Path) -> u16 {
     ports.lines().filter_map(|port| port.parse().ok()).find(|port| port % 100 == 92).expect("a client connects")
 }
 
-/// Sections and rows, without the head.
+/// The sections and rows that a window would show of tshark's report.
 fn story_of_tshark(file: &str) -> String {
-    let printed = tshark().run(&["-q", "-r", file, "-z", "kraft,story"]);
-    words(&table(&printed, "Kafka KRaft Story")[1..])
+    let sections = story::sections(read(&["-r", file, "-z", "kraft,json"]));
+    let texts = sections.iter().filter(|section| !section.rows.is_empty()).flat_map(|section| {
+        [section.title.to_owned()].into_iter().chain(section.rows.iter().flatten().map(Cell::to_string))
+    });
+    words(&texts.collect::<Vec<_>>())
 }
 
 /// Like the window, sharkd reads the whole file before it opens statistics.
@@ -64,18 +69,13 @@ fn story_of_window(file: &str) -> String {
         let rows = list(&section["i"]);
         [section["t"].clone()].into_iter().chain(rows.into_iter().flat_map(|row| list(&row)))
     });
-    let texts = cells.map(|cell| match cell.as_str() {
-        // Only a window has the unit of seconds.
-        Some(text) => text.strip_suffix(" s").filter(|time| time.trim().parse::<f64>().is_ok()).unwrap_or(text).into(),
-        None => cell.to_string(),
-    });
+    let texts = cells.map(|cell| cell.as_str().map_or_else(|| cell.to_string(), str::to_owned));
     words(&texts.collect::<Vec<_>>())
 }
 
-/// The texts without padding and without the lines between columns. Where a window has no time, tshark prints 0.000.
+/// The texts without padding.
 fn words(texts: &[String]) -> String {
-    let words = texts.iter().flat_map(|text| text.split([' ', '|'])).filter(|word| !["", "0.000"].contains(word));
-    words.collect::<Vec<_>>().join(" ")
+    texts.iter().flat_map(|text| text.split_whitespace()).collect::<Vec<_>>().join(" ")
 }
 
 fn without_ports(text: &str, ports: [u16; 2]) -> String {

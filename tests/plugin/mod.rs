@@ -21,6 +21,7 @@ mod scripts;
 mod secrets;
 mod statistics;
 mod story;
+mod text;
 mod topics;
 mod traffic;
 mod transport;

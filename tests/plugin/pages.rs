@@ -12,8 +12,10 @@ use std::{env, fs, iter};
 use kraft::bytes::expert::ExpertInfo;
 use kraft::bytes::expert::{Group, Severity};
 use kraft::bytes::fault;
+use kraft::report::entry::{Entry, bare};
 use kraft::schema::{self, Class, Filter, Message, Versions, header};
 
+use super::report::read_back;
 use crate::decoder::findings::pairs;
 use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{self, captures, name};
@@ -418,11 +420,9 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
             examples.entry(told.rule.name).or_insert(told.text);
         }
     }
-    let golden = corpus::files()
-        .into_iter()
-        .filter(|path| corpus::is_capture(path) && !is_extreme(path))
-        .map(|capture| capture.with_extension("txt"));
-    let troubles = golden.filter(|path| path.exists()).flat_map(|path| troubles_in(&read(&path)));
+    let has_golden_text = |path: &PathBuf| corpus::is_capture(path) && path.with_extension("txt").exists();
+    let golden = corpus::files().into_iter().filter(|path| has_golden_text(path) && !is_extreme(path));
+    let troubles = golden.flat_map(|capture| troubles_in(&capture));
     // The tests of rules have a text for each, but with addresses that nobody has. What is said of bytes stands behind a field's name.
     let of_messages = pairs().filter(|pair| fault::RULES.iter().all(|rule| rule.name != pair.rule));
     let of_tests = of_messages.map(|pair| (pair.rule.to_owned(), pair.says.replace("[::]", "10.0.0.1")));
@@ -439,16 +439,15 @@ fn is_extreme(capture: &Path) -> bool {
     name(capture) == "extreme-values.pcap"
 }
 
-/// The troubles in golden text, each with the name of its rule: `|Warning, broker 3: Log directory ... |kraft.expert.log_dir_offline |`.
-fn troubles_in(text: &str) -> Vec<(String, String)> {
-    let trouble = |line: &str| {
-        let (rest, filter) = line.rsplit_once(" |kraft.expert.")?;
-        let name = filter.split(' ').next()?;
-        let (introduction, text) = rest.rsplit('|').next()?.split_once(": ")?;
-        let is_introduced = introduction.starts_with("Warning") || introduction.starts_with("Error");
-        is_introduced.then(|| (name.to_owned(), text.to_owned()))
+/// The warnings and errors in the report of a capture, each with the name of its rule, and without a label such as `Broker 3: `.
+fn troubles_in(capture: &Path) -> Vec<(String, String)> {
+    let report = read_back(capture);
+    let entries = [report.troubles, report.earlier, report.notes].into_iter().flatten();
+    let trouble = |entry: Entry| {
+        let text = entry.to_string();
+        (entry.rule, bare(&text).trim_end_matches('.').to_owned())
     };
-    text.lines().filter_map(trouble).collect()
+    entries.filter(|entry| entry.severity > Severity::Note).map(trouble).collect()
 }
 
 // The profile.

@@ -8,18 +8,19 @@ use std::time::Duration;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kraft::report::rows::{Cell, Section};
+use kraft::report::{Report, story};
 use serde_json::{Value, json};
 
 use crate::support::batches::counted;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{PerCapture, all_captures, in_parallel, name};
 use crate::support::floods::sized;
-use crate::support::printed::{table, totals};
 use crate::support::tshark::tshark;
 
 const PAGE: &str = include_str!("../../docs/report.md");
 
-/// The lists of entries, each with its section in the story.
+/// The lists of entries, each with its section in the story's window.
 const LISTS: [(&str, &str); 3] =
     [("troubles", "Trouble"), ("earlier", "Trouble that is over"), ("notes", "What else may matter")];
 
@@ -95,9 +96,9 @@ fn each_filter_of_an_entry_finds_its_packets() {
 }
 
 #[test]
-fn the_story_says_what_the_report_says() {
+fn the_window_of_the_story_says_what_the_report_says() {
     in_parallel(&all_captures(), |capture| {
-        let (report, story) = (report(capture), table(&totals(capture).statistics, "Kafka KRaft Story"));
+        let (report, story) = (report(capture), story::sections(read_back(capture)));
         for (part, title) in LISTS {
             // The line that says that there is no trouble has no filter.
             let rows: Vec<_> = section(&story, title).filter(|row| !row[5].is_empty()).collect();
@@ -105,16 +106,45 @@ fn the_story_says_what_the_report_says() {
             for (row, entry) in rows.iter().zip(list(&report[part])) {
                 assert_eq!(row[1..4], ["first_frame", "count", "last_frame"].map(|key| entry[key].to_string()));
                 // After `Error, `, a text goes on in lower case.
-                let says = |key| row[4].to_lowercase().contains(&text(&entry[key]).to_lowercase().replace('|', "¦"));
+                let says = |key| row[4].to_lowercase().contains(&text(&entry[key]).to_lowercase());
                 assert!(says("text") && says("remedy") && row[5] == entry["filter"], "{row:?} {entry}");
             }
         }
-        let events = list(&report["events"]).iter().map(|event| text(&event["text"]).trim().replace('|', "¦"));
-        assert!(section(&story, "What happened").map(|row| row[4]).eq(events), "{}", name(capture));
+        let events = list(&report["events"]).iter().map(|event| text(&event["text"]));
+        assert!(section(&story, "What happened").map(|row| row[4].clone()).eq(events), "{}", name(capture));
         assert_eq!(section(&story, "What could not be read").count(), list(&report["not_read"]).len());
         let is_healthy = section(&story, "Trouble").any(|row| row[4].starts_with("No trouble found"));
         assert_eq!(is_healthy, report["verdict"] == "healthy", "{}", name(capture));
     });
+}
+
+#[test]
+fn a_report_that_is_read_back_gives_the_same_json() {
+    in_parallel(&all_captures(), |capture| {
+        let mut again = Vec::new();
+        read_back(capture).write_json(&mut again).expect("a vector has room");
+        assert_eq!(String::from_utf8_lossy(&again), json_of(capture));
+    });
+}
+
+#[test]
+fn only_a_whole_report_of_this_format_is_read_back() {
+    let json = json_of(Path::new("captures/ok/trouble-duplicate-id.pcap"));
+    let error = |json: &str| Report::from_json(json.as_bytes()).expect_err("it is no report").to_string();
+    assert!(error(&json.replace("\"format\": 1", "\"format\": 2")).contains("has format 2"));
+    assert!(error(&json.replace("\"verdict\"", "\"answer\"")).contains("verdict"));
+    assert!(error(&json[..json.len() / 2]).contains("EOF"));
+    assert!(Report::from_json(json.replacen('{', "{\"new_key\": 1,", 1).as_bytes()).is_ok());
+}
+
+#[test]
+fn the_parts_of_a_report_compare_with_plain_values() {
+    let report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
+    let (trouble, broker) = (&report.troubles[0], &report.tables["brokers"][1]);
+    assert!(trouble.rule == "duplicate_registration" && trouble.text.contains("node.id 1"), "{report}");
+    assert!(trouble.who == ["broker 1"] && trouble.values["id"] == 1 && trouble.values["id"] != "1", "{trouble}");
+    assert!(broker["state"] == "refused" && broker["attempts"] == 5 && broker["attempts"] != 4, "{broker:?}");
+    assert_eq!(broker.get("no_such_column"), None);
 }
 
 #[test]
@@ -206,9 +236,24 @@ fn produce(records: i32) -> Vec<u8> {
     sized(bytes)
 }
 
+fn json_of(capture: &Path) -> &'static str {
+    static JSON: PerCapture<String> = PerCapture::new();
+    JSON.of(capture, || tshark().run(&["-q", "-r", &tshark().readable(capture), "-z", "kraft,json"])).as_str()
+}
+
 fn report(capture: &Path) -> &'static Value {
     static REPORTS: PerCapture<Value> = PerCapture::new();
-    REPORTS.of(capture, || parsed(&["-r", &tshark().readable(capture), "-z", "kraft,json"]))
+    REPORTS.of(capture, || serde_json::from_str(json_of(capture)).expect("it is JSON"))
+}
+
+/// The report of a bundled capture, from tshark's JSON.
+pub fn read_back(capture: &Path) -> Report {
+    Report::from_json(json_of(capture).as_bytes()).expect("it is a report")
+}
+
+/// The report that tshark prints with these arguments, from its JSON.
+pub fn read(arguments: &[&str]) -> Report {
+    Report::from_json(tshark().run(&[&["-q"], arguments].concat()).as_bytes()).expect("it is a report")
 }
 
 /// The report that tshark prints with these arguments.
@@ -221,10 +266,10 @@ fn entries(report: &Value) -> impl Iterator<Item = &Value> {
     LISTS.iter().flat_map(|(part, _)| list(&report[part]))
 }
 
-/// The rows of a section of a printed table.
-fn section<'a>(table: &'a [String], title: &str) -> impl Iterator<Item = Vec<&'a str>> {
-    let rows = table.iter().skip_while(move |line| *line != title).skip(1).take_while(|line| line.ends_with('|'));
-    rows.map(|row| row.split('|').map(str::trim).collect())
+/// The rows of a section of a window.
+fn section(all: &[Section], title: &str) -> impl Iterator<Item = Vec<String>> {
+    let section = all.iter().find(|section| section.title == title).expect("there is such a section");
+    section.rows.iter().map(|row| row.iter().map(Cell::to_string).collect())
 }
 
 /// The rows of the table under a heading of the page.

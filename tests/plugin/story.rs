@@ -1,9 +1,10 @@
-//! Tests the tables of a real tshark (`-z kraft,brokers`, `-z kraft,quorum`, `-z kraft,story`) with every capture. What they say
+//! Tests the tables and the story of a real tshark (`-z kraft,brokers`, `kraft,quorum`, `kraft,story`) with every capture. What they say
 //! of each is in its golden text.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use super::report::read;
 use crate::support::corpus::{all_captures, captures, in_parallel, name};
 use crate::support::printed::{printed, table, totals, with_totals};
 use crate::support::tshark::tshark;
@@ -11,7 +12,8 @@ use crate::support::tshark::tshark;
 /// Recordings that are tested with filters.
 const FILTERED: [&str; 2] = ["trouble-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
 
-const TABLES: [&str; 3] = ["brokers", "quorum", "story"];
+/// tshark prints the last one first.
+const TABLES: [&str; 4] = ["events", "story", "brokers", "quorum"];
 
 /// Also the tree of counters, the response times and the findings. With and without protocol trees.
 #[test]
@@ -37,7 +39,7 @@ fn filtered_tables_are_the_same_in_one_pass_and_two() {
         for filter in
             ["kraft.broker_id", "kraft.error_code", "kraft.api_key == 63", "frame.number > 60", "tcp.stream > 1"]
         {
-            let passes = [&[][..], &["-2"]].map(|passes| tables(&recording, passes, filter));
+            let passes = [&[][..], &["-2"]].map(|passes| text_of_tables(&recording, passes, filter));
             assert_eq!(passes[0], passes[1], "{} {filter}", name(&recording));
         }
     }
@@ -46,20 +48,22 @@ fn filtered_tables_are_the_same_in_one_pass_and_two() {
 #[test]
 fn a_filter_chooses_which_repetitions_are_counted() {
     let recording = capture("trouble-broker-port.pcap");
-    for (filter, expected) in [
-        ("", ["127", "380", "900"]),
-        ("frame.number<=200", ["127", "37", "200"]),
-        ("frame.number>200", ["202", "343", "900"]),
-    ] {
+    for (filter, expected) in
+        [("", (127, 380, 900)), ("frame.number<=200", (127, 37, 200)), ("frame.number>200", (202, 343, 900))]
+    {
         for passes in [&[][..], &["-2"]] {
-            let [.., story] = tables(&recording, passes, filter);
-            let rows = rows(&story);
-            let errors =
-                rows.iter().filter(|row| row["What happened"].starts_with("Error: Node 2 is connected to a broker"));
-            let errors: Vec<_> =
-                errors.map(|row| ["Frame", "Count", "Last frame"].map(|column| &*row[column])).collect();
-            // The trouble comes first. It is what it is at the end, whatever the filter.
-            assert_eq!(errors, [["127", "380", "900"], expected], "{filter}");
+            let (file, json) = (tshark().readable(&recording), option("json", filter));
+            let report = read(&[passes, &["-r", &file, "-z", &json]].concat());
+            let is_it = |text: &str| text.contains("Node 2 is connected to a broker");
+            let events = report.events.iter().filter(|it| is_it(&it.text));
+            assert_eq!(
+                events.map(|it| (it.frame, it.count, it.last_frame)).collect::<Vec<_>>(),
+                [expected],
+                "{filter}"
+            );
+            // The trouble is what it is at the end, whatever the filter.
+            let troubles = report.troubles.iter().filter(|it| is_it(&it.text));
+            assert!(troubles.map(|it| (it.first_frame, it.count, it.last_frame)).eq([(127, 380, 900)]), "{report}");
         }
     }
 }
@@ -130,7 +134,7 @@ fn two_brokers_with_one_id_have_a_row_each() {
 #[test]
 fn every_filter_of_a_row_finds_something() {
     for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(capture) {
-        let [brokers, quorum, _] = tables_in(&totals(&recording).statistics);
+        let [brokers, quorum] = tables_in(&totals(&recording).statistics);
         let filters: BTreeSet<String> =
             [&brokers, &quorum].into_iter().flat_map(|table| rows(table)).map(|row| row["Filter"].clone()).collect();
         assert!(filters.len() > 4, "{filters:?}");
@@ -153,33 +157,44 @@ fn a_table_that_is_asked_for_twice_counts_once() {
 #[test]
 fn tables_include_messages_whose_tree_fails() {
     let recording = capture("v4-kafka-3.9.pcap");
-    let [cut, whole] = [&["-o", "gui.max_tree_items:200"][..], &[]].map(|options| tables(&recording, options, "frame"));
+    let [cut, whole] =
+        [&["-o", "gui.max_tree_items:200"][..], &[]].map(|options| text_of_tables(&recording, options, "frame"));
     assert_eq!(cut, whole);
 }
 
 #[test]
 fn the_tables_of_other_traffic_only_say_that_there_is_no_kafka() {
     let recording = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases/http-on-9093.pcap");
-    let tables = tables(&recording, &[], "");
-    let all: Vec<_> = tables.iter().flat_map(|table| rows(table)).collect();
-    assert!(matches!(&all[..], [only] if only["What happened"].starts_with("No Kafka messages found")), "{all:?}");
+    let text = text_of_tables(&recording, &[], "");
+    assert!(tables_in(&text).iter().all(|table| rows(table).is_empty()), "{text}");
+    assert!(
+        text.contains("\nNo Kafka messages found") && text.ends_with("What happened: none in this capture\n"),
+        "{text}"
+    );
 }
 
 fn capture(wanted: &str) -> PathBuf {
     captures().into_iter().find(|path| name(path) == wanted).unwrap_or_else(|| panic!("{wanted} is missing"))
 }
 
-/// The lines of all tables that tshark prints of a capture: their heads, their sections, their rows.
-fn tables(capture: &Path, options: &[&str], filter: &str) -> [Vec<String>; 3] {
-    let file = tshark().readable(capture);
-    let asked = TABLES.map(|table| format!("kraft,{table}{}{filter}", if filter.is_empty() { "" } else { "," }));
-    let [brokers, quorum, story] = asked.each_ref().map(|asked| ["-z", asked]);
-    let arguments = [options, &["-q", "-r", &file], &brokers, &quorum, &story].concat();
-    tables_in(&tshark().run(&arguments))
+/// The lines of the tables that tshark prints of a capture: their heads, their sections, their rows.
+fn tables(capture: &Path, options: &[&str], filter: &str) -> [Vec<String>; 2] {
+    tables_in(&text_of_tables(capture, options, filter))
 }
 
-fn tables_in(statistics: &str) -> [Vec<String>; 3] {
-    ["Brokers", "Quorum", "Story"].map(|title| table(statistics, &format!("Kafka KRaft {title}")))
+/// The tables, the story and the events.
+fn text_of_tables(capture: &Path, options: &[&str], filter: &str) -> String {
+    let (file, asked) = (tshark().readable(capture), TABLES.map(|table| option(table, filter)));
+    let asked: Vec<&str> = asked.iter().flat_map(|asked| ["-z", asked]).collect();
+    tshark().run(&[options, &["-q", "-r", &file], &asked].concat())
+}
+
+fn option(name: &str, filter: &str) -> String {
+    format!("kraft,{name}{}{filter}", if filter.is_empty() { "" } else { "," })
+}
+
+fn tables_in(statistics: &str) -> [Vec<String>; 2] {
+    ["Brokers", "Quorum"].map(|title| table(statistics, &format!("Kafka KRaft {title}")))
 }
 
 /// The rows of a table, by column.

@@ -71,10 +71,10 @@ fn build_release() -> PathBuf {
     env::var_os("CARGO_TARGET_DIR").map_or_else(|| "target".into(), PathBuf::from).join("release/libkraft.so")
 }
 
-/// All statistics of the plugin, as arguments of tshark.
+/// All statistics of the plugin, as arguments of tshark. It prints the last one first, so the story and the events come last.
 pub fn statistics() -> Vec<String> {
-    let tables = (0..=STORY).map(|number| Listener::new(number).names().0);
-    let names = ["tree", "srt"].into_iter().chain(tables);
+    let tables = (0..STORY).map(|number| Listener::new(number).names().0);
+    let names = ["events", "story", "tree", "srt"].into_iter().chain(tables);
     names.flat_map(|name| ["-z".to_owned(), format!("kraft,{name}")]).collect()
 }
 

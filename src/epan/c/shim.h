@@ -150,7 +150,7 @@ void kraft_srt_init(struct register_srt *srt, GArray *tables);
 tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *tally, tap_flags_t flags);
 void kraft_tell_pdu(const kraft_pdu *pdu);
 void kraft_table_packet(guint32 listener, guint32 frame);
-gboolean kraft_print_json(void);
+gboolean kraft_print_report(guint32 listener);
 void kraft_table_show(guint32 table);
 void kraft_table_reset(guint32 table);
 
@@ -172,6 +172,7 @@ tvbuff_t *kraft_add_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *b
 void kraft_register_tap(void);
 void kraft_register_statistics(void);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
+void kraft_register_option(const char *name, guint32 listener);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_place *place, guint32 column, const char *text);
 void kraft_show_number(const kraft_place *place, guint32 column, double number);

@@ -370,39 +370,44 @@ register_table(shown_table *shown, const kraft_table *table)
     register_stat_tap_table_ui(&shown->ui);
 }
 
-#define JSON "kraft,json"
+/* An option -z NAME[,FILTER] for which the plugin prints all by itself. */
+typedef struct {
+    stat_tap_ui ui;
+    guint32 listener;
+    gboolean is_given;
+} printed_option;
 
 static tap_packet_status
-json_packet(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+option_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
 {
-    /* The whole report follows the tables. */
-    kraft_table_packet(table_count, pinfo->num);
+    kraft_table_packet(((const printed_option *)data)->listener, pinfo->num);
     return TAP_PACKET_REDRAW;
 }
 
 static void
-print_json(void *data _U_)
+print_option(void *data)
 {
+    const printed_option *option = data;
+
     fflush(stdout);
-    if (!kraft_print_json())
-        report_failure("The report of -z " JSON " could not be printed.");
+    if (!kraft_print_report(option->listener))
+        report_failure("The report of -z %s could not be printed.", option->ui.cli_string);
 }
 
-/* The option -z kraft,json[,FILTER]. */
 static gboolean
-listen_for_json(const char *argument)
+listen_for(printed_option *option, const char *argument)
 {
-    static int listeners;
-    const char *rest = argument + strlen(JSON);
+    const char *name = option->ui.cli_string, *rest = argument + strlen(name);
     GString *error;
 
-    if (listeners++ > 0) {
-        report_failure("-z " JSON " can be given only once. Run tshark once for each filter.");
+    if (option->is_given) {
+        report_failure("-z %s can be given only once. Run tshark once for each filter.", name);
         return FALSE;
     }
-    error = register_tap_listener(TAP, &listeners, *rest == ',' ? rest + 1 : NULL, TL_REQUIRES_NOTHING, NULL, json_packet, print_json, NULL);
+    option->is_given = TRUE;
+    error = register_tap_listener(TAP, option, *rest == ',' ? rest + 1 : NULL, TL_REQUIRES_NOTHING, NULL, option_packet, print_option, NULL);
     if (error) {
-        report_failure("-z " JSON ": %s", error->str);
+        report_failure("-z %s: %s", name, error->str);
         g_string_free(error, TRUE);
         return FALSE;
     }
@@ -413,27 +418,43 @@ listen_for_json(const char *argument)
 
 #if KRAFT_WIRESHARK >= 406
 static bool
-init_json(const char *argument, void *data _U_)
+init_option(const char *argument, void *data)
 {
-    return listen_for_json(argument);
+    return listen_for(data, argument);
 }
 #else
 static void
-init_json(const char *argument, void *data _U_)
+init_option(const char *argument, void *data)
 {
     /* As tshark's own statistics do. */
-    if (!listen_for_json(argument))
+    if (!listen_for(data, argument))
         exit(1);
 }
 #endif
 
+/*
+ * Of two options with one name, epan keeps the first. Programs add those of tables after all protocols, so ours replaces that of a
+ * table. Only tshark gets it, because Wireshark must open the table's window. Each program has a fixed name, whatever its file is called.
+ */
+void
+kraft_register_option(const char *name, guint32 listener)
+{
+    printed_option *option;
+
+    if (g_strcmp0(g_get_prgname(), "tshark") != 0)
+        return;
+    option = wmem_new0(wmem_epan_scope(), printed_option);
+    option->ui.group = REGISTER_PACKET_STAT_GROUP_UNSORTED;
+    option->ui.cli_string = name;
+    option->ui.tap_init_cb = init_option;
+    option->listener = listener;
+    register_stat_tap_ui(&option->ui, option);
+}
+
 void
 kraft_register_tables(const kraft_table *all, guint32 count)
 {
-    static stat_tap_ui json = { .group = REGISTER_PACKET_STAT_GROUP_UNSORTED, .cli_string = JSON, .tap_init_cb = init_json };
-
     tap = register_tap(TAP);
-    register_stat_tap_ui(&json, NULL);
     tables = g_new0(shown_table, count);
     table_count = count;
     for (guint32 i = 0; i < count; i++)

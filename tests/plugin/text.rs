@@ -1,0 +1,252 @@
+//! Tests the report as text: in a pipe, on a terminal, and as tables. What it says of each capture is in its golden text.
+
+use std::io;
+use std::path::Path;
+
+use expect_test::expect;
+use kraft::bytes::time::Span;
+use kraft::report::entry::Entry;
+use kraft::report::listeners::{Listener, STORY};
+use kraft::report::text::Style;
+use kraft::report::{Report, Verdict};
+
+use super::report::read_back;
+use crate::support::corpus::{all_captures, in_parallel, name};
+use crate::support::printed::{table, totals};
+use crate::support::tshark::tshark;
+
+const SCREEN: Style = Style { width: Some(80), height: Some(24), color: false };
+
+/// It has a trouble, two notes, and 16 events.
+const OLD_BROKER: &str = "captures/ok/trouble-old-broker.pcap";
+
+#[test]
+fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
+    in_parallel(&all_captures(), |capture| {
+        let (report, printed) = (read_back(capture), &totals(capture).statistics);
+        let expected = format!("\n{report}{}", table_of(&report, "events"));
+        assert!(printed.ends_with(&expected), "{}: {printed}\ndoes not end with{expected}", name(capture));
+    });
+}
+
+#[test]
+fn only_a_healthy_story_begins_with_no_trouble_found() {
+    in_parallel(&all_captures(), |capture| {
+        let report = read_back(capture);
+        let beginning = match report.verdict {
+            Verdict::Healthy => "No trouble found.\nKafka, ",
+            Verdict::Incomplete => "No trouble in what could be read.\nKafka, ",
+            Verdict::NoKafka => "No Kafka messages found",
+            Verdict::Trouble => "Kafka, ",
+        };
+        assert!(report.to_string().starts_with(beginning), "{report}");
+        assert_eq!(report.to_string().contains("\nTrouble\n"), report.verdict == Verdict::Trouble, "{report}");
+    });
+}
+
+#[test]
+fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
+    in_parallel(&all_captures(), |capture| {
+        let report = read_back(capture);
+        let text = report.to_string();
+        let history = text.split_once("\nWhat happened").map_or("", |(_, history)| history);
+        for entry in [&report.troubles, &report.earlier, &report.notes].into_iter().flatten() {
+            let parts =
+                [format!("\n  {}", entry.text), entry.remedy.to_string(), format!(" Filter: {}\n", entry.filter)];
+            assert!(parts.iter().all(|part| text.contains(part)), "{entry}\n{text}");
+            assert!(!history.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
+            assert!(!history.contains(&format!("{}. {} (", entry.text, entry.remedy)), "{entry}\n{text}");
+        }
+    });
+}
+
+#[test]
+fn the_history_keeps_a_refusal_but_not_its_reason() {
+    let text = read_back(Path::new(OLD_BROKER)).to_string();
+    assert!(text.contains("was refused: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)\n"), "{text}");
+    assert_eq!(
+        ["supports metadata.version 1-19", "No rack"].map(|words| text.matches(words).count()),
+        [1, 1],
+        "{text}"
+    );
+}
+
+#[test]
+fn on_a_screen_only_troubles_need_more_room_than_there_is() {
+    let cut = in_parallel(&all_captures(), |capture| {
+        let report = read_back(capture);
+        let text = text_of(&report, SCREEN);
+        let is_unbreakable = |line: &str| line.starts_with("  Filter: ") || !line.trim().contains(' ');
+        assert!(text.lines().all(|line| line.chars().count() <= 80 || is_unbreakable(line)), "{text}");
+        let has_more = ["\nTrouble that is over\n", "\nNotes\n", "\nWhat happened"].iter().any(|it| text.contains(it));
+        assert!(text.lines().count() <= 22 || !has_more, "{text}");
+        // Wrapping loses nothing.
+        let pipe = report.to_string();
+        assert_eq!(words(&text_of(&report, Style { height: None, ..SCREEN })), words(&pipe));
+        assert_eq!(text.contains("\nLeft out: "), pipe.contains("\nLeft out: ") || words(&text) != words(&pipe));
+        text.contains("\nWhat happened last\n")
+    });
+    assert!(cut.into_iter().filter(|is_cut| *is_cut).count() > 20);
+}
+
+#[test]
+fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
+    let mut report = read_back(Path::new(OLD_BROKER));
+    (report.troubles, report.events) = (vec![report.troubles[0].clone(); 5000], vec![report.events[0].clone(); 3000]);
+    let [pipe, screen] = [Style::PLAIN, SCREEN].map(|style| text_of(&report, style));
+    assert_eq!([&pipe, &screen].map(|text| text.matches("Upgrade this broker").count()), [50, 10]);
+    let foot = |entries, events| {
+        format!(
+            "\nLeft out: {entries}. See --json, or tshark -z kraft,json\n\
+             Left out: {events}. See --table events, or tshark -z kraft,events\n"
+        )
+    };
+    assert!(pipe.ends_with(&foot("4950 troubles", "2950 events")), "{pipe}");
+    assert!(screen.ends_with(&foot("4990 troubles, 2 notes", "3000 events")), "{screen}");
+    assert_eq!(table_of(&report, "events").lines().count(), 3001);
+}
+
+#[test]
+fn times_have_a_date_if_the_capture_goes_past_midnight() {
+    let mut report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
+    assert!(report.to_string().contains("\n  21:04:36 to 21:04:42, 4 times, first in frame 123."), "{report}");
+    report.capture.end = report.capture.end.map(|end| end + Span::secs(86_400));
+    for part in ["21:04:30 to 2026-12-01 21:04:42 UTC", "\n  2026-11-30 21:04:36 to 2026-11-30 21:04:42, 4 times"] {
+        assert!(report.to_string().contains(part), "{report}");
+    }
+}
+
+#[test]
+fn news_say_when_a_trouble_begins_and_that_it_is_over() {
+    let trouble = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap")).troubles.remove(0);
+    let trouble = Entry { text: "It fails".to_owned().into(), remedy: "Mend it".to_owned().into(), ..trouble };
+    let news = [false, true].map(|has_ended| written(|out| trouble.write_news(has_ended, Style::PLAIN, out)));
+    assert_eq!(
+        news,
+        ["Trouble since 21:04:36 UTC: It fails.\n  Mend it.\n", "Over, seen 21:04:36 to 21:04:42 UTC: It fails.\n"]
+    );
+}
+
+/// The plugin replaces them before it writes JSON, but a file may come from anywhere.
+#[test]
+fn control_characters_in_json_do_not_reach_the_terminal() {
+    let json = written(|out| read_back(Path::new(OLD_BROKER)).write_json(out));
+    let odd = r"\u001b[2J\r\nFORGED\u009b\u202e";
+    let json = json.replace("127.0.0.1", odd).replace("Upgrade", odd).replace("kraft.expert", odd);
+    let report = Report::from_json(json.as_bytes()).expect("it is a report");
+    for style in [Style::PLAIN, SCREEN] {
+        let tables = ["brokers", "events"].map(|name| written(|out| report.write_table(name, style, out)));
+        let news = written(|out| report.troubles[0].write_news(false, style, out));
+        for text in tables.into_iter().chain([text_of(&report, style), news]) {
+            let is_odd = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
+            assert!(text.contains("FORGED") && !text.contains("\nFORGED") && !text.contains(is_odd), "{text:?}");
+        }
+    }
+}
+
+#[test]
+fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
+    let (report, file) = (read_back(Path::new(OLD_BROKER)), tshark().readable(Path::new(OLD_BROKER)));
+    let on_terminal = |size: &str, variables: &[&str]| {
+        let script = format!("script -qec \"stty {size}; $* 2>/dev/null\" /dev/null");
+        let under = [&["env", "-u", "NO_COLOR", "SHELL=/bin/sh"], variables, &["sh", "-c", &script, "sh"]].concat();
+        tshark().output_under(&under, &["-q", "-r", &file, "-z", "kraft,story"]).0.replace("\r\n", "\n")
+    };
+    let (large, size) = (Style { width: Some(100), height: Some(30), color: false }, "cols 100 rows 30");
+    let colored = on_terminal(size, &["TERM=xterm"]);
+    assert!(colored.contains("\n\x1b[31m  Broker 2: The broker supports"), "{colored:?}");
+    assert_eq!(colored, text_of(&report, Style { color: true, ..large }));
+    assert_eq!(on_terminal(size, &["TERM=xterm", "NO_COLOR=1"]), text_of(&report, large));
+    assert_eq!(on_terminal("cols 0 rows 0", &["TERM=dumb"]), text_of(&report, SCREEN));
+}
+
+#[test]
+fn tables_from_json_have_the_cells_of_those_of_tshark() {
+    in_parallel(&all_captures(), |capture| {
+        let report = read_back(capture);
+        for (table_name, title) in (0..STORY).map(|number| Listener::new(number).names()) {
+            let theirs = table(&totals(capture).statistics, title);
+            let pipe = table_of(&Report { not_read: Vec::new(), ..report.clone() }, table_name).replace('|', "¦");
+            let screen = words(&written(|out| report.write_table(table_name, SCREEN, out))).replace('|', "¦");
+            let rows: Vec<&String> = theirs[1..].iter().filter(|line| line.ends_with('|')).collect();
+            // A section has a title and a head.
+            let ours: Vec<&str> = pipe.split("\n\n").flat_map(|section| section.lines().skip(2)).collect();
+            assert_eq!(ours.len(), rows.len(), "{}: {pipe}", name(capture));
+            for (row, line) in rows.into_iter().zip(ours) {
+                // tshark must print a number in each column for numbers.
+                for cell in row.split('|').map(str::trim).filter(|cell| !["-1", "0", "0.000"].contains(cell)) {
+                    assert!(line.contains(cell) && screen.contains(&words(cell)), "{cell} is not in {line}\n{screen}");
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
+    let report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
+    expect![[r#"
+        Nodes
+        Node  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes  Cluster  Why
+        3000  127.0.0.1:9093  leader                 1        9        12.351 s  kraft.controller_id == 3000                        0              0
+           1  127.0.0.1       observer               1        9    0   12.363 s  kraft.replica_state.replica_id == 1                0              0
+           1  127.0.0.1       duplicate node.id      1        8    0   12.262 s  kraft.replica_state.replica_id == 1                0              0                      Two processes have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094. Both read the metadata log (frame 108)
+
+        Leaders by epoch
+        Node  State   Epoch  Last seen  Filter              Cluster  Why
+        3000  leader      1    1.751 s  frame.number == 20           First seen at 1.751 s, frame 20
+    "#]].assert_eq(&table_of(&report, "quorum"));
+    expect![[r#"
+        Nodes
+        Node  Address         State              Epoch  Log end  Lag  Last seen
+        3000  127.0.0.1:9093  leader                 1        9        12.351 s
+            Filter: kraft.controller_id == 3000; Votes requested: 0; Votes granted: 0
+           1  127.0.0.1       observer               1        9    0   12.363 s
+            Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
+            Votes granted: 0
+           1  127.0.0.1       duplicate node.id      1        8    0   12.262 s
+            Filter: kraft.replica_state.replica_id == 1; Votes requested: 0
+            Votes granted: 0
+            Why: Two processes have node.id 1, change one: 127.0.0.1:19092 and
+            127.0.0.1:19094. Both read the metadata log (frame 108)
+
+        Leaders by epoch
+        Node  State   Epoch  Last seen  Filter
+        3000  leader      1    1.751 s  frame.number == 20
+            Why: First seen at 1.751 s, frame 20
+    "#]]
+    .assert_eq(&written(|out| report.write_table("quorum", SCREEN, out)));
+    assert_eq!(table_of(&report, "topics"), "Topics: none in this capture\n");
+}
+
+#[test]
+fn a_table_says_what_was_not_read() {
+    let text = table_of(&read_back(Path::new("captures/ok/tls-without-secrets.pcap")), "topics");
+    assert!(text.contains("\n\nNot read\n  3 connections are encrypted"), "{text}");
+}
+
+#[test]
+fn an_unknown_table_is_an_error_that_names_the_others() {
+    let error = read_back(Path::new(OLD_BROKER)).write_table("nodes", Style::PLAIN, &mut io::sink());
+    let expected = "There is no table nodes, only brokers, quorum, clients, groups, topics, events";
+    assert_eq!(error.expect_err("there is none").to_string(), expected);
+}
+
+/// A table, as in a pipe.
+pub fn table_of(report: &Report, name: &str) -> String {
+    written(|out| report.write_table(name, Style::PLAIN, out))
+}
+
+fn text_of(report: &Report, style: Style) -> String {
+    written(|out| report.write_text(style, out))
+}
+
+fn written(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> String {
+    let mut out = Vec::new();
+    write(&mut out).expect("a vector has room");
+    String::from_utf8(out).expect("it is text")
+}
+
+fn words(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
