@@ -69,6 +69,7 @@ fn may_be_kafkas(frame: &TcpFrame, client: Side, state: &State) -> bool {
     let server = frame.ends[client.other() as usize];
     let (host, port) = (state.names.known_host(server.ip()), server.port());
     is_brokers(port)
+        || state.ports.has_servers(port)
         || is_of_examples(port)
         || state.advertised.has_port(port)
         || state.servers.kind(host, port, frame.is_controllers_port).is_some()

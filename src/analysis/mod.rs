@@ -5,6 +5,7 @@ mod events;
 mod generated;
 mod info;
 mod judge;
+mod owner;
 mod pdu;
 mod place;
 mod purposes;
@@ -22,6 +23,7 @@ use crate::net::tcp::TcpFrame;
 use crate::state::State;
 
 pub use events::TlsSegment;
+pub use owner::{Arrival, Owner, may_be_opening};
 pub use pdu::{Pass, Pdu, Summary};
 
 /// Everything that is known of a capture. The first pass fills it.

@@ -13,6 +13,7 @@
 
 #![allow(unsafe_code)]
 
+mod connections;
 mod kafka;
 mod paint;
 mod register;
@@ -23,22 +24,22 @@ mod tap;
 use std::cell::UnsafeCell;
 use std::env;
 use std::ffi::c_int;
-use std::net::{IpAddr, SocketAddr};
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 
-use crate::analysis::{Analysis, Pass, Pdu, Summary, TlsSegment};
+use crate::analysis::{Analysis, Pass, Pdu, Summary};
 use crate::bytes::fault::StopReason;
-use crate::bytes::name::Machine;
+
 use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
 use crate::bytes::tape::{Stop, Tape};
 use crate::bytes::time::{Span, Timestamp};
 use crate::decode::message::Wanted;
 use crate::net::framing::Segment;
 use crate::net::pdus::PduKind;
-use crate::net::ports::{is_brokers, is_customary};
-use crate::net::recognize::{Sender, Side, opens_connection};
-use crate::net::tcp::TcpFrame;
+
+use crate::net::recognize::Side;
+
 use crate::report::listeners::Listeners;
 
 /// The state between two calls from epan: the memory of the open file, and the result of the last dissection.
@@ -79,13 +80,16 @@ unsafe fn plugin() -> &'static mut Plugin {
     })
 }
 
-/// A capture file was opened. Clears the memory.
+/// A capture file was opened. Clears the memory. The ranges are the ports of controllers.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_file_opened() {
+extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     // SAFETY: epan calls this between dissections.
     let plugin = unsafe { plugin() };
     (plugin.analysis, plugin.trees) = (Analysis::new(), tap::Trees::default());
     plugin.listeners = Listeners::default();
+    // SAFETY: the shim passes the ranges of the preference.
+    let ranges = (0..count as usize).map(|place| unsafe { &*ranges.add(place) });
+    plugin.analysis.state.ports.controllers = ranges.map(|range| range.low as u16..=range.high as u16).collect();
 }
 
 /// The capture file was closed. Frees the memory.
@@ -93,64 +97,6 @@ extern "C" fn kraft_file_opened() {
 extern "C" fn kraft_file_closed() {
     // SAFETY: epan calls this between dissections, so there are no references.
     unsafe { *PLUGIN.0.get() = None };
-}
-
-/// Adds a connection. Returns its number plus 1, because 0 means "no connection".
-#[unsafe(no_mangle)]
-extern "C" fn kraft_connect(sight: *const sys::kraft_sight) -> u32 {
-    // SAFETY: the shim passes its own struct with addresses of this packet, and no other entry point is running.
-    let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
-    let connection = plugin.analysis.state.connect(ends);
-    plugin.analysis.state.connection_mut(connection).expected = sight.client();
-    connection.0 + 1
-}
-
-/// Whether controllers or brokers often use this port.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_is_customary_port(port: u32) -> c_int {
-    port.try_into().is_ok_and(|port| is_customary(port) || is_brokers(port)).into()
-}
-
-/// Whether a frame may be relevant for findings about connections. `bits` is the value of `tcp.completeness` after it.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_moves(stream: u32, bits: u8) -> c_int {
-    // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.state.streams.is_relevant(stream, bits).into()
-}
-
-/// Processes a frame of TCP in the first pass.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_see(sight: *const sys::kraft_sight) {
-    // SAFETY: as in `kraft_connect`.
-    let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
-    let Some(ends) = ends else { return };
-    let frame = TcpFrame {
-        stream: sight.stream,
-        bits: sight.bits,
-        sighting: sight.sighting(),
-        sender: side(sight.sender_is_b != 0),
-        client: sight.client(),
-        ends,
-        is_controllers_port: sight.is_controllers_port != 0,
-        is_tls: sight.is_tls != 0,
-        sent: sight.sent.map(|bytes| bytes.try_into().ok()),
-        unacknowledged: sight.unacknowledged.map(|bytes| bytes.try_into().ok()),
-        lost: sight.lost,
-        follows_gap: sight.follows_gap != 0,
-    };
-    // A panic is a bug in the plugin. It only affects the findings about this frame.
-    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_tcp(&frame, sight.connection())));
-}
-
-/// Reads a segment with TLS records in the first pass. Returns whether more of the connection could tell something.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: as in `kraft_connect`, and the segment is the shim's own, too.
-    let (sight, segment, plugin) = unsafe { (&*sight, (*segment).view(), plugin()) };
-    let Some(connection) = sight.connection() else { return 0 };
-    let tls = TlsSegment { segment, connection, sighting: sight.sighting(), sender: side(sight.sender_is_b != 0) };
-    // As above.
-    catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_tls(&tls))).unwrap_or(false).into()
 }
 
 /// A frame has passed for the first time, whatever is in it. Both times are in nanoseconds: since 1970, and since the first frame.
@@ -200,73 +146,6 @@ extern "C" fn kraft_first_of_frame(frame: u32) -> u32 {
 extern "C" fn kraft_had_frame(frame: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
     unsafe { plugin() }.analysis.state.pdus.first_of_frame(frame).is_some().into()
-}
-
-/// Whether a connection that starts with this segment uses Kafka.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_opens_connection(segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: the shim passes its own segment, and no other entry point is running.
-    let (client, server, segment, plugin) =
-        unsafe { ((*segment).client_is_known != 0, (*segment).server_is_known != 0, (*segment).view(), plugin()) };
-    let client = match (server, client) {
-        (true, _) => Sender::ClientOfKafka,
-        (false, true) => Sender::Client,
-        (false, false) => Sender::Unknown,
-    };
-    let opens = catch_unwind(AssertUnwindSafe(|| {
-        opens_connection(segment.captured, segment.length, segment.max_size, client, &mut plugin.tape)
-    }));
-    opens.unwrap_or(false).into()
-}
-
-/// Reads a DNS message in the first pass.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_hear_name_server(message: *const sys::kraft_segment) {
-    // SAFETY: the shim passes its own struct, and no other entry point is running.
-    let (message, plugin) = unsafe { ((*message).view(), plugin()) };
-    // A panic is a bug in the plugin. It only affects this message.
-    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_dns(message.captured)));
-}
-
-/// Whether the receiver of a packet has answered in Kafka's protocol on any connection.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_is_server(sight: *const sys::kraft_sight) -> c_int {
-    // SAFETY: as in `kraft_connect`.
-    let (sight, ends, plugin) = unsafe { (&*sight, (*sight).ends(), plugin()) };
-    let (state, server) = (&plugin.analysis.state, ends.map(|ends| ends[usize::from(sight.sender_is_b == 0)]));
-    let known =
-        server.and_then(|server| Some(Machine { host: state.names.known_host(server.ip())?, port: server.port() }));
-    known.is_some_and(|server| state.servers.get(server).is_kafka).into()
-}
-
-/// Whether a segment is Kafka, on a connection that was only found by its port.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_is_ours(next: *const sys::kraft_pdu, segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: the shim passes its own structs, and no other entry point is running.
-    let (next, from_client, segment, plugin) =
-        unsafe { (&*next, (*segment).client_is_known != 0, (*segment).view(), plugin()) };
-    let connection = plugin.analysis.state.connection_mut(next.connection());
-    if next.first_pass != 0 {
-        connection.look_at_port(next.sender(), from_client, next.frame, &segment);
-    }
-    connection.is_ours(next.frame).into()
-}
-
-/// Whether requests were decoded on a connection without TLS.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_speaks_plain(connection: u32) -> c_int {
-    // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.state.connection(ConnectionId(connection - 1)).speaks_plain().into()
-}
-
-/// Records that the sender of the next PDU is the client.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_client_speaks(next: *const sys::kraft_pdu) {
-    // SAFETY: the shim passes its own struct, and no other entry point is running.
-    let (next, plugin) = unsafe { (&*next, plugin()) };
-    if next.look() == Pass::First {
-        plugin.analysis.state.connection_mut(next.connection()).client = Some(next.sender());
-    }
 }
 
 /// Whether a PDU starts at the start of the segment. In later passes, the answer comes from the recorded PDUs.
@@ -339,39 +218,6 @@ fn panic_if_asked(captured: &[u8], words: &[u8]) {
     static MAY_PANIC: LazyLock<bool> = LazyLock::new(|| env::var_os("KRAFT_TEST_PANIC").is_some());
     let is_asked = || *MAY_PANIC && captured.windows(words.len()).any(|here| here == words);
     assert!(!(cfg!(debug_assertions) && is_asked()), "as asked");
-}
-
-impl sys::kraft_sight {
-    fn sighting(&self) -> Sighting {
-        Sighting { frame: self.frame, time: Timestamp(self.time_ns) }
-    }
-
-    /// The connection, if anything was read on it.
-    fn connection(&self) -> Option<ConnectionId> {
-        self.connection.checked_sub(1).map(ConnectionId)
-    }
-
-    /// The side that opened the connection, if known.
-    fn client(&self) -> Option<Side> {
-        (self.client >= 0).then(|| side(self.client == 1))
-    }
-
-    /// The addresses of the connection, if they are IP addresses.
-    ///
-    /// # Safety
-    /// The address pointers must be valid for the given lengths.
-    unsafe fn ends(&self) -> Option<[SocketAddr; 2]> {
-        let end = |side: usize| {
-            // SAFETY: as the caller promises.
-            let address = unsafe { bytes(self.addresses[side], self.address_lengths[side]) };
-            let address: IpAddr = match *address {
-                [a, b, c, d] => [a, b, c, d].into(),
-                _ => <[u8; 16]>::try_from(address).ok()?.into(),
-            };
-            Some(SocketAddr::new(address, self.ports[side]))
-        };
-        Some([end(0)?, end(1)?])
-    }
 }
 
 impl sys::kraft_segment {

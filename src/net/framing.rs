@@ -8,6 +8,9 @@
 
 use super::recognize::{HEADER_TO_CLIENT_ID, Likeness, client_id_likeness, request_likeness};
 
+/// Kafka's default of `socket.request.max.bytes`. A larger size prefix is not plausible, unless the user says so.
+pub const MAX_SIZE: u32 = 100 << 20;
+
 /// The length of a correlation id, which is at the start of every response.
 const CORRELATION_ID: u32 = 4;
 
@@ -62,6 +65,11 @@ enum Certainty {
 /// length like Kafka, but the bytes after it differ.
 const MAX_KEY: i16 = 127;
 const MAX_VERSION: i16 = 63;
+
+/// Whether a segment may start with an API key and a version. This excludes nearly all traffic of other protocols at little cost.
+pub fn may_open(bytes: &[u8]) -> bool {
+    matches!(*bytes, [_, _, _, _, 0, key, 0, version, ..] if i16::from(key) <= MAX_KEY && i16::from(version) <= MAX_VERSION)
+}
 
 /// Whether the API key and the version at the start of a request are possible. Before a client id, a wrong version is a client's mistake.
 fn may_name_api(bytes: &[u8]) -> bool {
@@ -172,9 +180,10 @@ impl Flow {
 
 impl<'a> Segment<'a> {
     /// The part of the segment from an offset on, if the byte there was captured or if it is the end.
-    fn from(&self, at: u32) -> Option<Segment<'a>> {
+    pub fn from(&self, at: u32) -> Option<Segment<'a>> {
         let captured = self.captured.get(at as usize..).filter(|rest| !rest.is_empty() || at == self.length)?;
-        Some(Segment { captured, length: self.length - at, ..*self })
+        let sequence = self.sequence.map(|(first, next)| (first.wrapping_add(at), next));
+        Some(Segment { captured, length: self.length - at, sequence, ..*self })
     }
 }
 

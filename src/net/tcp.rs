@@ -1,12 +1,13 @@
 //! What TCP reveals about connections besides their data: failed connection attempts, and which side closes a connection.
 //!
-//! The facts come from Wireshark's TCP analysis: the bits of `tcp.completeness`, which tell what has been seen of a connection,
-//! and the number of bytes that each side has sent. A [`TcpFrame`] is that state after a frame, and a [`TcpEvent`] is what the frame
-//! has changed.
+//! A host passes [`TcpValues`], as Wireshark's analysis of TCP has them. A [`TcpFrame`] is what they say about the connection after a
+//! frame, and a [`TcpEvent`] is what the frame has changed.
 
 use std::net::SocketAddr;
 
+use super::ports::Ports;
 use super::recognize::Side;
+use super::route::Route;
 use crate::bytes::pdu::Sighting;
 use crate::bytes::time::{Span, Timestamp};
 
@@ -16,12 +17,76 @@ pub mod seen {
     pub const SYN: u8 = 1;
     /// The server has accepted the connection.
     pub const SYN_ACK: u8 = 2;
+    /// A side has acknowledged something without sending data.
+    pub const ACK: u8 = 4;
     /// A side has sent data.
     pub const DATA: u8 = 8;
     /// A side has closed the connection.
     pub const FIN: u8 = 16;
     /// A side has reset the connection.
     pub const RST: u8 = 32;
+}
+
+/// How far the sequence number `to` is ahead of `from`. The numbers wrap around, so it is negative if `to` is behind.
+pub const fn ahead(to: u32, from: u32) -> i32 {
+    to.wrapping_sub(from) as i32
+}
+
+/// The sequence numbers of one side. Each is unknown until a segment shows it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sequences {
+    /// The number before its first byte: that of its SYN.
+    pub base: Option<u32>,
+    /// The number behind all that it has sent. A FIN counts as a byte.
+    pub next: Option<u32>,
+    /// What it has last acknowledged of the other side.
+    pub acknowledges: Option<u32>,
+    /// See [`lost_size`].
+    pub lost: u32,
+}
+
+impl Sequences {
+    fn sent(&self) -> Option<u32> {
+        Some(ahead(self.next?, self.base?.wrapping_add(1)).max(0) as u32)
+    }
+
+    fn unacknowledged_by(&self, other: &Sequences) -> Option<u32> {
+        self.sent().and(other.sent())?;
+        Some(ahead(self.next?, other.acknowledges?).max(0) as u32)
+    }
+}
+
+/// The size of the first segment that is not acknowledged, if it was sent at least three times. Otherwise, 0. The list has each time that
+/// such a segment was sent, with the number of its first byte and the one behind its last.
+pub fn lost_size(unacknowledged: impl Iterator<Item = (u32, u32)>) -> u32 {
+    const MANY: u32 = 3;
+    let first = unacknowledged.map(|segment| (segment, 1)).reduce(|(first, times), (segment, _)| {
+        match ahead(segment.0, first.0) {
+            0 => (first, times + 1),
+            ..0 => (segment, 1),
+            _ => (first, times),
+        }
+    });
+    first.filter(|(_, times)| *times >= MANY).map_or(0, |((begin, end), _)| end.wrapping_sub(begin))
+}
+
+/// What a host has counted of a connection, up to and including a frame.
+#[derive(Clone, Copy, Debug)]
+pub struct TcpValues {
+    /// The ends of the frame.
+    pub route: Route,
+    /// The frame.
+    pub sighting: Sighting,
+    /// The number of the connection (`tcp.stream`).
+    pub stream: u32,
+    /// Bits of [`seen`].
+    pub bits: u8,
+    /// Whether the frame contains TLS.
+    pub is_tls: bool,
+    /// Whether it goes beyond, or acknowledges, segments that were not captured.
+    pub follows_gap: bool,
+    /// The numbers of each side.
+    pub sides: [Sequences; 2],
 }
 
 /// What TCP knows about a connection after a frame.
@@ -54,6 +119,25 @@ pub struct TcpFrame {
 }
 
 impl TcpFrame {
+    /// What the values of a host say; `None` without IP addresses.
+    pub fn of(values: &TcpValues, ports: &Ports) -> Option<TcpFrame> {
+        let TcpValues { route, sighting, stream, bits, is_tls, follows_gap, sides: sides @ [a, b] } = *values;
+        Some(TcpFrame {
+            stream,
+            bits,
+            sighting,
+            sender: route.sender,
+            client: route.opener(),
+            ends: route.ends()?,
+            is_controllers_port: route.opened_to.is_some_and(|port| ports.has_controllers(port)),
+            is_tls,
+            sent: sides.map(|side| side.sent()),
+            unacknowledged: [a.unacknowledged_by(&b), b.unacknowledged_by(&a)],
+            lost: sides.map(|side| side.lost),
+            follows_gap,
+        })
+    }
+
     /// Whether any of these bits of [`seen`] is set.
     pub const fn has(&self, bits: u8) -> bool {
         self.bits & bits != 0

@@ -32,6 +32,7 @@ use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::time::{Span, Timestamp};
 use crate::decode::echoes::Echoes;
 use crate::net::pdus::Pdus;
+use crate::net::ports::Ports;
 use crate::net::snapshots::Snapshots;
 use crate::net::tcp::Streams;
 use crate::state::advertised::Advertised;
@@ -64,6 +65,8 @@ pub const DEFAULT_SESSION_TIMEOUT: Span = Span::secs(9);
 pub struct State {
     /// The session timeout of brokers (`broker.session.timeout.ms`), if the user has set one. The capture may show another one.
     pub assumed_timeout: Option<Span>,
+    /// Where the user expects Kafka.
+    pub ports: Ports,
     /// The time of the last frame.
     pub now: Timestamp,
     /// What the capture covers.

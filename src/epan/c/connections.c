@@ -1,5 +1,5 @@
 /*
- * Finds the connection of a packet, and collects what TCP knows about it.
+ * Finds the connection of a packet, and passes on what TCP knows of it.
  *
  * Wireshark calls the dissector only for segments with data, so it never sees a refused SYN. There are three ways to see such frames. A
  * listener on the tap `tcp` is called too late to add items to a frame, and not at all in the first of tshark's two passes. A postdissector
@@ -18,9 +18,10 @@ static range_t *controller_ports;
 
 /* Called once per file. Preferences are loaded before, and Wireshark reloads the file when they change. */
 static void
-note_ports(void)
+open_file(void)
 {
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
+    kraft_file_opened(controller_ports ? controller_ports->ranges : NULL, controller_ports ? controller_ports->nranges : 0);
 }
 
 /* Whether the preference contains a port. Wireshark itself keeps calling the dissector for ports that were removed. */
@@ -67,12 +68,13 @@ nanoseconds(const nstime_t *time)
     return (gint64)time->secs * 1000000000 + time->nsecs;
 }
 
-/* The addresses and ports of a packet. */
+/* The ends of a packet. Without its conversation, the port of the server is not looked up. */
 kraft_sight
-kraft_ends_of(packet_info *pinfo)
+kraft_sight_of(packet_info *pinfo, conversation_t *conversation)
 {
+    const struct tcp_analysis *tcp = conversation && pinfo->ptype == PT_TCP ? get_tcp_conversation_data(conversation, pinfo) : NULL;
     gboolean is_b = kraft_source_is_b(pinfo);
-    kraft_sight sight = { .frame = pinfo->num, .sender_is_b = is_b, .client = -1 };
+    kraft_sight sight = { .frame = pinfo->num, .sender_is_b = is_b, .server_port = tcp ? tcp->server_port : 0 };
 
     sight.time_ns = nanoseconds(&pinfo->abs_ts);
     sight.addresses[is_b] = (const guint8 *)pinfo->src.data;
@@ -157,45 +159,6 @@ keep(packet_info *pinfo, conversation_t *conversation, guint32 connection)
     return here;
 }
 
-/* Whether the sender opened the TCP connection: 1 or 0, or -1 if the handshake was not captured. */
-gint
-kraft_is_from_client(packet_info *pinfo, const struct tcp_analysis *tcp)
-{
-    if (!tcp || tcp->server_port == 0 || pinfo->srcport == pinfo->destport)
-        return -1;
-    return pinfo->destport == tcp->server_port;
-}
-
-/* The side that opened the TCP connection, or -1 if the handshake was not captured. */
-static gint
-opened_by(const struct tcp_analysis *tcp, packet_info *pinfo, gboolean source_is_b)
-{
-    gint from_client = kraft_is_from_client(pinfo, tcp);
-
-    return from_client < 0 ? -1 : from_client ? source_is_b : !source_is_b;
-}
-
-static gboolean
-is_servers_port(guint32 port)
-{
-    return port == BROKER_PORT || kraft_is_controllers_port(port);
-}
-
-/*
- * The side that must be the client: it opened the connection, or only the other side has the port of a server. -1 if neither is
- * known.
- */
-static gint
-client_of(packet_info *pinfo, conversation_t *conversation, gboolean source_is_b)
-{
-    gint asker = pinfo->ptype == PT_TCP ? opened_by(get_tcp_conversation_data(conversation, pinfo), pinfo, source_is_b) : -1;
-    gboolean to_server = is_servers_port(pinfo->destport);
-
-    if (asker >= 0 || to_server == is_servers_port(pinfo->srcport))
-        return asker;
-    return to_server ? source_is_b : !source_is_b;
-}
-
 static const kept_connection *
 connection_of(packet_info *pinfo)
 {
@@ -208,9 +171,8 @@ connection_of(packet_info *pinfo)
     conversation = find_or_create_conversation(pinfo);
     connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
     if (connection == 0) {
-        kraft_sight sight = kraft_ends_of(pinfo);
+        const kraft_sight sight = kraft_sight_of(pinfo, conversation);
 
-        sight.client = client_of(pinfo, conversation, sight.sender_is_b);
         connection = kraft_connect(&sight);
         conversation_add_proto_data(conversation, proto_kraft, GUINT_TO_POINTER(connection));
         kraft_watch();
@@ -242,17 +204,6 @@ server_by_port(packet_info *pinfo, gboolean source_is_b)
     return pinfo->match_uint == pinfo->srcport ? source_is_b : -1;
 }
 
-/* The connection of a segment, with its addresses and ports. */
-kraft_sight
-kraft_sight_of(packet_info *pinfo)
-{
-    kraft_sight sight = kraft_ends_of(pinfo);
-
-    sight.connection = kraft_connection_of(pinfo);
-    sight.client = client_of(pinfo, find_or_create_conversation(pinfo), sight.sender_is_b);
-    return sight;
-}
-
 /* Sets the connection of a PDU, and its sides. */
 void
 kraft_note_ends(kraft_pdu *pdu)
@@ -273,59 +224,16 @@ kraft_forget_conversations(void)
     memset(kept, 0, sizeof kept);
 }
 
-/*
- * The number of bytes that a side has sent, according to TCP's analysis. The FIN counts as one. -1 if there is no analysis, or
- * if no segment of this side was captured.
- */
-static gint64
-sent_by(const tcp_flow_t *flow)
+/* The values of one side. */
+static kraft_flow
+flow_of(const tcp_flow_t *flow)
 {
     const guint8 base_is_known = 1; /* TCP_S_BASE_SEQ_SET of packet-tcp.c */
-    gint32 sent;
+    const tcp_analyze_seq_flow_info_t *info = flow ? flow->tcp_analyze_seq_info : NULL;
 
-    if (!flow || !(flow->static_flags & base_is_known) || !flow->tcp_analyze_seq_info)
-        return -1;
-    /* If no segment of this side was captured, the acknowledgments of the other side only show its first sequence number. */
-    if (flow->tcp_analyze_seq_info->nextseq == 0)
-        return -1;
-    sent = (gint32)(flow->tcp_analyze_seq_info->nextseq - flow->base_seq - 1);
-    return sent > 0 ? sent : 0;
-}
-
-/* The number of these bytes that the other side has not acknowledged, -1 if it is unknown. */
-static gint64
-unacknowledged_by(const tcp_flow_t *flow, const tcp_flow_t *other)
-{
-    gint32 rest;
-
-    if (sent_by(flow) < 0 || sent_by(other) < 0 || other->tcp_analyze_seq_info->lastack == 0)
-        return -1;
-    rest = (gint32)(flow->tcp_analyze_seq_info->nextseq - other->tcp_analyze_seq_info->lastack);
-    return rest > 0 ? rest : 0;
-}
-
-/*
- * The size of the first segment that the other side has not acknowledged, if it was sent at least three times. Otherwise, 0. TCP's
- * analysis keeps each segment until it is acknowledged, and repetitions, too.
- */
-static guint32
-lost_by(const tcp_flow_t *flow)
-{
-    const guint many = 3;
-    const tcp_unacked_t *first = NULL;
-    guint times = 0;
-
-    if (!flow || !flow->tcp_analyze_seq_info)
-        return 0;
-    for (const tcp_unacked_t *segment = flow->tcp_analyze_seq_info->segments; segment; segment = segment->next) {
-        if (first && segment->seq == first->seq) {
-            times++;
-        } else if (!first || (gint32)(segment->seq - first->seq) < 0) {
-            first = segment;
-            times = 1;
-        }
-    }
-    return times >= many ? first->nextseq - first->seq : 0;
+    if (!info)
+        return (kraft_flow){ 0 };
+    return (kraft_flow){ (flow->static_flags & base_is_known) != 0, flow->base_seq, info->nextseq, info->lastack, info->segments };
 }
 
 /* Whether the last two segments of a side are the same, and not acknowledged. TCP's analysis has the newest one first. */
@@ -353,27 +261,22 @@ note_transport(packet_info *pinfo)
     conversation_t *conversation = frames_conversation(pinfo);
     const struct tcp_analysis *tcp = conversation ? get_tcp_conversation_data(conversation, pinfo) : NULL;
     kraft_sight sight;
+    kraft_tcp values;
 
     if (!tcp || !(kraft_moves(tcp->stream, tcp->conversation_completeness) || repeats(tcp->fwd) || follows_gap(tcp)))
         return;
     /* An ICMP error contains the headers of a packet, but it is not a part of the connection. */
     if (proto_is_frame_protocol(pinfo->layers, "icmp") || proto_is_frame_protocol(pinfo->layers, "icmpv6"))
         return;
-    sight = kraft_ends_of(pinfo);
-    sight.stream = tcp->stream;
-    sight.bits = tcp->conversation_completeness;
-    sight.client = opened_by(tcp, pinfo, sight.sender_is_b);
-    sight.is_controllers_port = tcp->server_port != 0 && kraft_is_controllers_port(tcp->server_port);
-    sight.is_tls = proto_is_frame_protocol(pinfo->layers, "tls");
+    sight = kraft_sight_of(pinfo, conversation);
     sight.connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
-    sight.sent[sight.sender_is_b] = sent_by(tcp->fwd);
-    sight.sent[!sight.sender_is_b] = sent_by(tcp->rev);
-    sight.unacknowledged[sight.sender_is_b] = unacknowledged_by(tcp->fwd, tcp->rev);
-    sight.unacknowledged[!sight.sender_is_b] = unacknowledged_by(tcp->rev, tcp->fwd);
-    sight.lost[sight.sender_is_b] = lost_by(tcp->fwd);
-    sight.lost[!sight.sender_is_b] = lost_by(tcp->rev);
-    sight.follows_gap = follows_gap(tcp);
-    kraft_see(&sight);
+    values.stream = tcp->stream;
+    values.bits = tcp->conversation_completeness;
+    values.is_tls = proto_is_frame_protocol(pinfo->layers, "tls");
+    values.follows_gap = follows_gap(tcp);
+    values.sides[sight.sender_is_b] = flow_of(tcp->fwd);
+    values.sides[!sight.sender_is_b] = flow_of(tcp->rev);
+    kraft_see(&sight, &values);
 }
 
 static int
@@ -396,20 +299,13 @@ dissect_transport(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *dat
     return 0;
 }
 
-/* Whether a port may belong to a controller or a broker. */
-static gboolean
-may_be_kafkas_port(guint32 port)
-{
-    return kraft_is_controllers_port(port) || kraft_is_customary_port(port);
-}
-
 /* Wireshark's dissector for the MSS option, which every SYN contains. It still shows the option. */
 static dissector_handle_t mss_handle;
 
 static int
 dissect_mss(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!is_watching && may_be_kafkas_port(pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
+    if (!is_watching && kraft_may_be_kafkas_port((guint16)pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
         kraft_watch();
     return call_dissector_only(mss_handle, tvb, pinfo, tree, data);
 }
@@ -426,5 +322,5 @@ kraft_register_transport(int protocol)
     if (mss_handle)
         dissector_add_uint("tcp.option", maximum_segment_size,
             create_dissector_handle(dissect_mss, dissector_handle_get_protocol_index(mss_handle)));
-    register_init_routine(note_ports);
+    register_init_routine(open_file);
 }

@@ -4,8 +4,6 @@
 
 #include "shim.h"
 
-#include <epan/dissectors/packet-tcp.h>
-
 /*
  * Differences between Wireshark versions. Only use functions that exist in all versions. Otherwise, a plugin for another
  * version fails with a missing symbol, and Wireshark cannot report the wrong version.
@@ -15,9 +13,6 @@ typedef bool kraft_bool;
 #else
 typedef gboolean kraft_bool;
 #endif
-
-/* The default port of brokers. It is not in the preference, whose ports are taken for those of controllers. */
-#define BROKER_PORT 9092
 
 /*
  * One dissection of a frame. The PDUs of a frame are always dissected in the same order. Therefore, the id of the first PDU and
@@ -31,19 +26,16 @@ typedef struct kraft_visit {
 
 /* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
 void kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree);
-kraft_pdu kraft_pdu_of_segment(packet_info *pinfo, proto_tree *tree);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
 
-/* connections.c: finds the connection of a packet, and collects facts from TCP */
+/* connections.c: finds the connection of a packet, and passes on what TCP knows of it */
 gboolean kraft_is_controllers_port(guint32 port);
 gboolean kraft_is_only_controllers_port(guint32 port);
 gboolean kraft_source_is_b(packet_info *pinfo);
-gint kraft_is_from_client(packet_info *pinfo, const struct tcp_analysis *tcp);
 guint32 kraft_connection_of(packet_info *pinfo);
-kraft_sight kraft_sight_of(packet_info *pinfo);
 void kraft_note_ends(kraft_pdu *pdu);
-kraft_sight kraft_ends_of(packet_info *pinfo);
+kraft_sight kraft_sight_of(packet_info *pinfo, conversation_t *conversation);
 void kraft_watch(void);
 void kraft_forget_conversations(void);
 void kraft_register_transport(int protocol);

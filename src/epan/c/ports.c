@@ -1,10 +1,8 @@
 /*
- * Finds Kafka connections: by port, by Decode As, and by the first request of a client, in TCP and inside TLS. Also contains
- * the gates for ports that belong to other dissectors.
+ * The ways in which epan offers a segment: by port, by Decode As, and to heuristics, in TCP and inside TLS. Also contains the gates for
+ * ports that belong to other dissectors. Whose a segment is, src/analysis/owner.rs decides.
  */
 #include "parts.h"
-
-#include <string.h>
 
 #include <epan/conversation.h>
 #include <epan/proto_data.h>
@@ -15,71 +13,17 @@ static dissector_handle_t kraft_handle;
 /* The default port of controllers, for the preference and as a number. */
 #define CONTROLLER_PORTS "9093"
 #define CONTROLLER_PORT 9093
+/* The default port of brokers. It is not in the preference, whose ports are taken for those of controllers. */
+#define BROKER_PORT 9092
 
-/*
- * Whether this is a TLS record (RFC 8446, 5.1): content type 20 to 23, major version 3. A Kafka size prefix never starts like
- * this, because it would exceed 300 MiB.
- */
-static gboolean
-is_tls_record(tvbuff_t *tvb)
+/* Asks whose a segment is. `port` is the one that has led here if nothing else speaks for Kafka, and otherwise 0. */
+static kraft_claim
+claim_to(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp, guint32 port)
 {
-    guint8 head[2];
+    const kraft_arrival arrival = { kraft_segment_of(tvb, tcp), kraft_connection_of(pinfo), kraft_source_is_b(pinfo), pinfo->num,
+        !PINFO_FD_VISITED(pinfo), (guint16)port };
 
-    if (tvb_captured_length(tvb) < sizeof head)
-        return FALSE;
-    tvb_memcpy(tvb, head, 0, sizeof head);
-    return head[0] >= 20 && head[0] <= 23 && head[1] == 3;
-}
-
-/*
- * Whether a connection that was found only by its port uses Kafka. Until a request is found, it does not if the first bytes of
- * a direction cannot be Kafka.
- */
-static gboolean
-is_ours_by_port(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp)
-{
-    kraft_pdu next = { .first_pass = !PINFO_FD_VISITED(pinfo), .frame = pinfo->num };
-    kraft_segment segment = kraft_segment_of(tvb, tcp);
-
-    segment.client_is_known = pinfo->destport == pinfo->match_uint && pinfo->srcport != pinfo->destport;
-    next.connection = kraft_connection_of(pinfo);
-    next.sender_is_b = kraft_source_is_b(pinfo);
-    return kraft_is_ours(&next, &segment);
-}
-
-/*
- * The length of a PROXY header (HAProxy, version 1 or 2), which a load balancer adds at the start of a connection. 0 if there
- * is none, or if it is not complete in this segment.
- */
-static guint
-proxy_header_length(tvbuff_t *tvb)
-{
-    static const guint8 signature[12] = { 13, 10, 13, 10, 0, 13, 10, 'Q', 'U', 'I', 'T', 10 };
-    const guint available = tvb_captured_length(tvb);
-    guint8 first, text[107]; /* The maximum length of a version 1 header. */
-    const guint8 *end;
-    guint held;
-
-    /* This excludes nearly all segments at little cost. */
-    if (available <= 8)
-        return 0;
-    tvb_memcpy(tvb, &first, 0, 1);
-    if (first != signature[0] && first != 'P')
-        return 0;
-    if (available > 16 && tvb_memeql(tvb, 0, signature, sizeof signature) == 0) {
-        guint length = 16 + tvb_get_ntohs(tvb, 14);
-        return length <= available ? length : 0;
-    }
-    if (tvb_memeql(tvb, 0, (const guint8 *)"PROXY ", 6) != 0)
-        return 0;
-    /*
-     * Do not use epan's search functions: their names differ between versions. A plugin for another version must still load, so
-     * that Wireshark can report the wrong version.
-     */
-    held = MIN(available, (guint)sizeof text);
-    tvb_memcpy(tvb, text, 0, held);
-    end = (const guint8 *)memchr(text, '\n', held);
-    return end ? (guint)(end - text) + 1 : 0;
+    return kraft_owner_of(&arrival);
 }
 
 /* Shows the header with Wireshark's own dissector. */
@@ -115,24 +59,31 @@ claim(packet_info *pinfo)
     conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), pinfo->num, kraft_handle);
 }
 
+/* After the first request, the conversation stores the dissector, which is faster than checking each segment. */
+static void
+claim_if_settled(packet_info *pinfo)
+{
+    if (!PINFO_FD_VISITED(pinfo) && kraft_is_settled(kraft_connection_of(pinfo)))
+        claim(pinfo);
+}
+
 /*
  * Dissects a segment with a PROXY header and more data. From 4.4 on, the dissector of the header claims the connection. This
  * makes sure that a second pass shows the same as the first.
  */
 static int
-dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp, guint header)
+dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp, kraft_claim found)
 {
     struct tcpinfo rest = *tcp;
-    tvbuff_t *behind = tvb_new_subset_remaining(tvb, header);
+    tvbuff_t *behind = tvb_new_subset_remaining(tvb, found.proxy_header);
 
-    show_proxy_header(tvb, pinfo, tree, &rest, header);
-    rest.seq += header;
-    if (is_tls_record(behind))
+    show_proxy_header(tvb, pinfo, tree, &rest, found.proxy_header);
+    rest.seq += found.proxy_header;
+    if (found.owner == KRAFT_TLS)
         kraft_dissect_tls_records(behind, pinfo, tree, &rest, pinfo->num + 1);
     else
         kraft_dissect_segment(behind, pinfo, tree, &rest);
-    if (!PINFO_FD_VISITED(pinfo) && kraft_speaks_plain(kraft_connection_of(pinfo)))
-        claim(pinfo);
+    claim_if_settled(pinfo);
     return tvb_captured_length(tvb);
 }
 
@@ -154,18 +105,15 @@ static int
 dissect_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     const struct tcpinfo *tcp = (const struct tcpinfo *)data;
-    guint header = proxy_header_length(tvb);
+    const kraft_claim found = claim_to(tvb, pinfo, tcp, is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0);
 
-    if (header > 0 && tcp)
-        return header < tvb_captured_length(tvb) ? dissect_proxied(tvb, pinfo, tree, tcp, header) : 0;
-    /*
-     * Reject TLS records, so that TLS gets the connection and returns the decrypted data. Exception: the server answers a
-     * plaintext Kafka client with TLS.
-     */
-    if (is_tls_record(tvb) && !kraft_speaks_plain(kraft_connection_of(pinfo)))
-        return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
-    if (is_called_by_preference(pinfo->match_uint) && !is_ours_by_port(tvb, pinfo, tcp))
+    if (found.owner == KRAFT_OTHER)
         return 0;
+    if (found.proxy_header > 0 && tcp)
+        return dissect_proxied(tvb, pinfo, tree, tcp, found);
+    /* TLS gets the connection, and returns the decrypted data. */
+    if (found.owner == KRAFT_TLS)
+        return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
     return kraft_dissect_segment(tvb, pinfo, tree, tcp);
 }
 
@@ -175,68 +123,38 @@ dissect_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
     return kraft_dissect_segment(tvb, pinfo, tree, NULL);
 }
 
-/* Whether the client sent the segment: 1 or 0, or -1 if the start of the connection was not captured. */
-static gint
-is_from_client(packet_info *pinfo)
+/* Whether the segment may start with a request. Nearly none of another protocol does. Later passes know the connection already. */
+static gboolean
+may_open(tvbuff_t *tvb, packet_info *pinfo)
 {
-    conversation_t *conversation = find_conversation_pinfo(pinfo, 0);
+    const guint length = PINFO_FD_VISITED(pinfo) ? 0 : tvb_captured_length(tvb);
 
-    return kraft_is_from_client(pinfo, conversation ? get_tcp_conversation_data(conversation, pinfo) : NULL);
+    return length > 0 && kraft_may_open(tvb_get_ptr(tvb, 0, length), length);
 }
 
-/*
- * Whether the segment may start with an API key and version. This single comparison excludes nearly all traffic of other
- * protocols. The limits are those of src/net/framing.rs, which is too expensive to call for each segment.
- */
+/* Whether a connection uses Kafka from this segment on. */
 static gboolean
-may_open(tvbuff_t *tvb)
+opens_connection(tvbuff_t *tvb, packet_info *pinfo)
 {
-    guint8 head[8];
+    const kraft_segment segment = kraft_segment_of(tvb, NULL);
+    const kraft_sight sight = kraft_sight_of(pinfo, find_conversation_pinfo(pinfo, 0));
 
-    if (tvb_captured_length(tvb) < sizeof head)
+    if (!kraft_opens(&sight, &segment))
         return FALSE;
-    tvb_memcpy(tvb, head, 0, sizeof head);
-    return head[4] == 0 && head[5] <= 127 && head[6] == 0 && head[7] <= 63;
-}
-
-/*
- * Whether a connection uses Kafka from this segment on. If so, the sender is the client. Some responses look like requests, so
- * data from the server never counts. If the sender may be the server, the whole content must be valid.
- */
-static gboolean
-opens_connection(tvbuff_t *tvb, packet_info *pinfo, gint from_client)
-{
-    kraft_segment segment;
-    kraft_sight ends;
-    kraft_pdu opening;
-
-    /* In later passes, the conversation already has its dissector. */
-    if (PINFO_FD_VISITED(pinfo) || from_client == 0)
-        return FALSE;
-    segment = kraft_segment_of(tvb, NULL);
-    ends = kraft_ends_of(pinfo);
-    segment.server_is_known = kraft_is_server(&ends);
-    segment.client_is_known = from_client == 1;
-    if (!kraft_opens_connection(&segment))
-        return FALSE;
-    opening = kraft_pdu_of_segment(pinfo, NULL);
-    kraft_client_speaks(&opening);
+    kraft_client_speaks(kraft_connection_of(pinfo), sight.sender_is_b);
     return TRUE;
 }
 
 static kraft_bool
 heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    guint header = proxy_header_length(tvb);
-    tvbuff_t *opening = header > 0 ? tvb_new_subset_remaining(tvb, header) : tvb;
-
     /*
      * The dissector of the conversation would be called first. It did not accept this frame, and the first pass dissected it as
      * Kafka.
      */
     if (PINFO_FD_VISITED(pinfo) && kraft_had_frame(pinfo->num))
         return dissect_tcp(tvb, pinfo, tree, data) != 0;
-    if (!may_open(opening) || !opens_connection(opening, pinfo, is_from_client(pinfo)))
+    if (!may_open(tvb, pinfo) || !opens_connection(tvb, pinfo))
         return FALSE;
     claim(pinfo);
     cancel_reassembly(pinfo);
@@ -250,7 +168,7 @@ static dissector_handle_t kraft_tls_handle;
 static kraft_bool
 heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!may_open(tvb) || !opens_connection(tvb, pinfo, is_from_client(pinfo)))
+    if (!may_open(tvb, pinfo) || !opens_connection(tvb, pinfo))
         return FALSE;
 #if KRAFT_WIRESHARK >= 402
     *((struct tlsinfo *)data)->app_handle = kraft_tls_handle;
@@ -308,11 +226,11 @@ heuristic_is_on(void)
 static gboolean
 passes_gate(tvbuff_t *tvb, packet_info *pinfo)
 {
-    if (!may_open(tvb) || PINFO_FD_VISITED(pinfo) || !heuristic_is_on())
+    if (!may_open(tvb, pinfo) || !heuristic_is_on())
         return FALSE;
     if (conversation_get_proto_data(find_or_create_conversation(pinfo), proto_gate))
         return FALSE;
-    return opens_connection(tvb, pinfo, is_from_client(pinfo));
+    return opens_connection(tvb, pinfo);
 }
 
 /* Passes a segment to the owner of the port, and records that the owner has accepted it. */
@@ -330,13 +248,13 @@ let_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, proto_tre
 static int
 dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (is_tls_record(tvb) && !kraft_speaks_plain(kraft_connection_of(pinfo)))
-        return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
-    if (proxy_header_length(tvb) == 0 && !is_ours_by_port(tvb, pinfo, (const struct tcpinfo *)data))
+    const kraft_claim found = claim_to(tvb, pinfo, (const struct tcpinfo *)data, pinfo->match_uint);
+
+    if (found.owner == KRAFT_OTHER)
         return 0;
-    /* After the first request, the conversation stores the dissector, which is faster than checking each segment. */
-    if (!PINFO_FD_VISITED(pinfo) && kraft_speaks_plain(kraft_connection_of(pinfo)))
-        claim(pinfo);
+    if (found.owner == KRAFT_TLS && found.proxy_header == 0)
+        return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
+    claim_if_settled(pinfo);
     return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
 }
 

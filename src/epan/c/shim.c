@@ -169,8 +169,8 @@ note_audience(kraft_pdu *pdu)
 }
 
 /* The data that is the same for all PDUs in a segment. */
-kraft_pdu
-kraft_pdu_of_segment(packet_info *pinfo, proto_tree *tree)
+static kraft_pdu
+pdu_of_segment(packet_info *pinfo, proto_tree *tree)
 {
     kraft_pdu pdu = { .pinfo = pinfo, .tree = tree };
 
@@ -346,7 +346,7 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
         tvb = tvb_new_subset_remaining(tvb, 0);
         tvb_set_fragment(tvb);
     }
-    kraft_pdu pdu = kraft_pdu_of_segment(pinfo, tree);
+    kraft_pdu pdu = pdu_of_segment(pinfo, tree);
     kraft_segment segment = kraft_segment_of(tvb, tcp);
 
     pdu.visit = visit_of(pinfo);
@@ -388,7 +388,6 @@ kraft_register_plugin(void)
 {
     static const proto_plugin plugin = { kraft_register_protocol, kraft_register_handoff };
 
-    register_init_routine(kraft_file_opened);
     register_init_routine(forget_last_frame);
     register_init_routine(note_reassembly);
     register_init_routine(kraft_forget_conversations);

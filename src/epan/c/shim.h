@@ -6,6 +6,7 @@
 #include <ws_version.h>
 #include <epan/expert.h>
 #include <epan/packet.h>
+#include <epan/dissectors/packet-tcp.h>
 #include <epan/prefs.h>
 #include <epan/srt_table.h>
 #include <epan/stat_tap_ui.h>
@@ -59,29 +60,55 @@ typedef struct {
     guint32 sequence;
     guint32 next_sequence;
     guint32 max_size;       /* the maximum plausible size prefix */
-    gboolean client_is_known; /* the sender is known to be the client */
-    gboolean server_is_known; /* the receiver is a Kafka server, according to another connection */
 } kraft_segment;
 
-/* What TCP knows about a connection after a frame. Sides are numbered as in kraft_pdu: 0 is A, 1 is B. */
+/* A frame and its ends. Sides are numbered as in kraft_pdu: 0 is A, 1 is B. */
 typedef struct {
-    guint32 stream;         /* tcp.stream */
-    guint8 bits;            /* tcp.completeness */
     guint32 frame;
     gint64 time_ns;
     gboolean sender_is_b;
-    gint client;            /* the side that opened the connection, -1 if unknown */
     const guint8 *addresses[2];
     guint32 address_lengths[2];
     guint16 ports[2];
-    gboolean is_controllers_port; /* the server's port is configured as a controller port */
-    gboolean is_tls;        /* the frame contains TLS */
-    guint32 connection;     /* from kraft_connect(); 0 if no message was decoded on it */
-    gint64 sent[2];         /* bytes from each side, -1 if unknown */
-    gint64 unacknowledged[2]; /* those that the other side has not acknowledged, -1 if unknown */
-    guint32 lost[2];        /* the size of a segment from each side that is sent again and again, 0 if there is none */
-    gboolean follows_gap;   /* segments before this one are missing from the capture */
+    guint16 server_port;    /* according to TCP's handshake; 0 if that was not captured */
+    guint32 connection;     /* from kraft_connect(); 0 if nothing was read on it */
 } kraft_sight;
+
+/* What TCP's analysis has of one side. */
+typedef struct {
+    gboolean has_base;
+    guint32 base;           /* base_seq */
+    guint32 next;           /* nextseq */
+    guint32 acknowledges;   /* lastack */
+    const tcp_unacked_t *unacknowledged;
+} kraft_flow;
+
+/* What it has of a connection after a frame. */
+typedef struct {
+    guint32 stream;         /* tcp.stream */
+    guint8 bits;            /* tcp.completeness */
+    gboolean is_tls;        /* the frame contains TLS */
+    gboolean follows_gap;   /* tcp.analysis.lost_segment or tcp.analysis.ack_lost_segment */
+    kraft_flow sides[2];
+} kraft_tcp;
+
+/* A segment of a connection that is taken for Kafka's. */
+typedef struct {
+    kraft_segment segment;
+    guint32 connection;     /* from kraft_connect() */
+    gboolean sender_is_b;
+    guint32 frame;
+    gboolean first_pass;
+    guint16 port;           /* if only this port has led to the plugin; otherwise 0 */
+} kraft_arrival;
+
+typedef enum { KRAFT_KAFKA, KRAFT_TLS, KRAFT_OTHER } kraft_owner;
+
+/* The length of the PROXY header in that segment, and whose the data behind it is. */
+typedef struct {
+    guint32 proxy_header;
+    kraft_owner owner;
+} kraft_claim;
 
 /* Memory for a Tally of Rust. It is valid as long as the packet. */
 typedef struct {
@@ -118,9 +145,9 @@ typedef struct {
  * latter run outside the guard, because epan's counters never throw.
  */
 guint32 kraft_connect(const kraft_sight *sight);
-gboolean kraft_is_customary_port(guint32 port);
+gboolean kraft_may_be_kafkas_port(guint16 port);
 gboolean kraft_moves(guint32 stream, guint8 bits);
-void kraft_see(const kraft_sight *sight);
+void kraft_see(const kraft_sight *sight, const kraft_tcp *tcp);
 gboolean kraft_see_tls(const kraft_sight *sight, const kraft_segment *segment);
 void kraft_hear_name_server(const kraft_segment *message);
 void kraft_see_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
@@ -129,17 +156,17 @@ void kraft_paint_connection(kraft_pdu *frame);
 void kraft_frame_begins(void);
 guint32 kraft_first_of_frame(guint32 frame);
 gboolean kraft_had_frame(guint32 frame);
-gboolean kraft_opens_connection(const kraft_segment *segment);
-gboolean kraft_is_server(const kraft_sight *sight);
-gboolean kraft_is_ours(const kraft_pdu *next, const kraft_segment *segment);
-gboolean kraft_speaks_plain(guint32 connection);
-void kraft_client_speaks(const kraft_pdu *next);
+gboolean kraft_may_open(const guint8 *captured, guint32 length);
+gboolean kraft_opens(const kraft_sight *sight, const kraft_segment *segment);
+void kraft_client_speaks(guint32 connection, gboolean sender_is_b);
+kraft_claim kraft_owner_of(const kraft_arrival *arrival);
+gboolean kraft_is_settled(guint32 connection);
 gboolean kraft_begins_pdu(const kraft_pdu *next, const kraft_segment *segment);
 void kraft_decode(kraft_pdu *pdu);
 void kraft_paint(kraft_pdu *pdu);
 void kraft_register_protocol(void);
 void kraft_register_handoff(void);
-void kraft_file_opened(void);
+void kraft_file_opened(const range_admin_t *controller_ports, guint32 count);
 void kraft_file_closed(void);
 gboolean kraft_tally_pdu(const kraft_pdu *pdu, kraft_tally *tally);
 void kraft_tree_init(stats_tree *tree);

@@ -21,9 +21,10 @@ static int
 dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     if (!PINFO_FD_VISITED(pinfo)) {
-        const kraft_sight sight = kraft_sight_of(pinfo);
+        kraft_sight sight = kraft_sight_of(pinfo, NULL);
         const kraft_segment segment = kraft_segment_of(tvb, NULL);
 
+        sight.connection = kraft_connection_of(pinfo);
         /* From then on, the connection costs nothing. */
         if (!kraft_see_tls(&sight, &segment))
             hand_over(pinfo, pinfo->num + 1, tls_handle);

@@ -1,0 +1,107 @@
+//! Decides whose data a segment is. Hosts ask, and pass the data on as the answer says.
+
+use super::Analysis;
+use crate::bytes::name::Machine;
+use crate::bytes::pdu::ConnectionId;
+use crate::bytes::tape::Tape;
+use crate::net::framing::{ForeignProtocol, Segment, foreign, may_open};
+use crate::net::proxy;
+use crate::net::recognize::{Sender, Side, opens_connection};
+use crate::net::route::Route;
+
+/// Whose data a segment is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Owner {
+    /// It is split into PDUs.
+    Kafka,
+    /// It is split into records of TLS, like all that follows on its connection.
+    Tls,
+    /// It is left to others.
+    Other,
+}
+
+/// A segment of a connection that is taken for Kafka's.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival<'a> {
+    /// Its bytes.
+    pub segment: Segment<'a>,
+    /// Its connection.
+    pub connection: ConnectionId,
+    /// The side that has sent it.
+    pub sender: Side,
+    /// Its frame.
+    pub frame: u32,
+    /// Whether it is seen for the first time.
+    pub is_new: bool,
+    /// The port, if nothing else speaks for Kafka.
+    pub found_by_port: Option<u16>,
+}
+
+/// Whether a segment is worth asking [`Analysis::opens`] about. Nearly none of another protocol is.
+#[inline]
+pub fn may_be_opening(captured: &[u8]) -> bool {
+    may_open(&captured[proxy::header_length(captured) as usize..])
+}
+
+impl Analysis {
+    /// Adds a connection.
+    pub fn connect(&mut self, route: &Route) -> ConnectionId {
+        let id = self.state.connect(route.ends());
+        self.state.connection_mut(id).expected = route.client(&self.state.ports);
+        id
+    }
+
+    /// Whether a connection that nobody owns uses Kafka from this segment on. The sender is then its [client](Analysis::client_speaks).
+    /// Some responses look like requests, so data from the server never counts.
+    pub fn opens(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
+        let (state, opener, receiver) = (&self.state, route.opener(), route.sender.other() as usize);
+        let Some(rest) = segment.from(proxy::header_length(segment.captured)) else { return false };
+        if !may_open(rest.captured) || opener.is_some_and(|opener| opener != route.sender) {
+            return false;
+        }
+        let host = route.hosts.and_then(|hosts| state.names.known_host(hosts[receiver]));
+        let is_known =
+            host.is_some_and(|host| state.servers.get(Machine { host, port: route.ports[receiver] }).is_kafka);
+        let sender = match (is_known, opener) {
+            (true, _) => Sender::ClientOfKafka,
+            (false, Some(_)) => Sender::Client,
+            (false, None) => Sender::Unknown,
+        };
+        opens_connection(rest.captured, rest.length, rest.max_size, sender, tape)
+    }
+
+    /// A side has [opened](Analysis::opens) a connection with a request.
+    pub fn client_speaks(&mut self, connection: ConnectionId, sender: Side) {
+        self.state.connection_mut(connection).client = Some(sender);
+    }
+
+    /// Whether requests were read on a connection without TLS. From then on, it belongs to Kafka whatever its port is.
+    pub fn is_settled(&self, connection: ConnectionId) -> bool {
+        self.state.connection(connection).speaks_plain()
+    }
+
+    /// Returns the length of the PROXY header that a segment starts with, and whose the data behind it is.
+    #[inline]
+    pub fn owner(&mut self, arrival: &Arrival) -> (u32, Owner) {
+        let Arrival { segment, connection, sender, frame, is_new, found_by_port } = *arrival;
+        let connection = self.state.connection_mut(connection);
+        let header = proxy::header_length(segment.captured);
+        let rest = &segment.captured[header as usize..];
+        let is_tls = foreign(rest) == Some(ForeignProtocol::Tls);
+        let owner = match found_by_port {
+            _ if header > 0 && rest.is_empty() => Owner::Other,
+            // A server may answer a client without TLS with an alert.
+            _ if is_tls && !connection.speaks_plain() => Owner::Tls,
+            Some(port) if header == 0 => {
+                if is_new {
+                    let has_port = |side: Side| connection.ends[side as usize].port == port;
+                    let from_client = has_port(sender.other()) && !has_port(sender);
+                    connection.look_at_port(sender, from_client, frame, &segment);
+                }
+                if connection.is_ours(frame) { Owner::Kafka } else { Owner::Other }
+            }
+            _ => Owner::Kafka,
+        };
+        (header, owner)
+    }
+}

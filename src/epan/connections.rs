@@ -1,0 +1,162 @@
+//! What `connections.c`, `ports.c`, `tls.c` and `names.c` tell and ask about connections. The values are only converted here.
+
+use std::ffi::c_int;
+use std::net::IpAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use super::{Plugin, bytes, plugin, side, sys};
+use crate::analysis::{Arrival, Owner, TlsSegment, may_be_opening};
+use crate::bytes::pdu::{ConnectionId, Sighting};
+use crate::bytes::time::Timestamp;
+use crate::net::route::Route;
+use crate::net::tcp::{Sequences, TcpFrame, TcpValues, lost_size};
+
+/// Adds a connection. Returns its number plus 1, because 0 means "no connection".
+#[unsafe(no_mangle)]
+extern "C" fn kraft_connect(sight: *const sys::kraft_sight) -> u32 {
+    // SAFETY: the shim passes its own struct with addresses of this packet, and no other entry point is running.
+    let (route, plugin) = unsafe { ((*sight).route(), plugin()) };
+    plugin.analysis.connect(&route).0 + 1
+}
+
+/// Whether controllers or brokers use this port, or often do.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_may_be_kafkas_port(port: u16) -> c_int {
+    // SAFETY: the shim calls this while no other entry point is running.
+    unsafe { plugin() }.analysis.state.ports.may_have_servers(port).into()
+}
+
+/// Whether the value of `tcp.completeness` after a frame is news.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_moves(stream: u32, bits: u8) -> c_int {
+    // SAFETY: the shim calls this while no other entry point is running.
+    unsafe { plugin() }.analysis.state.streams.is_relevant(stream, bits).into()
+}
+
+/// Processes a frame of TCP in the first pass.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_see(sight: *const sys::kraft_sight, tcp: *const sys::kraft_tcp) {
+    // SAFETY: as in `kraft_connect`, and the lists of segments are those of TCP's analysis, which does not run now.
+    let (sight, route, tcp, sides, Plugin { analysis, .. }) =
+        unsafe { (&*sight, (*sight).route(), &*tcp, (*tcp).sides.each_ref().map(|side| side.sequences()), plugin()) };
+    let (stream, bits, is_tls, follows_gap) = (tcp.stream, tcp.bits, tcp.is_tls != 0, tcp.follows_gap != 0);
+    let values = TcpValues { route, sighting: sight.sighting(), stream, bits, is_tls, follows_gap, sides };
+    if let Some(frame) = TcpFrame::of(&values, &analysis.state.ports) {
+        // A panic is a bug in the plugin. It only affects the findings about this frame.
+        let _ = catch_unwind(AssertUnwindSafe(|| analysis.see_tcp(&frame, sight.connection())));
+    }
+}
+
+/// Reads a segment with TLS records in the first pass. Returns whether more of the connection could tell something.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
+    // SAFETY: as in `kraft_connect`, and the segment is the shim's own, too.
+    let (sight, segment, plugin) = unsafe { (&*sight, (*segment).view(), plugin()) };
+    let Some(connection) = sight.connection() else { return 0 };
+    let tls = TlsSegment { segment, connection, sighting: sight.sighting(), sender: side(sight.sender_is_b != 0) };
+    // As above.
+    catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_tls(&tls))).unwrap_or(false).into()
+}
+
+/// Reads a DNS message in the first pass.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_hear_name_server(message: *const sys::kraft_segment) {
+    // SAFETY: the shim passes its own struct, and no other entry point is running.
+    let (message, plugin) = unsafe { ((*message).view(), plugin()) };
+    // A panic is a bug in the plugin. It only affects this message.
+    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_dns(message.captured)));
+}
+
+/// Whether it is worth asking [`kraft_opens`] about a segment.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_may_open(captured: *const u8, length: u32) -> c_int {
+    // SAFETY: the shim passes the captured bytes of this packet.
+    may_be_opening(unsafe { bytes(captured, length) }).into()
+}
+
+/// Whether a connection that nobody owns uses Kafka from this segment on.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_opens(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
+    // SAFETY: as in `kraft_see_tls`.
+    let (route, segment, Plugin { analysis, tape, .. }) = unsafe { ((*sight).route(), (*segment).view(), plugin()) };
+    catch_unwind(AssertUnwindSafe(|| analysis.opens(&route, &segment, tape))).unwrap_or(false).into()
+}
+
+/// The sender of that segment is the client.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_client_speaks(connection: u32, sender_is_b: c_int) {
+    // SAFETY: the shim calls this while no other entry point is running.
+    unsafe { plugin() }.analysis.client_speaks(ConnectionId(connection - 1), side(sender_is_b != 0));
+}
+
+/// Whose a segment is.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_owner_of(arrival: *const sys::kraft_arrival) -> sys::kraft_claim {
+    // SAFETY: the shim passes its own struct with the bytes of this packet, and no other entry point is running.
+    let (arrival, segment, plugin) = unsafe { (&*arrival, (*arrival).segment.view(), plugin()) };
+    let (proxy_header, owner) = plugin.analysis.owner(&Arrival {
+        segment,
+        connection: ConnectionId(arrival.connection - 1),
+        sender: side(arrival.sender_is_b != 0),
+        frame: arrival.frame,
+        is_new: arrival.first_pass != 0,
+        found_by_port: (arrival.port != 0).then_some(arrival.port),
+    });
+    let owner = match owner {
+        Owner::Kafka => sys::KRAFT_KAFKA,
+        Owner::Tls => sys::KRAFT_TLS,
+        Owner::Other => sys::KRAFT_OTHER,
+    };
+    sys::kraft_claim { proxy_header, owner }
+}
+
+/// Whether a connection belongs to Kafka from now on.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_is_settled(connection: u32) -> c_int {
+    // SAFETY: the shim calls this while no other entry point is running.
+    unsafe { plugin() }.analysis.is_settled(ConnectionId(connection - 1)).into()
+}
+
+impl sys::kraft_sight {
+    fn sighting(&self) -> Sighting {
+        Sighting { frame: self.frame, time: Timestamp(self.time_ns) }
+    }
+
+    /// The connection, if anything was read on it.
+    fn connection(&self) -> Option<ConnectionId> {
+        self.connection.checked_sub(1).map(ConnectionId)
+    }
+
+    /// # Safety
+    /// The address pointers must be valid for the given lengths.
+    unsafe fn route(&self) -> Route {
+        let host = |side: usize| -> Option<IpAddr> {
+            // SAFETY: as the caller promises.
+            let address = unsafe { bytes(self.addresses[side], self.address_lengths[side]) };
+            <[u8; 4]>::try_from(address).map(IpAddr::from).or(<[u8; 16]>::try_from(address).map(IpAddr::from)).ok()
+        };
+        Route {
+            hosts: host(0).zip(host(1)).map(Into::into),
+            ports: self.ports,
+            sender: side(self.sender_is_b != 0),
+            opened_to: (self.server_port != 0).then_some(self.server_port),
+        }
+    }
+}
+
+impl sys::kraft_flow {
+    /// # Safety
+    /// `unacknowledged` must be null, or the start of a list that does not change during the call.
+    unsafe fn sequences(&self) -> Sequences {
+        // SAFETY: as the caller promises.
+        let segments = std::iter::successors(unsafe { self.unacknowledged.as_ref() }, |it| unsafe { it.next.as_ref() });
+        // TCP's analysis has 0 for a number that it does not know.
+        let known = |number: u32| (number != 0).then_some(number);
+        Sequences {
+            base: (self.has_base != 0).then_some(self.base),
+            next: known(self.next),
+            acknowledges: known(self.acknowledges),
+            lost: lost_size(segments.map(|segment| (segment.seq, segment.nextseq))),
+        }
+    }
+}
