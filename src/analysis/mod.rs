@@ -12,11 +12,14 @@ mod purposes;
 mod read;
 mod snapshot;
 
+use foldhash::HashSet;
+
 use crate::bytes::name::Page;
-use crate::bytes::pdu::{ConnectionId, Sighting};
+use crate::bytes::pdu::{ConnectionId, Direction, PduId, Sighting};
 use crate::bytes::tape::Tape;
 use crate::bytes::time::Timestamp;
 use crate::findings::journal::Journal;
+use crate::findings::rule::Evidence;
 use crate::findings::trouble::{Finding, Site, Streak};
 use crate::net::dns::unknown_name;
 use crate::net::tcp::TcpFrame;
@@ -75,6 +78,26 @@ impl Analysis {
         if let Some(name) = unknown_name(message) {
             self.state.advertised.record_unknown(&name);
         }
+    }
+
+    /// Forgets what only a later pass would need. A host without one calls this now and then, between two frames, and says which streams
+    /// and connections it still follows.
+    pub fn forget_past(&mut self, stream_goes_on: impl Fn(u32) -> bool, goes_on: impl Fn(ConnectionId) -> bool) {
+        let Analysis { state, journal, .. } = self;
+        state.streams.retain(stream_goes_on);
+        state.forget_connections(goes_on);
+        let mut needed: HashSet<PduId> = state.cited_pdus().collect();
+        // What has become of the attempt before the last one may be the newest news of a broker.
+        let attempts = state.brokers.values().filter_map(|broker| Some(broker.last?.request));
+        let earlier = attempts
+            .flat_map(|request| journal.findings_of(request))
+            .filter(|it| it.rule.evidence == Evidence::RetryOf);
+        needed.extend(earlier.filter_map(|finding| finding.evidence));
+        let answers = needed.iter().filter(|pdu| state.pdus.direction(**pdu) == Some(Direction::Request));
+        let answers: Vec<PduId> = answers.filter_map(|request| state.pdus.partner_id(*request)).collect();
+        needed.extend(answers);
+        state.forget_pdus(&needed);
+        journal.forget_pdus(&needed);
     }
 
     /// Writes the text of a finding.

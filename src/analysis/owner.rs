@@ -80,6 +80,11 @@ impl Analysis {
         self.state.connection(connection).speaks_plain()
     }
 
+    /// Whether a PDU starts at the start of a segment that is Kafka's. Only for the first pass; later ones have the recorded PDUs.
+    pub fn begins_pdu(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> bool {
+        self.state.connection_mut(connection).begins_pdu(sender, segment)
+    }
+
     /// Returns the length of the PROXY header that a segment starts with, and whose the data behind it is.
     #[inline]
     pub fn owner(&mut self, arrival: &Arrival) -> (u32, Owner) {

@@ -6,6 +6,7 @@ pub mod cursor;
 pub mod expert;
 pub mod fault;
 pub mod name;
+pub mod numbered;
 pub mod pdu;
 pub mod reader;
 pub mod tape;

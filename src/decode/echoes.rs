@@ -84,6 +84,11 @@ impl Echoes {
         }
     }
 
+    /// Forgets what only later looks at a response need.
+    pub fn forget_responses(&mut self) {
+        self.hidden.clear();
+    }
+
     /// Hides what [`search`](Echoes::search) has found in a response.
     pub fn hide(&self, response: PduId, tape: &mut Tape) {
         for position in 0..tape.len() {

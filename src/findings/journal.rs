@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hash};
 
-use foldhash::HashMap;
 use foldhash::quality::RandomState;
+use foldhash::{HashMap, HashSet};
 use smallvec::SmallVec;
 
 use super::rule::Tier;
@@ -62,8 +62,10 @@ pub struct Journal {
     in_frames: Vec<Finding>,
     /// The PDUs that repeat a trouble without a finding of their own, so that a filter can count them.
     repeats: Vec<(PduId, TroubleId)>,
-    /// Where the last searches in `in_pdus` and `repeats` ended.
-    places: [Cursor; 2],
+    /// The PDUs that end a trouble with a topic or partition.
+    endings: Vec<(PduId, TroubleId)>,
+    /// Where the last searches in `in_pdus`, `repeats` and `endings` ended.
+    places: [Cursor; 3],
 }
 
 impl Journal {
@@ -120,8 +122,20 @@ impl Journal {
 
     /// The troubles that a PDU repeats without a finding of its own.
     pub fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
-        let start = self.places[1].partition_point(&self.repeats, |(of, _)| *of < pdu);
-        self.repeats[start..].iter().take_while(move |(of, _)| *of == pdu).map(|(_, trouble)| *trouble)
+        of_pdu(pdu, &self.repeats, &self.places[1])
+    }
+
+    /// The troubles with a topic or partition that a PDU ends.
+    pub fn ended_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
+        of_pdu(pdu, &self.endings, &self.places[2])
+    }
+
+    /// Forgets what was found in all other PDUs than these, and where troubles were found that had to make room.
+    pub fn forget_pdus(&mut self, needed: &HashSet<PduId>) {
+        self.in_pdus.retain(|finding| matches!(finding.site, Site::Pdu(pdu) if needed.contains(&pdu)));
+        self.in_frames.retain(|finding| self.rooms.iter().any(|room| room.get(&finding.trouble).is_some()));
+        self.repeats.clear();
+        self.endings.clear();
     }
 
     /// What had to make room for newer things, with the number of each.
@@ -279,6 +293,19 @@ impl Journal {
         } else if all.is_empty() {
             self.awaited.remove(&party);
         }
-        over.into_iter().for_each(|(id, _)| self.change(id, |trouble| _ = trouble.ended.get_or_insert(at)));
+        for (id, _) in over {
+            let mut has_target = false;
+            self.change(id, |trouble| {
+                has_target = trouble.ended.is_none() && trouble.subject.target.is_some();
+                trouble.ended.get_or_insert(at);
+            });
+            self.endings.extend(at.1.filter(|_| has_target).map(|pdu| (pdu, id)));
+        }
     }
+}
+
+/// The troubles that a list in the order of the capture has for a PDU.
+fn of_pdu(pdu: PduId, list: &[(PduId, TroubleId)], place: &Cursor) -> impl Iterator<Item = TroubleId> {
+    let start = place.partition_point(list, |(of, _)| *of < pdu);
+    list[start..].iter().take_while(move |(of, _)| *of == pdu).map(|(_, trouble)| *trouble)
 }

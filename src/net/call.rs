@@ -140,6 +140,21 @@ impl<F> Calls<F> {
         self.waiting.is_empty()
     }
 
+    /// The requests that wait.
+    pub fn requests(&self) -> impl Iterator<Item = PduId> {
+        self.waiting.keys().map(|(_, request)| *request)
+    }
+
+    /// Keeps only the [next](Calls::next) call and the `most` newest ones. Returns the number of others that could still be answered.
+    pub fn keep_newest(&mut self, most: usize) -> usize {
+        let Some(surplus) = self.len().checked_sub(most).filter(|surplus| *surplus > 0) else { return 0 };
+        let mut requests: Vec<PduId> = self.requests().collect();
+        let (older, oldest_kept, _) = requests.select_nth_unstable(surplus);
+        let next = self.next().map(|call| call.request);
+        self.waiting.retain(|(_, request), _| request >= oldest_kept || Some(*request) == next);
+        older.iter().filter(|request| next.is_some_and(|next| **request > next)).count()
+    }
+
     /// Frees what an empty list keeps for the next call.
     pub fn shrink(&mut self) {
         if self.is_empty() {

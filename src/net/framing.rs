@@ -50,6 +50,27 @@ pub struct Segment<'a> {
     pub max_size: u32,
 }
 
+/// What the first bytes of a PDU or of a TLS record say about its length.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unit {
+    /// It has this many bytes, with its header.
+    Has(u32),
+    /// The header continues in the next segment.
+    NotYet,
+    /// The header was sent, but not captured.
+    NotCaptured,
+}
+
+/// The length of the PDU that a segment starts with. If its size prefix is implausible, the rest of the segment counts as one PDU, so that
+/// nobody waits for more. The invalid size is then reported.
+pub fn pdu_length(segment: &Segment) -> Unit {
+    match size_prefix(segment.captured) {
+        Some(size) if size <= segment.max_size => Unit::Has(size.saturating_add(4)),
+        Some(_) => Unit::Has(segment.length),
+        None => segment.without_header(),
+    }
+}
+
 /// How certain it is that a PDU starts here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Certainty {
@@ -179,6 +200,11 @@ impl Flow {
 }
 
 impl<'a> Segment<'a> {
+    /// Why its captured bytes are too few for a header.
+    pub fn without_header(&self) -> Unit {
+        if self.captured.len() < self.length as usize { Unit::NotCaptured } else { Unit::NotYet }
+    }
+
     /// The part of the segment from an offset on, if the byte there was captured or if it is the end.
     pub fn from(&self, at: u32) -> Option<Segment<'a>> {
         let captured = self.captured.get(at as usize..).filter(|rest| !rest.is_empty() || at == self.length)?;

@@ -1,9 +1,10 @@
 //! What is kept of each PDU. The first pass records it once; later passes use its [`PduId`].
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 use super::call::IdBeginning;
 use crate::bytes::cursor::Cursor;
+use crate::bytes::numbered::Numbered;
 use crate::bytes::pdu::{PduId, Sighting};
 use crate::bytes::time::Timestamp;
 use crate::schema::Direction;
@@ -69,7 +70,7 @@ const _: () = assert!(size_of::<Record>() <= 24);
 /// All PDUs of a capture.
 #[derive(Debug, Default)]
 pub struct Pdus {
-    records: Vec<Record>,
+    records: Numbered<Record>,
     /// The first PDU of each frame.
     firsts: Vec<PduId>,
     /// Where the last search in `firsts` ended.
@@ -84,7 +85,7 @@ pub struct Pdus {
 impl Pdus {
     /// The id that the next PDU will get.
     pub fn next_id(&self) -> PduId {
-        PduId(self.records.len() as u32)
+        PduId(self.records.next())
     }
 
     /// Starts a new frame in the first pass.
@@ -118,8 +119,9 @@ impl Pdus {
         let (id, Heading { direction, nature, api, .. }) = (self.next_id(), *heading);
         let mut record =
             Record { time, frame, partner: NOBODY, api: api.unwrap_or((-1, -1)), broker: NO_BROKER, direction, nature };
-        if let Some(PduId(request)) = request {
-            let asked = &mut self.records[request as usize];
+        if let Some((request, asked)) =
+            request.and_then(|PduId(request)| Some((request, self.records.get_mut(request)?)))
+        {
             (asked.partner, record.partner, record.api) = (id.0, request, asked.api);
         }
         self.records.push(record);
@@ -127,7 +129,15 @@ impl Pdus {
     }
 
     fn get(&self, id: PduId) -> Option<&Record> {
-        self.records.get(id.0 as usize)
+        let record = self.records.get(id.0);
+        debug_assert!(record.is_some() || id >= self.next_id(), "{id:?} is forgotten: add it to `State::cited_pdus`");
+        record
+    }
+
+    /// Forgets all PDUs but these.
+    pub fn keep_only(&mut self, needed: &HashSet<PduId>) {
+        self.records.retain(|id, _| needed.contains(&PduId(id)));
+        self.forwarded.retain(|id, _| needed.contains(id));
     }
 
     /// Records the API key and version inside an Envelope request.
@@ -148,7 +158,7 @@ impl Pdus {
             self.named.push(broker);
             self.named_places.insert(broker, place);
         }
-        self.records[request.0 as usize].broker = place;
+        self.records.get_mut(request.0).into_iter().for_each(|record| record.broker = place);
     }
 
     /// The broker that a request names. For a response, the one in its request.

@@ -102,6 +102,12 @@ impl Snapshots {
         }
     }
 
+    /// Forgets what only later looks at a response need.
+    pub fn forget_responses(&mut self) {
+        self.starts.clear();
+        self.kept = self.fetches.values().filter_map(|transfer| transfer.tail.as_ref()).map(Vec::len).sum();
+    }
+
     fn advance(&mut self, chunk: &Chunk) -> Start {
         let Chunk { fetch, position, bytes } = *chunk;
         let before = self.fetches.remove(&fetch);

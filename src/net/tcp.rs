@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use super::ports::Ports;
 use super::recognize::Side;
 use super::route::Route;
+use crate::bytes::numbered::Numbered;
 use crate::bytes::pdu::Sighting;
 use crate::bytes::time::{Span, Timestamp};
 
@@ -168,7 +169,7 @@ const COPY: Span = Span::millis(100);
 #[derive(Debug, Default)]
 pub struct Streams {
     /// The known bits of each, and whether its client has begun with TLS.
-    known: Vec<(u8, bool)>,
+    known: Numbered<(u8, bool)>,
     /// The stream and the time of the last SYN.
     last_syn: Option<(u32, Timestamp)>,
 }
@@ -176,21 +177,23 @@ pub struct Streams {
 impl Streams {
     /// Whether a frame may be relevant: it has changed the bits of its connection, or it repeats an unanswered SYN.
     pub fn is_relevant(&self, stream: u32, bits: u8) -> bool {
-        bits == seen::SYN || self.known.get(stream as usize).is_none_or(|(known, _)| *known != bits)
+        bits == seen::SYN || self.known.get(stream).is_none_or(|(known, _)| *known != bits)
     }
 
     /// Whether the client has begun a connection with TLS.
     pub fn is_tls(&self, stream: u32) -> bool {
-        self.known.get(stream as usize).is_some_and(|(_, is_tls)| *is_tls)
+        self.known.get(stream).is_some_and(|(_, is_tls)| *is_tls)
+    }
+
+    /// Forgets the streams of which no frame will come any more.
+    pub fn retain(&mut self, goes_on: impl Fn(u32) -> bool) {
+        self.known.retain(|stream, _| goes_on(stream));
     }
 
     /// Processes a frame in the first pass, and returns what has changed.
     pub fn see(&mut self, frame: &TcpFrame) -> Option<TcpEvent> {
-        let place = frame.stream as usize;
-        if self.known.len() <= place {
-            self.known.resize(place + 1, (0, false));
-        }
-        let (known, is_tls) = &mut self.known[place];
+        (self.known.next()..=frame.stream).for_each(|_| _ = self.known.push((0, false)));
+        let (known, is_tls) = self.known.get_mut(frame.stream)?;
         let before = std::mem::replace(known, frame.bits);
         let (new, by_client) = (frame.bits & !before, frame.client == Some(frame.sender));
         *is_tls |= frame.is_tls && by_client && new & seen::DATA != 0;

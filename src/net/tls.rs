@@ -7,7 +7,7 @@
 //! answer has the same length. Sources: RFC 5246 and RFC 8446.
 
 use super::certificate::{Certificate, host_name};
-use super::framing::Segment;
+use super::framing::{Segment, Unit};
 use super::recognize::Side;
 
 /// What becomes clear on a connection.
@@ -133,6 +133,17 @@ impl<'a> TlsRecord<'a> {
     fn is_empty_list(&self) -> bool {
         const EMPTY_LIST: usize = 8;
         self.has(EMPTY_LIST) || FINISHED.iter().any(|finished| self.has(EMPTY_LIST + finished))
+    }
+}
+
+/// The length of the record that a segment starts with. If there is none, the rest of the segment counts as one.
+pub fn record_length(segment: &Segment) -> Unit {
+    match *segment.captured {
+        [kind::CHANGE_CIPHER..=kind::DATA, 3, _, high, low, ..] => {
+            Unit::Has(TlsRecord::HEADER as u32 + u32::from(u16::from_be_bytes([high, low])))
+        }
+        [_, _, _, _, _, ..] => Unit::Has(segment.length),
+        _ => segment.without_header(),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Who listens to the packets: the tables, the story, and the report as a whole. Each has a display filter of its own.
 
+use super::events::History;
 use super::rows::Section;
 use super::selection::{CountedPdu, Selection};
 use super::tables::ALL;
@@ -17,6 +18,8 @@ pub const EVENTS: usize = WHOLE + 1;
 /// What a listener has counted.
 pub struct Listener {
     selection: Selection,
+    /// `None` for a table, which has no events.
+    history: Option<History>,
     tables: Vec<Box<dyn Table>>,
 }
 
@@ -24,7 +27,13 @@ impl Listener {
     /// The listener with this number, before it has counted anything.
     pub fn new(number: usize) -> Listener {
         let tables = ALL.iter().enumerate().filter(|(of, _)| *of == number || number == WHOLE);
-        Listener { selection: Selection::default(), tables: tables.map(|(_, new)| new()).collect() }
+        let history = (number >= STORY).then(History::default);
+        Listener { selection: Selection::default(), history, tables: tables.map(|(_, new)| new()).collect() }
+    }
+
+    /// The whole report, for a host that has no filter and passes each PDU once.
+    pub fn of_all() -> Listener {
+        Listener { selection: Selection::all(), ..Listener::new(WHOLE) }
     }
 
     /// Its name in `-z kraft,NAME` and its title, if it is a table or the story.
@@ -35,6 +44,7 @@ impl Listener {
     /// Counts a PDU, unless it has.
     pub fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
         if self.selection.add(seen) {
+            self.history.iter_mut().for_each(|history| history.count(seen, analysis));
             self.tables.iter_mut().for_each(|table| table.count(seen, analysis));
         }
     }
@@ -46,7 +56,7 @@ impl Listener {
 
     /// The report of what it has counted, with its tables.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
-        Report::new(analysis, &self.selection, &mut self.tables)
+        Report::new(analysis, &self.selection, self.history.get_or_insert_default(), &mut self.tables)
     }
 
     /// What it shows, if it is a table or the story. The first section has all columns.

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use self::entry::{Entry, prose};
-use self::events::Event;
+use self::events::{Event, History};
 use self::rows::{Section, TableRow};
 use self::selection::Selection;
 use self::tables::table::Table;
@@ -123,9 +123,9 @@ pub enum Reason {
 
 impl Report {
     /// The report of what has passed a filter, with these tables.
-    pub fn new(analysis: &Analysis, selection: &Selection, tables: &mut [Box<dyn Table>]) -> Report {
+    pub fn new(analysis: &Analysis, selection: &Selection, history: &History, tables: &mut [Box<dyn Table>]) -> Report {
         let [troubles, earlier, notes] = verdict::entries(analysis, selection);
-        let (events, left_out) = events::events(analysis, selection);
+        let (events, left_out) = history.events(analysis, selection);
         let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
         let tables: BTreeMap<&str, Section> = sections.map(|section| (section.name, section)).collect();
         let of_report =

@@ -80,6 +80,8 @@ impl CountedPdu {
 /// The PDUs and frames that have passed.
 #[derive(Debug, Default)]
 pub struct Selection {
+    /// Whether there is no filter, and each PDU comes once. Then nothing has to be kept of each.
+    is_all: bool,
     /// A bit for each PDU.
     pdus: Vec<u64>,
     /// The frames with findings about connections.
@@ -93,14 +95,21 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// Everything passes, in a single pass.
+    pub fn all() -> Selection {
+        Selection { is_all: true, ..Selection::default() }
+    }
+
     /// Adds a PDU. Returns whether it is new.
     pub fn add(&mut self, seen: &CountedPdu) -> bool {
-        if self.has(seen.id) {
-            return false;
+        if !self.is_all {
+            if self.has(seen.id) {
+                return false;
+            }
+            let word = seen.id.0 as usize / 64;
+            self.pdus.resize(self.pdus.len().max(word + 1), 0);
+            self.pdus[word] |= 1 << (seen.id.0 % 64);
         }
-        let word = seen.id.0 as usize / 64;
-        self.pdus.resize(self.pdus.len().max(word + 1), 0);
-        self.pdus[word] |= 1 << (seen.id.0 % 64);
         self.messages += 1;
         for load in &seen.cargo.topics {
             match load.does {
@@ -119,12 +128,7 @@ impl Selection {
 
     /// Whether a PDU has passed.
     pub fn has(&self, pdu: PduId) -> bool {
-        self.pdus.get(pdu.0 as usize / 64).is_some_and(|word| word >> (pdu.0 % 64) & 1 == 1)
-    }
-
-    /// The PDUs that have passed, in the order of the capture.
-    pub fn pdus(&self) -> impl Iterator<Item = PduId> {
-        (0..self.pdus.len() as u32 * 64).map(PduId).filter(|pdu| self.has(*pdu))
+        self.is_all || self.pdus.get(pdu.0 as usize / 64).is_some_and(|word| word >> (pdu.0 % 64) & 1 == 1)
     }
 
     /// The findings about connections in the frames that have passed.
@@ -132,7 +136,7 @@ impl Selection {
         journal
             .of_connections()
             .iter()
-            .filter(|finding| matches!(finding.site, Site::Frame(frame) if self.frames.contains(&frame)))
+            .filter(|finding| self.is_all || matches!(finding.site, Site::Frame(frame) if self.frames.contains(&frame)))
     }
 
     /// The troubles that were found in anything that has passed, in the order in which they have opened.
@@ -140,6 +144,11 @@ impl Selection {
         let in_pdus = journal.occurrences().filter(|(pdu, _)| self.has(*pdu)).map(|(_, trouble)| trouble);
         let ids: HashSet<TroubleId> =
             in_pdus.chain(self.of_connections(journal).map(|finding| finding.trouble)).collect();
-        journal.troubles().into_iter().filter(|(id, _)| ids.contains(id)).map(|(_, trouble)| trouble).collect()
+        journal
+            .troubles()
+            .into_iter()
+            .filter(|(id, _)| self.is_all || ids.contains(id))
+            .map(|(_, trouble)| trouble)
+            .collect()
     }
 }

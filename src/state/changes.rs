@@ -227,6 +227,11 @@ impl Changes {
         entries.filter_map(|(_, number)| Some((*number, *self.changes.get(number)?)))
     }
 
+    /// Forgets which PDUs have made the changes.
+    pub fn forget_pdus(&mut self) {
+        self.entries.clear();
+    }
+
     /// The number of changes that had to make room.
     pub fn forgotten(&self) -> u64 {
         self.changes.forgotten()

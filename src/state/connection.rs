@@ -12,6 +12,7 @@ use super::member::MemberNumber;
 use super::process::ProcessNumber;
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Machine, Name};
+use crate::bytes::numbered::Numbered;
 use crate::bytes::pdu::PduId;
 use crate::bytes::time::{Span, Timestamp};
 use crate::facts::client::{ClientKey, Forwarded};
@@ -63,6 +64,12 @@ impl<T: Copy + PartialEq> History<T> {
     pub fn at(&self, now: PduId) -> Option<T> {
         let newer = self.0.partition_point(|(seen, _)| *seen <= now);
         Some(self.0[newer.checked_sub(1)?].1)
+    }
+
+    /// Forgets the values that were replaced before a PDU.
+    fn forget_before(&mut self, oldest: PduId) {
+        let newer = self.0.partition_point(|(seen, _)| *seen <= oldest);
+        self.0.drain(..newer.saturating_sub(1));
     }
 
     /// The newest value.
@@ -310,6 +317,18 @@ impl Connection {
         self.calls.shrink();
     }
 
+    /// Forgets what only later looks at its PDUs need, and all but `most_calls` calls. Returns the number of those whose response may
+    /// still come.
+    pub fn forget_past(&mut self, most_calls: usize) -> usize {
+        let lost = self.calls.keep_newest(most_calls);
+        self.calls.shrink();
+        let oldest = self.calls.requests().min().unwrap_or(PduId(u32::MAX));
+        self.client_ids.forget_before(oldest);
+        self.requesters.forget_before(oldest);
+        self.nodes.forget_before(oldest);
+        if self.is_server_heard { lost } else { 0 }
+    }
+
     /// Whether a side has closed the connection.
     pub const fn is_closed(&self) -> bool {
         self.closed_by.is_some()
@@ -324,6 +343,22 @@ impl Connection {
     /// Whether TCP has only seen segments from the client.
     pub fn is_one_sided(&self) -> bool {
         self.seen[0] != self.seen[1] && !self.is_server_heard
+    }
+}
+
+/// All connections.
+#[derive(Debug)]
+pub struct Connections {
+    /// By their id.
+    pub all: Numbered<Connection>,
+    /// What stands for one that is forgotten: it is closed, and nothing else is known of it.
+    pub forgotten: Connection,
+}
+
+impl Default for Connections {
+    fn default() -> Connections {
+        let forgotten = Connection { closed_by: Some(Side::A), ..Connection::new([Machine::UNKNOWN; 2], false) };
+        Connections { all: Numbered::default(), forgotten }
     }
 }
 

@@ -4,7 +4,7 @@ use crate::bytes::name::Machine;
 use crate::bytes::time::Timestamp;
 
 /// The extent of a capture.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Coverage {
     /// The time of the first frame, whatever is in it.
     pub start: Timestamp,
@@ -12,6 +12,12 @@ pub struct Coverage {
     pub frames: u32,
     /// The number of connections that nobody could decrypt, and the server of the first one.
     pub encrypted: Option<(u64, Machine)>,
+    /// The number of connections that had to make room while they were used, or while a request waited.
+    pub lost_connections: u64,
+    /// The number of requests that had to make room before their response could come.
+    pub lost_calls: u64,
+    /// The number of messages whose bytes had to make room before the last one came.
+    pub lost_messages: u64,
 }
 
 impl Coverage {

@@ -105,6 +105,11 @@ impl Members {
         self.all.get(self.numbers.get(&member)?)?.fetch
     }
 
+    /// Those requests of all members.
+    pub fn last_fetches(&self) -> impl Iterator<Item = LogFetch> {
+        self.all.values().filter_map(|known| known.fetch)
+    }
+
     /// A second process requests records. `end` is the end of the log at this time.
     pub fn second_fetches(&mut self, number: MemberNumber, epoch: i32, offset: i64, end: Option<i64>) {
         self.all

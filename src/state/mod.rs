@@ -2,7 +2,7 @@
 //! [`learn`] updates them from messages.
 //!
 //! The first pass fills it, PDU by PDU. What rules need is kept in bounded maps, and does not grow with the number of messages. Only what
-//! later passes show again does: a few bytes for each PDU, and each connection.
+//! later passes show again does: a few bytes for each PDU, and each connection. A host without later passes lets it forget those (`past.rs`).
 
 pub mod advertised;
 pub mod broker;
@@ -16,6 +16,7 @@ pub mod lags;
 pub mod learn;
 pub mod log;
 pub mod member;
+mod past;
 pub mod process;
 pub mod pulse;
 pub mod quorum;
@@ -40,7 +41,7 @@ use crate::state::broker::{Broker, LogReader, UnknownClusters};
 use crate::state::changes::Changes;
 use crate::state::client::{Client, Clients};
 use crate::state::cluster::{Cluster, Controllers};
-use crate::state::connection::{Connection, Requester, Work};
+use crate::state::connection::{Connection, Connections, Requester, Work};
 use crate::state::coverage::Coverage;
 use crate::state::group::Groups;
 use crate::state::lags::Lags;
@@ -77,7 +78,7 @@ pub struct State {
     pub pdus: Pdus,
     /// All TCP connections.
     pub streams: Streams,
-    connections: Vec<Connection>,
+    connections: Connections,
     /// Snapshots that are being fetched.
     pub snapshots: Snapshots,
     /// Secrets that a server may repeat.
@@ -127,23 +128,22 @@ impl State {
     pub fn connect(&mut self, ends: Option<[SocketAddr; 2]>) -> ConnectionId {
         let is_local = ends.is_some_and(|[a, b]| a.ip() == b.ip() || (a.ip().is_loopback() && b.ip().is_loopback()));
         let ends = ends.map_or([Machine::UNKNOWN; 2], |ends| ends.map(|end| self.names.machine(end)));
-        self.connections.push(Connection::new(ends, is_local));
-        ConnectionId(self.connections.len() as u32 - 1)
+        ConnectionId(self.connections.all.push(Connection::new(ends, is_local)))
     }
 
     /// A connection that [`connect`](State::connect) has added.
     pub fn connection(&self, id: ConnectionId) -> &Connection {
-        &self.connections[id.0 as usize]
+        self.connections.all.get(id.0).unwrap_or(&self.connections.forgotten)
     }
 
     /// The same, to update it.
     pub fn connection_mut(&mut self, id: ConnectionId) -> &mut Connection {
-        &mut self.connections[id.0 as usize]
+        self.connections.all.get_mut(id.0).expect("nothing comes on a connection that is forgotten")
     }
 
     /// All connections.
-    pub fn connections(&self) -> &[Connection] {
-        &self.connections
+    pub fn connections(&self) -> impl Iterator<Item = &Connection> {
+        self.connections.all.values()
     }
 
     /// What a client does on its last connections.
@@ -156,9 +156,9 @@ impl State {
     }
 
     /// What had to make room for newer things, with the number of each.
-    pub fn forgotten(&self) -> [(&'static str, u64); 8] {
+    pub fn forgotten(&self) -> [(&'static str, u64); 11] {
         let in_groups = self.groups.values().map(|group| group.members.forgotten() + group.partitions.forgotten());
-        let offsets = self.connections.iter().map(|connection| connection.offsets.forgotten());
+        let offsets = self.connections().map(|connection| connection.offsets.forgotten());
         let in_logs = self.logs.values().map(|log| log.brokers.forgotten() + log.levels.forgotten());
         let directories = self.clusters.values().map(|cluster| cluster.directories.forgotten());
         let nodes = [
@@ -180,6 +180,9 @@ impl State {
             ("brokers or nodes", nodes.iter().sum()),
             ("clusters or their metadata", clusters.into_iter().chain(in_logs).chain(directories).sum()),
             ("events", self.changes.forgotten()),
+            ("connections at a time", self.coverage.lost_connections),
+            ("waiting requests", self.coverage.lost_calls),
+            ("large messages at a time", self.coverage.lost_messages),
         ]
     }
 

@@ -209,7 +209,7 @@ impl Table for BrokerTable {
             let process = if let Some(Who::Broker(_, broker)) = who { newest(broker) } else { None };
             // After its own request to shut down, it is normal that a broker is fenced.
             if let Some(row) = self.row(process, seen.at).filter(|row| !row.is_leaving) {
-                row.why.add(finding.trouble, seen.at.frame);
+                row.why.add(finding.trouble, seen.at.frame, analysis);
             }
         }
     }

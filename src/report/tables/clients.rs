@@ -21,6 +21,8 @@ pub struct ClientRow {
     host: Name,
     /// The last of its connections on which it has introduced itself.
     connection: ConnectionId,
+    /// Its software and its user, for when that connection is forgotten.
+    said: [Option<Name>; 2],
     why: Why,
     requests: u32,
     errors: u32,
@@ -32,9 +34,9 @@ impl Row for ClientRow {
     const COLUMNS: &'static [Column<ClientRow>] = &[
         text("Client", |row, analysis, out| analysis.state.names.write(row.id, out)),
         text("Why", |row, analysis, out| row.why.write(analysis, out)),
-        text("Software", |row, analysis, out| row.write_known(|session| session.software, analysis, out)),
+        text("Software", |row, analysis, out| row.write_said(0, analysis, out)),
         text("Address", |row, analysis, out| analysis.state.names.write(row.host, out)),
-        text("User", |row, analysis, out| row.write_known(|session| session.user, analysis, out)),
+        text("User", |row, analysis, out| row.write_said(1, analysis, out)),
         count("Requests", |row| row.requests),
         count("Errors", |row| row.errors),
         total("Bytes", |row, _| Some(row.bytes)),
@@ -43,11 +45,16 @@ impl Row for ClientRow {
 }
 
 impl ClientRow {
-    fn write_known(&self, of: fn(&Session) -> Option<Name>, analysis: &Analysis, out: &mut Prose) {
-        of(&analysis.state.connection(self.connection).session)
-            .into_iter()
-            .for_each(|it| analysis.state.names.write(it, out));
+    fn write_said(&self, place: usize, analysis: &Analysis, out: &mut Prose) {
+        let name = said(self.connection, analysis)[place].or(self.said[place]);
+        name.into_iter().for_each(|name| analysis.state.names.write(name, out));
     }
+}
+
+/// The software and the user of a connection.
+fn said(connection: ConnectionId, analysis: &Analysis) -> [Option<Name>; 2] {
+    let Session { software, user, .. } = analysis.state.connection(connection).session;
+    [software, user]
 }
 
 /// The table.
@@ -67,13 +74,15 @@ impl Table for ClientTable {
             id,
             host,
             connection,
+            said: [None; 2],
             why: Why::default(),
             requests: 0,
             errors: 0,
             bytes: 0,
         });
-        if analysis.state.connection(connection).session.software.is_some() {
-            row.connection = connection;
+        let said @ [software, _] = said(connection, analysis);
+        if software.is_some() || connection == row.connection {
+            (row.connection, row.said) = (connection, said);
         }
         row.requests += u32::from(seen.direction == Direction::Request);
         row.errors += u32::from(seen.cargo.has_error);
@@ -83,7 +92,10 @@ impl Table for ClientTable {
         // A broker or node is this client, too. The troubles of all others know whose they are.
         let is_of_node =
             |id: &TroubleId| analysis.journal.trouble(*id).is_some_and(|it| !matches!(it.subject.who, Who::Client(_)));
-        findings.map(|finding| finding.trouble).filter(is_of_node).for_each(|id| row.why.add(id, seen.at.frame));
+        findings
+            .map(|finding| finding.trouble)
+            .filter(is_of_node)
+            .for_each(|id| row.why.add(id, seen.at.frame, analysis));
     }
 
     fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<Section> {
@@ -91,7 +103,7 @@ impl Table for ClientTable {
             let Some(said) = trouble.explanation().filter(|said| said.rule.severity > Severity::Note) else { continue };
             for who in trouble.who() {
                 let Who::Client(client) = who else { continue };
-                self.clients.get_mut(&client).into_iter().for_each(|row| row.why.add(id, said.at.frame));
+                self.clients.get_mut(&client).into_iter().for_each(|row| row.why.add(id, said.at.frame, analysis));
             }
         }
         vec![self.clients.section(analysis)]

@@ -16,8 +16,12 @@ use crate::report::selection::CountedPdu;
 pub struct Why(HashMap<TroubleId, u32>);
 
 impl Why {
-    /// Adds a trouble.
-    pub fn add(&mut self, trouble: TroubleId, frame: u32) {
+    /// Adds a trouble. Before more memory is taken, those are dropped that the journal has forgotten.
+    pub fn add(&mut self, trouble: TroubleId, frame: u32, analysis: &Analysis) {
+        if self.0.len() == self.0.capacity() && !self.0.contains_key(&trouble) {
+            self.0.retain(|id, _| analysis.journal.trouble(*id).is_some());
+            self.0.reserve(self.0.len());
+        }
         self.0.insert(trouble, frame);
     }
 
@@ -26,7 +30,7 @@ impl Why {
         let findings = analysis.journal.findings_of(seen.id).iter();
         findings
             .filter(|it| it.rule.severity > Severity::Chat && !it.rule.is_of_log)
-            .for_each(|it| self.add(it.trouble, seen.at.frame));
+            .for_each(|it| self.add(it.trouble, seen.at.frame, analysis));
     }
 
     /// Writes the worst trouble that is open, or else the last finding.

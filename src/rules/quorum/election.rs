@@ -349,7 +349,6 @@ fn why_nobody_asks_for_votes(case: &Case) -> Option<(&'static str, &'static str)
     let of_peers = case
         .state
         .connections()
-        .iter()
         .filter(|it| is_of_peers(it.ends[0], it.ends[1]) || is_of_peers(it.ends[1], it.ends[0]));
     let last_at = of_peers.map(|connection| connection.work.map(|work| work.asked_at)).max()?;
     Some(match last_at.is_some_and(|last_at| case.now - last_at >= SILENT) {

@@ -33,7 +33,7 @@ fn unexplained(state: &State, journal: &Journal) -> Vec<Conclusion> {
         is_open.then_some((client.host, trouble.subject.server))
     });
     let explained: HashSet<_> = explained.collect();
-    let others = state.connections().iter().filter(|Connection { ends: [a, b], .. }| {
+    let others = state.connections().filter(|Connection { ends: [a, b], .. }| {
         !explained.contains(&(a.host, *b)) && !explained.contains(&(b.host, *a))
     });
     others.filter_map(|connection| never_answered(connection, state)).collect()
