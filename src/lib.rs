@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The modules are layers. Each one imports only modules to its left: [`bytes`] < [`schema`] < [`decode`] < [`net`] < [`facts`] < [`state`] <
-//! [`findings`] < [`rules`] < [`summary`] < [`analysis`] < [`report`] < `epan`.
+//! [`findings`] < [`rules`] < [`summary`] < [`analysis`] < [`report`](mod@report) < `epan` < [`offline`] < `bin`.
 
 #![cfg_attr(not(feature = "plugin"), forbid(unsafe_code))]
 #![deny(unsafe_code)]
@@ -24,8 +24,16 @@ mod epan;
 pub mod facts;
 pub mod findings;
 pub mod net;
+pub mod offline;
 pub mod report;
 pub mod rules;
 pub mod schema;
 pub mod state;
 pub mod summary;
+
+pub use bytes::time::Timestamp;
+pub use offline::reader::{Messages, Reader, Reading, Step, messages, report, report_from};
+pub use report::message::Message;
+pub use report::news::News;
+pub use report::text::Style;
+pub use report::{NotRead, Reason, Report, Verdict};

@@ -6,6 +6,7 @@ pub mod entry;
 pub mod events;
 pub mod listeners;
 pub mod message;
+pub mod news;
 pub mod rows;
 pub mod selection;
 pub mod statistics;
@@ -117,8 +118,12 @@ pub struct NotRead {
 pub enum Reason {
     /// Connections use TLS, and their secrets are missing.
     Encrypted,
+    /// Frames are of a kind that is not decoded.
+    Undecoded,
     /// The capture has more of something than is kept.
     Limit,
+    /// A file is cut or damaged. All before the fault was read.
+    FileDamaged,
 }
 
 impl Report {
@@ -130,16 +135,35 @@ impl Report {
         let tables: BTreeMap<&str, Section> = sections.map(|section| (section.name, section)).collect();
         let of_report =
             [("lines of the story", left_out), ("rows of tables", tables.values().map(|it| it.left_out).sum())];
-        let not_read = not_read(analysis, of_report);
-        let verdict = match (troubles.is_empty(), not_read.is_empty(), selection.messages) {
-            (false, ..) => Verdict::Trouble,
-            (true, false, _) => Verdict::Incomplete,
-            (true, true, 0) => Verdict::NoKafka,
-            (true, true, _) => Verdict::Healthy,
+        let verdict = match (troubles.is_empty(), selection.messages) {
+            (false, _) => Verdict::Trouble,
+            (true, 0) => Verdict::NoKafka,
+            (true, _) => Verdict::Healthy,
         };
         let (version, capture) = (env!("CARGO_PKG_VERSION").to_owned(), Capture::of(&analysis.state, selection));
         let tables = tables.into_iter().map(|(name, section)| (name.to_owned(), section.into_rows())).collect();
-        Report { format: FORMAT, version, verdict, capture, troubles, earlier, notes, not_read, events, tables }
+        let mut report = Report {
+            format: FORMAT,
+            version,
+            verdict,
+            capture,
+            troubles,
+            earlier,
+            notes,
+            not_read: Vec::new(),
+            events,
+            tables,
+        };
+        not_read(analysis, of_report).into_iter().for_each(|entry| report.add_not_read(entry));
+        report
+    }
+
+    /// Adds something that was not read. Without troubles, the verdict is then [`Verdict::Incomplete`].
+    pub fn add_not_read(&mut self, entry: NotRead) {
+        self.not_read.push(entry);
+        if self.verdict != Verdict::Trouble {
+            self.verdict = Verdict::Incomplete;
+        }
     }
 
     /// Writes it as one JSON object, and a line break.
@@ -198,7 +222,7 @@ fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static st
     let forgotten = state.forgotten().into_iter().chain(journal.forgotten()).chain(of_report);
     let limits = forgotten.filter(|(_, count)| *count > 0).map(|(what, count)| {
         let text =
-            say!("The capture has more {what} than the plugin keeps: {count} had no room", what, count = count as i64);
+            say!("The capture has more {what} than can be kept: {count} had no room", what, count = count as i64);
         entry(Reason::Limit, text, "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)", count)
     });
     encrypted.into_iter().chain(limits).collect()

@@ -15,11 +15,29 @@ use crate::state::State;
 
 /// The troubles, the earlier ones and the notes. Each has one entry for a cause, however many it hits.
 pub fn entries(analysis: &Analysis, selection: &Selection) -> [Vec<Entry>; 3] {
+    let (state, concluded) = (&analysis.state, concluded(analysis, selection));
+    let [mut open, over, notes] = sorted(analysis, selection, &concluded);
+    keep_worst_of_nodes(&mut open, state);
+    let mut told = HashSet::default();
+    let causes = [open, over, notes].map(|section| by_cause(section, &mut told));
+    let mut uses: HashMap<&str, usize> = HashMap::default();
+    causes.iter().flatten().for_each(|cause| *uses.entry(cause[0].said.rule.name).or_default() += 1);
+    causes.map(|section| {
+        section.iter().filter_map(|all| Entry::of(all, uses[all[0].said.rule.name] > 1, &state.names)).collect()
+    })
+}
+
+/// What the rules for the end find now.
+pub fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &Selection) -> Vec<Trouble> {
+    let all = AT_THE_END.iter().flat_map(|check| check.troubles(state, journal)).filter(|(pdu, _)| selection.has(*pdu));
+    let mut all: Vec<Trouble> = all.map(|(_, trouble)| trouble).collect();
+    all.sort_by_key(|trouble| trouble.streak.first.frame);
+    all
+}
+
+/// What is open, the worst first; what is over; and the notes.
+pub fn sorted<'a>(analysis: &'a Analysis, selection: &Selection, concluded: &'a [Trouble]) -> [Vec<Explained<'a>>; 3] {
     let Analysis { state, journal, .. } = analysis;
-    let concluded =
-        AT_THE_END.iter().flat_map(|check| check.troubles(state, journal)).filter(|(pdu, _)| selection.has(*pdu));
-    let mut concluded: Vec<Trouble> = concluded.map(|(_, trouble)| trouble).collect();
-    concluded.sort_by_key(|trouble| trouble.streak.first.frame);
     let found = selection.troubles(journal).into_iter().map(|trouble| (trouble, false));
     let [mut open, mut over, mut notes] = [const { Vec::new() }; 3];
     for (trouble, is_of_end) in found.chain(concluded.iter().map(|trouble| (trouble, true))) {
@@ -38,18 +56,11 @@ pub fn entries(analysis: &Analysis, selection: &Selection) -> [Vec<Entry>; 3] {
     open.sort_by_key(|Explained { said, is_of_end, .. }| {
         (Reverse(said.rule.severity), *is_of_end, said.certainty(), said.rule.group != Group::Response)
     });
-    keep_worst_of_nodes(&mut open, state);
-    let mut told = HashSet::default();
-    let causes = [open, over, notes].map(|section| by_cause(section, &mut told));
-    let mut uses: HashMap<&str, usize> = HashMap::default();
-    causes.iter().flatten().for_each(|cause| *uses.entry(cause[0].said.rule.name).or_default() += 1);
-    causes.map(|section| {
-        section.iter().filter_map(|all| Entry::of(all, uses[all[0].said.rule.name] > 1, &state.names)).collect()
-    })
+    [open, over, notes]
 }
 
 /// The troubles of a broker or node follow from each other. So it is only named with its worst rule, and with those that stand alone.
-fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
+pub fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
     let (mut worst, has_several_clusters) = (HashMap::default(), state.has_several_clusters());
     open.retain(|Explained { trouble, said, .. }| {
         let Some(id) = trouble.subject.who.id().filter(|_| !said.rule.stands_alone) else { return true };
@@ -59,7 +70,7 @@ fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
 }
 
 /// Puts troubles with the same cause together, and keeps their order. A cause that was `told` in another section is left out.
-fn by_cause<'a>(section: Vec<Explained<'a>>, told: &mut HashSet<u64>) -> Vec<Vec<Explained<'a>>> {
+pub fn by_cause<'a>(section: Vec<Explained<'a>>, told: &mut HashSet<u64>) -> Vec<Vec<Explained<'a>>> {
     let (mut causes, mut places) = (Vec::<Vec<Explained>>::new(), HashMap::default());
     for it in section {
         let key = it.said.cause_key();

@@ -1,0 +1,96 @@
+//! The command line. The manual page is made from it.
+
+use std::path::PathBuf;
+
+use clap::Parser;
+use clap::builder::PossibleValuesParser;
+use kraft::Report;
+
+const MORE: &str = "\
+Examples:
+  kraft-story kafka.pcap
+  kraft-story --table clients ring_*.pcapng
+  kraft-story --json kafka.pcap.gz | jq -r '.troubles[].text'
+  sudo tcpdump -i any -U -w - 'tcp or port 53' | kraft-story --follow -
+
+Exit status:
+  0  The report was printed. With --check: no trouble was found
+  1  With --check: there is trouble
+  2  Wrong usage, or a file cannot be read
+  3  With --check: not all could be read, or there is no Kafka";
+
+/// Says why Kafka does not work, from a capture of its traffic
+///
+/// Reads captures of tcpdump, dumpcap or Wireshark, and says what is wrong at their end, what to do, and what could not be read. It needs
+/// no Wireshark, and little memory however large the captures are. On a terminal, the text has color unless NO_COLOR is set.
+#[derive(Debug, Parser)]
+#[command(name = "kraft-story", version, after_help = MORE, arg_required_else_help = true, max_term_width = 100)]
+pub struct Arguments {
+    /// Captures: pcap or pcapng, with or without gzip, or - for a pipe
+    ///
+    /// Several files are one story: they are merged by time, and frames are numbered as mergecap does. Traffic inside VXLAN and Geneve is
+    /// read, too.
+    #[arg(value_name = "FILE", required = true)]
+    pub files: Vec<PathBuf>,
+
+    /// Print the whole report as one JSON object
+    #[arg(long)]
+    pub json: bool,
+
+    /// Print a table instead of the story
+    #[arg(long, value_name = "NAME", conflicts_with = "json", value_parser = PossibleValuesParser::new(Report::table_names()))]
+    pub table: Option<String>,
+
+    /// Let the exit status tell the verdict
+    #[arg(long)]
+    pub check: bool,
+
+    /// Say each trouble when it begins and ends; Ctrl+C prints the report
+    ///
+    /// This is for a pipe from a running capture. With --json or --table, these lines go to standard error.
+    #[arg(long)]
+    pub follow: bool,
+
+    /// A port of brokers, besides 9092
+    ///
+    /// Kafka in clear text is found at any port by its first request. Name the port if connections begin before the capture, fail, or use
+    /// TLS. Separate several ports with commas.
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
+    pub port: Vec<u16>,
+
+    /// A port of controllers, besides 9093
+    #[arg(long, value_name = "PORT", value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
+    pub controller_port: Vec<u16>,
+
+    /// broker.session.timeout.ms of the controllers, if it is not 9000
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1..))]
+    pub session_timeout: Option<u32>,
+
+    /// Decrypt TLS with this key log; needs tshark with the plugin
+    ///
+    /// Only tshark decrypts, and only a single file. A pcapng file that contains its secrets is passed to tshark without this option.
+    #[arg(long, value_name = "KEYLOG")]
+    pub keys: Option<PathBuf>,
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn the_manual_page_says_the_same_as_the_help() {
+        let mut page = Vec::new();
+        // A manual fills lines, unless they are indented.
+        let (manual, more) = (clap_mangen::Man::new(Arguments::command().after_help(None::<&str>)), MORE.split("\n\n"));
+        manual.render(&mut page).expect("memory can be written");
+        let mut page = String::from_utf8(page).expect("it is text");
+        for (title, lines) in more.filter_map(|section| section.split_once(":\n")) {
+            let lines = lines.lines().map(|line| line.trim_start().replace('-', "\\-").replace('\'', "\\(aq") + "\n");
+            page += &format!(".SH {}\n.nf\n{}.fi\n", title.to_uppercase(), lines.collect::<String>());
+        }
+        page += ".SH SEE ALSO\n.BR tshark (1),\n.BR tcpdump (1),\n.BR mergecap (1)\n";
+        expect_test::expect_file!["../../../packaging/kraft-story.1"].assert_eq(&page);
+    }
+}

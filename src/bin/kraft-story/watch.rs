@@ -1,0 +1,76 @@
+//! Reads the frames, and shows meanwhile how far it has got, or what has happened.
+
+use std::io::{self, Write};
+use std::time::{Duration, Instant};
+
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use kraft::{Reading, Step, Style, Timestamp};
+
+use crate::arguments::Arguments;
+use crate::pipe::is_time_to_stop;
+
+/// What takes less time needs no progress bar.
+const BRIEF: Duration = Duration::from_millis(300);
+/// How much of a capture is read between two looks for news, in nanoseconds.
+const BETWEEN_NEWS: u64 = 1_000_000_000;
+
+/// Reads to the end, or until the user has had enough.
+pub fn read(reading: &mut Reading, arguments: &Arguments) {
+    if arguments.follow {
+        // If nobody reads the news, there is no reason to go on. The report then meets the same fault, and tells it.
+        let _ = match arguments.json || arguments.table.is_some() {
+            true => follow(reading, Style::PLAIN, &mut io::stderr()),
+            false => follow(reading, Style::of_stdout(), &mut io::stdout()),
+        };
+    } else {
+        with_progress(reading);
+    }
+}
+
+/// The bar is on standard error, and only if that is a terminal.
+fn with_progress(reading: &mut Reading) {
+    let (began, mut bar, mut shown) = (Instant::now(), None, 0);
+    while next(reading).is_some() {
+        let (position, size) = reading.progress();
+        if position != std::mem::replace(&mut shown, position) && began.elapsed() > BRIEF {
+            bar.get_or_insert_with(|| progress_bar(size)).set_position(position);
+        }
+    }
+}
+
+fn progress_bar(size: Option<u64>) -> ProgressBar {
+    let (bar, template) = match size {
+        Some(size) => {
+            (ProgressBar::new(size), "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}, {eta} left")
+        }
+        None => (ProgressBar::no_length(), "Reading: {decimal_bytes} so far. Ctrl+C prints the report"),
+    };
+    bar.with_style(ProgressStyle::with_template(template).expect("it is valid")).with_finish(ProgressFinish::AndClear)
+}
+
+/// Looks for news after each second of the capture, and when it falls silent. If that is dear, it takes a tenth of the time at most.
+fn follow(reading: &mut Reading, style: Style, out: &mut impl Write) -> io::Result<()> {
+    let (mut looked_at, mut rests_until, mut has_read, mut has_told) = (Timestamp(0), Instant::now(), false, false);
+    loop {
+        let step = next(reading);
+        let is_due = match step {
+            Some(Step::Frame(time)) => time.0.abs_diff(looked_at.0) >= BETWEEN_NEWS,
+            _ => has_read,
+        };
+        has_read |= step != Some(Step::Waiting);
+        if step.is_none() || (is_due && Instant::now() >= rests_until) {
+            let (began, news) = (Instant::now(), reading.news());
+            (rests_until, has_read, has_told) = (began + began.elapsed() * 10, false, has_told || !news.is_empty());
+            looked_at = if let Some(Step::Frame(time)) = step { time } else { looked_at };
+            news.iter().try_for_each(|news| news.trouble.write_news(news.has_ended, style, out))?;
+        }
+        if step.is_none() {
+            return if has_told { writeln!(out) } else { Ok(()) };
+        }
+    }
+}
+
+/// The next step, unless it is the last one.
+fn next(reading: &mut Reading) -> Option<Step> {
+    Some(reading.step()).filter(|step| *step != Step::End && !is_time_to_stop(*step == Step::Waiting))
+}

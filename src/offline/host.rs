@@ -1,0 +1,79 @@
+//! Takes the frames of a capture, one after the other.
+
+use pcap_file::DataLink;
+
+use super::feed::{Sink, Watcher};
+use super::file::Packet;
+use super::link::{Carried, carried};
+use super::streams::Streams;
+use crate::analysis::Analysis;
+use crate::bytes::pdu::Sighting;
+use crate::bytes::tape::Tape;
+use crate::bytes::time::Timestamp;
+
+/// The past is forgotten each time that this many bytes were read, and a little more for each connection, because it takes time. A
+/// frame and a PDU count like `OVERHEAD` bytes, about what is kept of them.
+const BETWEEN_FORGETTING: usize = 16 << 20;
+const OVERHEAD: usize = 128;
+
+/// The second host of the analysis. The first one is Wireshark.
+#[derive(Debug)]
+pub struct Host<W> {
+    /// The analysis, and who gets its PDUs.
+    pub sink: Sink<W>,
+    streams: Streams,
+    /// The time of the first frame, and the last frame.
+    span: Option<(Timestamp, Sighting)>,
+    /// What was read since the past was forgotten.
+    work: usize,
+    /// The first link type that is not known, and the number of frames with such types.
+    pub unknown_links: Option<(DataLink, u64)>,
+}
+
+impl<W: Watcher> Host<W> {
+    /// A host that has read nothing.
+    pub fn new(analysis: Analysis, watcher: W) -> Host<W> {
+        let sink = Sink { analysis, tape: Tape::new(), watcher };
+        Host { sink, streams: Streams::default(), span: None, work: 0, unknown_links: None }
+    }
+
+    /// Reads the next frame.
+    pub fn read(&mut self, packet: &Packet) {
+        let (start, frame) = self.span.map_or((packet.time, 1), |(start, last)| (start, last.frame + 1));
+        let (at, pdus) = (Sighting { frame, time: packet.time }, self.sink.analysis.state.pdus.next_id());
+        self.span = Some((start, at));
+        match carried(packet) {
+            Carried::Tcp(segment) => self.streams.read(&segment, at, &mut self.sink),
+            Carried::Dns(message) => self.sink.analysis.see_dns(message),
+            Carried::Other => {}
+            Carried::Unknown => self.unknown_links.get_or_insert((packet.link, 0)).1 += 1,
+        }
+        let pdus = self.sink.analysis.state.pdus.next_id().0 - pdus.0;
+        self.work += packet.captured.len() + OVERHEAD * (1 + pdus as usize);
+        self.sink.analysis.see_frame(at, start);
+        if self.work > BETWEEN_FORGETTING + OVERHEAD * self.streams.len() {
+            self.forget_past();
+        }
+    }
+
+    /// Frees what is not needed any more.
+    pub fn forget_past(&mut self) {
+        self.work = 0;
+        if let Some((start, last)) = self.span {
+            self.streams.forget_past(last.time, &mut self.sink);
+            self.sink.analysis.see_frame(last, start);
+        }
+    }
+
+    /// Whether frames and PDUs are about to run out of numbers, which have 32 bits as in Wireshark.
+    pub fn is_full(&self) -> bool {
+        const MOST: u32 = u32::MAX - (1 << 26);
+        self.sink.analysis.state.pdus.next_id().0 > MOST || self.span.is_some_and(|(_, last)| last.frame > MOST)
+    }
+
+    /// No more frames will come.
+    pub fn finish(&mut self) {
+        self.streams.flush(&mut self.sink);
+        self.span.into_iter().for_each(|(start, last)| self.sink.analysis.see_frame(last, start));
+    }
+}

@@ -1,0 +1,18 @@
+//! The second host of the analysis: reads capture files without Wireshark, in one pass and with bounded memory. It judges nothing.
+//!
+//! ```text
+//! files ──► packets ──► segments ──► connections ──► bytes in order ──► PDUs ──► Analysis
+//! file.rs   merge.rs    link.rs      streams.rs      order.rs           reassembly.rs
+//!           host.rs                  tcp.rs                             feed.rs
+//! ```
+
+pub mod feed;
+mod file;
+mod host;
+mod link;
+mod merge;
+mod order;
+pub mod reader;
+mod reassembly;
+mod streams;
+mod tcp;

@@ -1,0 +1,203 @@
+//! The TCP connections of a capture, of whatever protocol, and which of them are forgotten so that the memory stays bounded.
+
+use std::cmp::Reverse;
+use std::net::SocketAddr;
+
+use foldhash::{HashMap, HashSet};
+
+use super::feed::{Feed, Reads, Sink, Watcher, segment};
+use super::link::TcpSegment;
+use super::order::Chunk;
+use super::tcp::Counters;
+use crate::analysis::may_be_opening;
+use crate::bytes::pdu::Sighting;
+use crate::bytes::time::{Span, Timestamp};
+use crate::net::framing::{ForeignProtocol, foreign};
+use crate::net::recognize::Side;
+use crate::net::route::Route;
+use crate::net::tcp::{TcpFrame, TcpValues};
+use crate::state::State;
+
+/// After this time without a segment, a connection is idle. Clients at work send something every few seconds.
+const IDLE: Span = Span::secs(60);
+/// The memory for unfinished messages, apart from the largest one. A Fetch response has up to 55 MB by default.
+const MAX_BUFFERED: usize = 48 << 20;
+/// The part of it that connections may keep for their next message, which saves the time of getting it anew.
+const MAX_SPARE: usize = 16 << 20;
+
+/// What is lost with a connection. Each kind has its own room, and the idlest ones leave first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Worth {
+    /// It is in use.
+    Active,
+    /// It is idle, and a request waits on it. That may be a trouble.
+    Waiting,
+    /// It is closed, or idle. If it goes on, it is found like one that began before the capture.
+    Resting,
+    /// Nothing was read on it.
+    Foreign,
+}
+
+/// The size of each room, and whether the report says so if it is too small.
+const ROOMS: [(Worth, usize, bool); 4] = [
+    (Worth::Active, 200_000, true),
+    (Worth::Waiting, 10_000, true),
+    (Worth::Resting, 10_000, false),
+    (Worth::Foreign, 30_000, false),
+];
+
+/// All connections that are not forgotten.
+#[derive(Debug, Default)]
+pub struct Streams {
+    /// By their ends, A and B. One whose ends a newer connection has taken also has its number there.
+    all: HashMap<([SocketAddr; 2], Option<u32>), Box<Stream>>,
+    /// The number of the next new one.
+    next: u32,
+}
+
+#[derive(Debug)]
+struct Stream {
+    /// Its number, as in `tcp.stream`.
+    number: u32,
+    /// Its last segment.
+    last: Sighting,
+    counters: Counters,
+    feed: Option<Box<Feed>>,
+}
+
+impl Streams {
+    /// Reads a segment, in the order of the plugin: first its data, then what it means for the connection.
+    pub fn read(&mut self, segment: &TcpSegment, sighting: Sighting, sink: &mut Sink<impl Watcher>) {
+        let (source, destination) = (segment.source, segment.destination);
+        let (sender, ends) = match (source.port(), source.ip()) > (destination.port(), destination.ip()) {
+            true => (Side::B, [destination, source]),
+            false => (Side::A, [source, destination]),
+        };
+        if segment.tcp.syn()
+            && self.all.get(&(ends, None)).is_some_and(|it| it.counters.is_reopened_by(segment, sender))
+        {
+            let old = self.all.remove(&(ends, None));
+            self.all.extend(old.map(|old| ((ends, Some(old.number)), old)));
+        }
+        let stream = self.all.entry((ends, None)).or_insert_with(|| {
+            self.next += 1;
+            Box::new(Stream { number: self.next - 1, last: sighting, counters: Counters::default(), feed: None })
+        });
+        let (hosts, ports) = (Some(ends.map(|end| end.ip())), ends.map(|end| end.port()));
+        stream.last = sighting;
+        stream.read(segment, Route { hosts, ports, sender, opened_to: None }, sink);
+    }
+
+    /// Reads all that still waits behind holes.
+    pub fn flush(&mut self, sink: &mut Sink<impl Watcher>) {
+        self.feeds().into_iter().rev().for_each(|(_, feed)| feed.flush(sink));
+    }
+
+    /// Frees what is not needed any more, here and in the analysis.
+    pub fn forget_past<W: Watcher>(&mut self, now: Timestamp, sink: &mut Sink<W>) {
+        self.free_buffers(now, sink);
+        for (worth, most, is_loss) in ROOMS {
+            let state = &sink.analysis.state;
+            let mut room: Vec<_> = self.all.iter().filter(|(_, it)| it.worth(now, state) == worth).collect();
+            let Some(surplus) = room.len().checked_sub(most).filter(|surplus| *surplus > 0) else { continue };
+            let (idlest, ..) = room.select_nth_unstable_by_key(surplus, |(_, stream)| stream.last.frame);
+            let idlest: Vec<_> = idlest.iter().map(|(key, _)| **key).collect();
+            idlest.iter().filter_map(|key| self.all.remove(key)?.feed).for_each(|mut feed| feed.flush(sink));
+            sink.analysis.state.coverage.lost_connections += if is_loss { surplus as u64 } else { 0 };
+        }
+        if W::LOOKS_BACK {
+            return;
+        }
+        let numbers: HashSet<u32> = self.all.values().map(|stream| stream.number).collect();
+        let connections: HashSet<_> = self.all.values().filter_map(|it| Some(it.feed.as_ref()?.connection)).collect();
+        sink.analysis.forget_past(|number| numbers.contains(&number), |id| connections.contains(&id));
+    }
+
+    /// The newest connections keep their buffers, as far as there is room.
+    fn free_buffers(&mut self, now: Timestamp, sink: &mut Sink<impl Watcher>) {
+        let feeds = self.feeds();
+        let (largest, mut taken) = (feeds.iter().map(|(_, feed)| feed.memory()).max().unwrap_or(0), 0);
+        for (last, feed) in feeds {
+            if taken + feed.memory() > MAX_SPARE {
+                feed.shrink();
+            }
+            if taken + feed.memory() > MAX_BUFFERED + largest || (now - last.time > IDLE && taken > MAX_SPARE) {
+                feed.make_room(sink);
+            }
+            taken += feed.memory();
+        }
+    }
+
+    /// The connections that have buffers, with their last segments, the newest first.
+    fn feeds(&mut self) -> Vec<(Sighting, &mut Feed)> {
+        let all = self.all.values_mut().filter_map(|stream| Some((stream.last, stream.feed.as_deref_mut()?)));
+        let mut all: Vec<_> = all.filter(|(_, feed)| feed.memory() > 0).collect();
+        all.sort_unstable_by_key(|(last, _)| Reverse(last.frame));
+        all
+    }
+
+    /// The number of connections.
+    pub fn len(&self) -> usize {
+        self.all.len()
+    }
+}
+
+impl Stream {
+    fn read(&mut self, segment: &TcpSegment, route: Route, sink: &mut Sink<impl Watcher>) {
+        let (tcp, sighting) = (&segment.tcp, self.last);
+
+        let remarks = self.counters.count(segment, route.sender);
+        let route = Route { opened_to: self.counters.opened_to, ..route };
+        match &mut self.feed {
+            Some(feed) if tcp.rst() => feed.flush(sink),
+            Some(feed) if tcp.ack() => feed.acknowledge(tcp.acknowledgment_number(), route.sender, sink),
+            _ => {}
+        }
+        // What a reset carries is no part of the stream.
+        if segment.length > 0 && !tcp.rst() {
+            let sequence = tcp.sequence_number().wrapping_add(tcp.syn().into());
+            self.read_data(Chunk { sequence, captured: tcp.payload(), length: segment.length, sighting }, route, sink);
+        }
+        let (stream, bits, analysis) = (self.number, self.counters.bits, &mut sink.analysis);
+        if analysis.state.streams.is_relevant(stream, bits) || remarks.repeats || remarks.follows_gap {
+            let is_tls = foreign(tcp.payload()) == Some(ForeignProtocol::Tls);
+            let (follows_gap, sides) = (remarks.follows_gap, self.counters.sequences());
+            let values = TcpValues { route, sighting, stream, bits, is_tls, follows_gap, sides };
+            let frame = TcpFrame::of(&values, &analysis.state.ports);
+            frame.iter().for_each(|frame| analysis.see_tcp(frame, self.feed.as_ref().map(|feed| feed.connection)));
+        }
+    }
+
+    fn read_data(&mut self, chunk: Chunk, route: Route, sink: &mut Sink<impl Watcher>) {
+        if self.feed.is_none() {
+            self.feed = self.find(chunk, route, sink).map(Box::new);
+        }
+        match &mut self.feed {
+            Some(feed) => {
+                feed.add(chunk, route.sender, self.counters.sides[route.sender.other() as usize].acknowledges, sink)
+            }
+            None => self.counters.forget_segments(),
+        }
+    }
+
+    /// Finds out whether the data is read from this segment on: by a port, as Wireshark tries them, or else by its content.
+    fn find(&self, chunk: Chunk, route: Route, Sink { analysis, tape, .. }: &mut Sink<impl Watcher>) -> Option<Feed> {
+        let port = route.opened_to.into_iter().chain(route.ports).find(|port| analysis.state.ports.has_servers(*port));
+        if let Some(port) = port {
+            let first_bytes = [Side::A, Side::B].map(|side| self.counters.first_byte(side));
+            return Some(Feed::new(route, Reads::ByPort(port), first_bytes, analysis));
+        }
+        let opens = may_be_opening(chunk.captured) && analysis.opens(&route, &segment(chunk), tape);
+        opens.then(|| Feed::new(route, Reads::Kafka, [None; 2], analysis))
+    }
+
+    fn worth(&self, now: Timestamp, state: &State) -> Worth {
+        match self.feed.as_ref().map(|feed| state.connection(feed.connection)) {
+            None => Worth::Foreign,
+            Some(connection) if connection.is_closed() => Worth::Resting,
+            Some(_) if now - self.last.time <= IDLE => Worth::Active,
+            Some(connection) if connection.calls.next().is_some() => Worth::Waiting,
+            Some(_) => Worth::Resting,
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Counts the segments of a TCP connection. The plugin has these values from Wireshark's analysis of TCP, so they follow its rules
+//! (`tcp_analyze_sequence_number` in packet-tcp.c).
+
+use std::collections::VecDeque;
+
+use super::link::TcpSegment;
+use crate::net::recognize::Side;
+use crate::net::tcp::{Sequences, ahead, lost_size, seen};
+
+/// The number of segments of a side that are kept until they are acknowledged. Only the oldest one matters.
+const MAX_UNACKNOWLEDGED: usize = 64;
+
+/// What was seen of a connection.
+#[derive(Debug, Default)]
+pub struct Counters {
+    /// Bits of [`seen`].
+    pub bits: u8,
+    /// The port that it was opened to, if its handshake was captured.
+    pub opened_to: Option<u16>,
+    /// The numbers of each side, without [`Sequences::lost`].
+    pub sides: [Sequences; 2],
+    /// Whether the SYN of each side was captured.
+    has_syn: [bool; 2],
+    /// What each side has sent that is not acknowledged, as [`lost_size`] takes it.
+    unacknowledged: [VecDeque<(u32, u32)>; 2],
+}
+
+/// What is unusual about a segment.
+#[derive(Clone, Copy, Debug)]
+pub struct Remarks {
+    /// It goes beyond, or acknowledges, segments that were not captured.
+    pub follows_gap: bool,
+    /// The last segment of its side repeats the one before.
+    pub repeats: bool,
+}
+
+impl Counters {
+    /// Whether a segment opens another connection between the same ports.
+    pub fn is_reopened_by(&self, TcpSegment { tcp, .. }: &TcpSegment, sender: Side) -> bool {
+        tcp.syn() && !tcp.ack() && self.sides[sender as usize].base.is_some_and(|base| base != tcp.sequence_number())
+    }
+
+    /// The sequence number of the first byte of a side, if its SYN was captured.
+    pub fn first_byte(&self, side: Side) -> Option<u32> {
+        self.sides[side as usize].base.filter(|_| self.has_syn[side as usize]).map(|base| base.wrapping_add(1))
+    }
+
+    /// Counts a segment.
+    pub fn count(&mut self, segment: &TcpSegment, sender: Side) -> Remarks {
+        let (tcp, [own, other]) = (&segment.tcp, [sender as usize, sender.other() as usize]);
+        let begin = tcp.sequence_number();
+        let end = begin.wrapping_add(segment.length + u32::from(tcp.syn() || tcp.fin()));
+        self.note_flags(segment, own);
+        let side = &mut self.sides[own];
+        side.base.get_or_insert(begin.wrapping_sub(1));
+        let mut follows_gap = !tcp.rst() && side.next.is_some_and(|next| ahead(begin, next) > 0);
+        side.next = side.next.filter(|next| ahead(end, *next) <= 0).or(Some(end));
+        if end != begin && !tcp.syn() {
+            keep((begin, end), &mut self.unacknowledged[own]);
+        }
+        if tcp.ack() {
+            let number = *side.acknowledges.insert(tcp.acknowledgment_number());
+            self.sides[other].base.get_or_insert(number.wrapping_sub(1));
+            follows_gap |= self.sides[other].next.is_some_and(|next| ahead(number, next) > 0);
+            acknowledge(number, &mut self.unacknowledged[other]);
+        }
+        let mut newest = self.unacknowledged[own].iter().rev().map(|(begin, _)| begin);
+        Remarks { follows_gap, repeats: newest.next().is_some_and(|last| newest.next() == Some(last)) }
+    }
+
+    fn note_flags(&mut self, TcpSegment { source, destination, tcp, length }: &TcpSegment, own: usize) {
+        let is_first = self.sides.iter().all(|side| side.next.is_none());
+        self.bits |= match (tcp.syn(), tcp.ack()) {
+            (true, false) if is_first => seen::SYN,
+            (true, true) => seen::SYN_ACK,
+            (false, true) if *length > 0 => seen::DATA,
+            (false, true) => seen::ACK,
+            _ => 0,
+        };
+        self.bits |= if tcp.fin() && tcp.ack() { seen::FIN } else { 0 } | if tcp.rst() { seen::RST } else { 0 };
+        if tcp.syn() {
+            self.opened_to = Some(if tcp.ack() { source.port() } else { destination.port() });
+            (self.sides[own].base, self.has_syn[own]) = (Some(tcp.sequence_number()), true);
+        }
+    }
+
+    /// Forgets the segments that wait for their acknowledgment. They only matter on a connection that is read.
+    pub fn forget_segments(&mut self) {
+        self.unacknowledged.iter_mut().for_each(VecDeque::clear);
+    }
+
+    /// The numbers of both sides, whole.
+    pub fn sequences(&self) -> [Sequences; 2] {
+        [0, 1].map(|side| Sequences {
+            lost: lost_size(self.unacknowledged[side].iter().rev().copied()),
+            ..self.sides[side]
+        })
+    }
+}
+
+/// Adds a segment. A full list only takes repetitions of the oldest one.
+fn keep(segment: (u32, u32), list: &mut VecDeque<(u32, u32)>) {
+    let is_oldest = list.front().is_some_and(|oldest| oldest.0 == segment.0);
+    if list.len() < MAX_UNACKNOWLEDGED || (is_oldest && list.len() < 2 * MAX_UNACKNOWLEDGED) {
+        list.push_back(segment);
+    }
+}
+
+/// Removes what is before a sequence number.
+fn acknowledge(number: u32, list: &mut VecDeque<(u32, u32)>) {
+    if list.front().is_some_and(|(begin, _)| ahead(number, *begin) > 0) {
+        list.retain(|(_, end)| ahead(*end, number) > 0);
+        list.iter_mut().filter(|(begin, _)| ahead(number, *begin) > 0).for_each(|(begin, _)| *begin = number);
+    }
+}
