@@ -18,6 +18,7 @@ cargo        | cargo $(oldest_rust) or newer                      | cargo       
 certificates | CA certificates (to download crates)     | ca-certificates                 | ca-certificates             | ca-certificates
 setpriv      | setpriv (to run tests as non-root)       | util-linux                      | util-linux                  | util-linux
 valgrind     | valgrind (to count instructions)         | valgrind                        | valgrind                    | valgrind
+time         | GNU time (to measure memory)             | time                            | time                        | time
 dpkg-dev     | Debian's packaging tools                 | dpkg-dev                        |                             |
 END
 }

@@ -9,14 +9,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use crate::support::started::Cost;
-use crate::support::tshark::{Tshark, release, statistics};
+use crate::support::tshark::{Cost, Tshark, release, statistics};
 use crate::support::worst::{ALL, FULL_LAST_FRAME, SIZE, TREES, Talk, Worst};
 
 /// What the plugin may take for a capture of [`SIZE`], in addition to what tshark takes without it.
 const TIME: Duration = Duration::from_secs(2);
-/// The same for memory, in KiB. A copy of a started tshark does not count the code that only the start uses, about 3 MB.
-const MEMORY: u64 = (64 - 3) << 10;
+/// The same for memory, in KiB.
+const MEMORY: u64 = 64 << 10;
 
 #[test]
 fn no_capture_costs_more_than_its_size_allows() {
@@ -36,8 +35,6 @@ fn a_window_draws_its_rows_once_however_many_messages_the_last_frame_has() {
 
 /// What a line of a printed tree may take, in addition. Most lines take a tenth of that.
 const LINE: Duration = Duration::from_micros(25);
-/// The start of tshark belongs to the time of a printed tree, but a copy does not count it.
-const START: Duration = Duration::from_millis(250);
 
 #[test]
 fn a_printed_tree_costs_no_more_than_its_lines() {
@@ -48,7 +45,7 @@ fn a_printed_tree_costs_no_more_than_its_lines() {
         let (tree, Cost { time, memory }) = tshark.cost(&["-n", "-V", "-r", &file]);
         let lines = tree.lines().count() as u32;
         println!("{what}: {lines} lines take {time:?} and {} MB", memory >> 10);
-        assert!(START + time < TIME + LINE * lines, "{what}: {lines} lines take {time:?}");
+        assert!(time < TIME + LINE * lines, "{what}: {lines} lines take {time:?}");
         assert!(
             memory < least.memory + MEMORY,
             "{what}: {} MB, and {} MB for nothing",

@@ -3,7 +3,7 @@
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::instructions::{Valgrind, compare};
 use crate::support::load;
-use crate::support::tshark::{minor_version, release, texts};
+use crate::support::tshark::{minor_version, release};
 
 /// What is counted: a name, the functions whose instructions count, with everything that epan does for them, and how many times
 /// they do their work.
@@ -32,10 +32,10 @@ fn the_plugin_needs_no_more_instructions() {
     let capture = release().write("cost.pcap", &capture());
     let toggles = ENTRIES.map(|function| format!("--toggle-collect={function}"));
     let words = [&valgrind.callgrind()[..], &toggles].concat();
-    let mut tshark = release().start(&words.iter().map(String::as_str).collect::<Vec<_>>(), &[]);
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let mut counts = Vec::new();
     for (arguments, works) in RUNS {
-        texts(tshark.output(&[&["-n", "-r", &capture], arguments].concat()), arguments);
+        release().output_under(&words, &[&["-n", "-r", &capture], arguments].concat());
         let of_function = valgrind.functions();
         let of = |functions: &[&str]| functions.iter().map(|function| of_function(function)).sum::<u64>();
         counts.extend(works.iter().map(|(name, functions, times)| (*name, of(functions) / times)));

@@ -7,7 +7,7 @@ use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
 use crate::support::instructions::has_valgrind;
-use crate::support::tshark::{statistics, texts, tshark};
+use crate::support::tshark::{statistics, tshark};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
@@ -195,11 +195,9 @@ fn a_closed_capture_leaves_nothing_behind() {
     }
     let capture = captures().into_iter().find(|path| name(path) == "v4-kafka-3.9.pcap").expect("a capture");
     let file = tshark().readable(&capture);
-    let mut tshark = tshark().start(&[VALGRIND, &["--show-leak-kinds=all"]].concat(), &["-V"]);
-    let [once, often] = ["100000", "100"].map(|packets| {
-        let arguments = ["-n", "-M", packets, "-V", "-r", &file];
-        left_behind(&texts(tshark.output(&arguments), &arguments).1)
-    });
+    let valgrind = [VALGRIND, &["--show-leak-kinds=all"]].concat();
+    let [once, often] = ["100000", "100"]
+        .map(|packets| left_behind(&tshark().output_under(&valgrind, &["-n", "-M", packets, "-V", "-r", &file]).1));
     assert!(once > 10_000, "valgrind has not noticed what is registered, only {once} bytes");
     assert_eq!(often, once);
 }

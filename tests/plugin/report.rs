@@ -16,6 +16,7 @@ use crate::support::batches::counted;
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::corpus::{PerCapture, all_captures, in_parallel, name};
 use crate::support::floods::sized;
+use crate::support::printed::json_of;
 use crate::support::tshark::tshark;
 
 const PAGE: &str = include_str!("../../docs/report.md");
@@ -83,16 +84,29 @@ fn entries_say_who_how_often_and_how_sure() {
 #[test]
 fn each_filter_of_an_entry_finds_its_packets() {
     let asked = in_parallel(&all_captures(), |capture| {
-        let file = tshark().readable(capture);
-        let ask = |entry: &Value| {
-            let found =
-                tshark().run(&["-r", &file, "-Y", text(&entry["filter"]), "-T", "fields", "-e", "frame.number"]);
-            let frames: Vec<u64> = found.lines().map(|frame| frame.parse().expect("a number")).collect();
-            assert!(frames.contains(&number(&entry["first_frame"])), "{entry} finds {frames:?}");
-        };
-        entries(report(capture)).map(ask).count()
+        let first =
+            |entry: &Value| format!("({}) and frame.number == {}", text(&entry["filter"]), entry["first_frame"]);
+        let filters: Vec<String> = entries(report(capture)).map(first).collect();
+        assert_each_finds_a_frame(capture, &filters);
+        filters.len()
     });
     assert!(asked.iter().sum::<usize>() > 100);
+}
+
+/// Each filter gets its own statistics of protocols, so that one run is enough.
+fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
+    if filters.is_empty() {
+        return;
+    }
+    let (file, options) = (tshark().readable(capture), filters.iter().map(|filter| format!("-zio,phs,{filter}")));
+    let options: Vec<String> = options.collect();
+    let arguments: Vec<&str> = ["-q", "-r", &file].into_iter().chain(options.iter().map(String::as_str)).collect();
+    let printed = tshark().run(&arguments);
+    for filter in filters {
+        let (_, rest) = printed.split_once(&format!("Filter: {filter}\n")).expect("tshark repeats each filter");
+        let mut protocols = rest.lines().take_while(|line| !line.starts_with('='));
+        assert!(protocols.any(|line| line.contains(" frames:1 ")), "{filter} finds nothing in {}", name(capture));
+    }
 }
 
 #[test]
@@ -234,11 +248,6 @@ fn produce(records: i32) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, VERSION, 0, 0, 0, 1, 0, 1, b'k'];
     request.encode(&mut bytes, VERSION.into()).expect("a message");
     sized(bytes)
-}
-
-fn json_of(capture: &Path) -> &'static str {
-    static JSON: PerCapture<String> = PerCapture::new();
-    JSON.of(capture, || tshark().run(&["-q", "-r", &tshark().readable(capture), "-z", "kraft,json"])).as_str()
 }
 
 fn report(capture: &Path) -> &'static Value {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::report::read;
-use crate::support::corpus::{all_captures, captures, in_parallel, name};
+use crate::support::corpus::{all_captures, captures, in_parallel, name, some_of};
 use crate::support::printed::{printed, table, totals, with_totals};
 use crate::support::tshark::tshark;
 
@@ -15,17 +15,25 @@ const FILTERED: [&str; 2] = ["trouble-duplicate-id.pcap", "failover-kafka-4.4.pc
 /// tshark prints the last one first.
 const TABLES: [&str; 4] = ["events", "story", "brokers", "quorum"];
 
-/// Also the tree of counters, the response times and the findings. With and without protocol trees.
+/// These runs are not shared with other tests, so only some captures have one.
 #[test]
-fn tables_are_the_same_in_one_pass_and_two() {
-    in_parallel(&all_captures(), |capture| {
-        let [one, two] = [totals(capture), &printed(capture).totals];
+fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
+    in_parallel(&some_of(all_captures(), 1), |capture| {
+        let one = totals(capture);
         assert_eq!(
             with_totals(capture, &["-2", "-q"]),
             [&*one.findings, &one.statistics].concat(),
             "{}",
             name(capture)
         );
+    });
+}
+
+/// Also the tree of counters, the response times and the findings. Only the second run has protocol trees.
+#[test]
+fn tables_are_the_same_in_one_pass_and_two() {
+    in_parallel(&all_captures(), |capture| {
+        let [one, two] = [totals(capture), &printed(capture).totals];
         assert_eq!(one.statistics, two.statistics, "{}", name(capture));
         // In a tree, findings are in the order of their bytes.
         let [one, two] = [one, two].map(|totals| totals.findings.lines().collect::<BTreeSet<_>>());

@@ -100,25 +100,6 @@ fn one_pass_shows_the_same_trees_as_two() {
     });
 }
 
-/// If a new version of tshark read one of these options before it waits, it would be lost.
-#[test]
-fn a_tshark_that_has_waited_prints_the_same_as_a_new_one() {
-    let [first, second] = ["errors-v4", "trouble-duplicate-id"]
-        .map(|name| tshark().readable(Path::new(&format!("captures/ok/{name}.pcap"))));
-    for arguments in [
-        &["-r", &first, "-2", "-Y", "kraft", "-T", "fields", "-e", "kraft.response_in"][..],
-        &["-r", &first, "-o", "kraft.tcp.port:", "--disable-heuristic", "kraft_tcp"],
-        &["-r", &second, "--disable-protocol", "kraft", "-d", "tcp.port==9093,echo"],
-        &["-r", &second, "-q", "-z", "kraft,story"],
-        &["-r", &first, "-O", "kraft", "-x"],
-        &["-r", &first, "-V", "-M", "10"],
-        &["-r", &first],
-    ] {
-        // Unlike `run`, `cost` uses a copy whatever KRAFT_START says.
-        assert_eq!(tshark().cost(arguments).0, tshark().output(arguments).0, "{arguments:?}");
-    }
-}
-
 #[test]
 fn a_tshark_that_fails_is_noticed() {
     let file = tshark().readable(Path::new("captures/ok/errors-v4.pcap"));

@@ -24,8 +24,6 @@ pub mod protocols;
 pub mod random;
 pub mod reader;
 pub mod rows;
-#[cfg(feature = "plugin")]
-pub mod started;
 pub mod talk;
 pub mod tiling;
 pub mod told;

@@ -23,8 +23,21 @@ pub struct Printed {
 
 /// One pass that prints no packets: `tshark -q`.
 pub fn totals(capture: &Path) -> &'static Totals {
-    static TOTALS: PerCapture<Totals> = PerCapture::new();
-    TOTALS.of(capture, || Totals::of(&with_totals(capture, &["-q"])))
+    &quiet(capture).0
+}
+
+/// What `-z kraft,json` prints in the same run.
+pub fn json_of(capture: &Path) -> &'static str {
+    &quiet(capture).1
+}
+
+fn quiet(capture: &Path) -> &'static (Totals, String) {
+    static QUIET: PerCapture<(Totals, String)> = PerCapture::new();
+    QUIET.of(capture, || {
+        let text = with_totals(capture, &["-q", "-z", "kraft,json"]);
+        let (totals, json) = text.split_at(text.rfind("\n{\n").expect("JSON is printed last") + 1);
+        (Totals::of(totals), json.to_owned())
+    })
 }
 
 /// Two passes that print all trees: `tshark -2 -T pdml`.

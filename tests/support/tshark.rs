@@ -5,14 +5,12 @@ use std::io::Write;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
+use std::time::Duration;
 use std::{env, process};
 
 use kraft::report::listeners::{Listener, STORY};
 use serde_json::{Value, json};
-
-use super::started::{Cost, Started};
 
 /// Nobody: Debian's Wireshark, like others, loads no personal plugins for root.
 const NOBODY: &str = "65534";
@@ -30,8 +28,15 @@ const UNUSED_FOLDERS: [&str; 3] = ["WIRESHARK_PLUGIN_DIR", "WIRESHARK_EXTCAP_DIR
 pub struct Tshark {
     home: PathBuf,
     as_nobody: bool,
-    /// Those that no test uses at the moment.
-    idle: Mutex<Vec<Started>>,
+}
+
+/// What a run of tshark takes, with its start.
+#[derive(Clone, Copy, Debug)]
+pub struct Cost {
+    /// CPU time.
+    pub time: Duration,
+    /// The most memory at a time, in KiB.
+    pub memory: u64,
 }
 
 /// The tshark of this test run.
@@ -81,7 +86,7 @@ pub fn statistics() -> Vec<String> {
 impl Tshark {
     /// A tshark that finds this plugin in a home folder of this name, be it one that it will load or not.
     pub fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
-        let tshark = Tshark { home: home(name), as_nobody: is_root(), idle: Mutex::default() };
+        let tshark = Tshark { home: home(name), as_nobody: is_root() };
         static VERSION: OnceLock<String> = OnceLock::new();
         let version = VERSION.get_or_init(|| minor_version(&tshark.run(&["--version"])));
         let folder = tshark.home.join(format!(".local/lib/wireshark/plugins/{version}/epan"));
@@ -95,24 +100,12 @@ impl Tshark {
     /// # Panics
     /// If it fails.
     pub fn run(&self, arguments: &[&str]) -> String {
-        texts(self.attempt(arguments), arguments).0
+        self.output(arguments).0
     }
 
     /// A run that may fail.
     pub fn attempt(&self, arguments: &[&str]) -> Output {
-        if Started::is_possible(arguments) { self.in_copy(arguments).0 } else { self.anew(&[], arguments) }
-    }
-
-    fn in_copy(&self, arguments: &[&str]) -> (Output, Cost) {
-        let idle = || self.idle.lock().expect("nothing panics while it is locked");
-        let started = {
-            let mut idle = idle();
-            idle.iter().position(|started| started.takes(arguments)).map(|place| idle.swap_remove(place))
-        };
-        let mut started = started.unwrap_or_else(|| self.start(&[], arguments));
-        let result = started.measure(arguments);
-        idle().push(started);
-        result
+        self.attempt_under(&[], arguments)
     }
 
     /// A copy of a file where the user of tshark can read it.
@@ -142,7 +135,7 @@ impl Tshark {
         folder
     }
 
-    /// What a newly started tshark prints, and what it says on stderr.
+    /// What tshark prints, and what it says on stderr.
     ///
     /// # Panics
     /// If it fails.
@@ -155,28 +148,23 @@ impl Tshark {
     /// # Panics
     /// If it fails.
     pub fn output_under(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
-        texts(self.anew(program, arguments), &[program, &["tshark"], arguments].concat())
+        texts(self.attempt_under(program, arguments), &[program, &["tshark"], arguments].concat())
     }
 
-    fn anew(&self, program: &[&str], arguments: &[&str]) -> Output {
-        self.command(program, arguments).output().unwrap_or_else(|error| panic!("{NO_TSHARK} ({error})"))
-    }
-
-    /// Starts it for several runs like the given one, by another program if there is one.
-    pub fn start(&self, program: &[&str], like: &[&str]) -> Started {
-        static NEXT: AtomicUsize = AtomicUsize::new(0);
-        let folder = self.home.join(format!("started-{}", NEXT.fetch_add(1, Ordering::Relaxed)));
-        fs::create_dir(&folder).expect("the home folder can be written");
-        Started::new(self.command(program, &[]), like, folder)
+    fn attempt_under(&self, program: &[&str], arguments: &[&str]) -> Output {
+        let mut command = self.with_home(&[program, &["tshark"], arguments].concat());
+        command.output().unwrap_or_else(|error| panic!("{NO_TSHARK} ({error})"))
     }
 
     /// What tshark prints with these arguments, and what that takes.
     ///
     /// # Panics
-    /// If it fails.
+    /// If it fails, or GNU time is not installed.
     pub fn cost(&self, arguments: &[&str]) -> (String, Cost) {
-        let (output, cost) = self.in_copy(arguments);
-        (texts(output, arguments).0, cost)
+        let (printed, said) = self.output_under(&["time", "--format=\n%U %S %M"], arguments);
+        let numbers = said.lines().last().into_iter().flat_map(str::split_whitespace).flat_map(str::parse);
+        let [user, system, memory] = numbers.collect::<Vec<f64>>()[..] else { panic!("GNU time says:\n{said}") };
+        (printed, Cost { time: Duration::from_secs_f64(user + system), memory: memory as u64 })
     }
 
     /// The results of sharkd, Wireshark's server, for these methods with their parameters.
@@ -197,11 +185,6 @@ impl Tshark {
         let answers: Vec<Value> = answers.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
         let results: Vec<Value> = answers.iter().filter_map(|answer| answer.get("result").cloned()).collect();
         results.try_into().unwrap_or_else(|_| panic!("sharkd answers {answers:?}\n{said}"))
-    }
-
-    /// A tshark that finds the plugin, run by another program if there is one.
-    fn command(&self, program: &[&str], arguments: &[&str]) -> Command {
-        self.with_home(&[program, &["tshark"], arguments].concat())
     }
 
     /// A command of the user whose home folder has the plugin.
