@@ -11,10 +11,12 @@ use crate::bytes::pdu::Sighting;
 use crate::bytes::tape::Tape;
 use crate::bytes::time::Timestamp;
 
-/// The past is forgotten each time that this many bytes were read, and a little more for each connection, because it takes time. A
-/// frame and a PDU count like `OVERHEAD` bytes, about what is kept of them.
-const BETWEEN_FORGETTING: usize = 16 << 20;
-const OVERHEAD: usize = 128;
+/// The past is forgotten each time that this many bytes were read. A PDU and a new connection count like the memory that they take.
+const BETWEEN_FORGETTING: u64 = 16 << 20;
+const OF_PDU: u64 = 128;
+const OF_CONNECTION: u64 = 3000;
+/// Forgetting takes time for each connection. So it waits for this many bytes more for each.
+const DELAY: u64 = 1000;
 
 /// The second host of the analysis. The first one is Wireshark.
 #[derive(Debug)]
@@ -25,7 +27,7 @@ pub struct Host<W> {
     /// The time of the first frame, and the last frame.
     span: Option<(Timestamp, Sighting)>,
     /// What was read since the past was forgotten.
-    work: usize,
+    work: u64,
     /// The first link type that is not known, and the number of frames with such types.
     pub unknown_links: Option<(DataLink, u64)>,
 }
@@ -40,7 +42,7 @@ impl<W: Watcher> Host<W> {
     /// Reads the next frame.
     pub fn read(&mut self, packet: &Packet) {
         let (start, frame) = self.span.map_or((packet.time, 1), |(start, last)| (start, last.frame + 1));
-        let (at, pdus) = (Sighting { frame, time: packet.time }, self.sink.analysis.state.pdus.next_id());
+        let (at, before) = (Sighting { frame, time: packet.time }, self.kept());
         self.span = Some((start, at));
         match carried(packet) {
             Carried::Tcp(segment) => self.streams.read(&segment, at, &mut self.sink),
@@ -48,12 +50,16 @@ impl<W: Watcher> Host<W> {
             Carried::Other => {}
             Carried::Unknown => self.unknown_links.get_or_insert((packet.link, 0)).1 += 1,
         }
-        let pdus = self.sink.analysis.state.pdus.next_id().0 - pdus.0;
-        self.work += packet.captured.len() + OVERHEAD * (1 + pdus as usize);
+        self.work += packet.captured.len() as u64 + self.kept() - before;
         self.sink.analysis.see_frame(at, start);
-        if self.work > BETWEEN_FORGETTING + OVERHEAD * self.streams.len() {
+        if self.work > BETWEEN_FORGETTING + DELAY * self.streams.len() as u64 {
             self.forget_past();
         }
+    }
+
+    /// What all PDUs and connections count like.
+    fn kept(&self) -> u64 {
+        OF_PDU * u64::from(self.sink.analysis.state.pdus.next_id().0) + OF_CONNECTION * self.streams.len() as u64
     }
 
     /// Frees what is not needed any more.

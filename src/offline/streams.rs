@@ -40,7 +40,7 @@ enum Worth {
 
 /// The size of each room, and whether the report says so if it is too small.
 const ROOMS: [(Worth, usize, bool); 4] = [
-    (Worth::Active, 200_000, true),
+    (Worth::Active, 100_000, true),
     (Worth::Waiting, 10_000, true),
     (Worth::Resting, 10_000, false),
     (Worth::Foreign, 30_000, false),
@@ -96,21 +96,34 @@ impl Streams {
     /// Frees what is not needed any more, here and in the analysis.
     pub fn forget_past<W: Watcher>(&mut self, now: Timestamp, sink: &mut Sink<W>) {
         self.free_buffers(now, sink);
+        if ROOMS.iter().any(|(_, most, _)| self.all.len() > *most) {
+            self.make_room(now, sink);
+        }
+        if !W::LOOKS_BACK {
+            let numbers: HashSet<u32> = self.all.values().map(|stream| stream.number).collect();
+            let connections: HashSet<_> =
+                self.all.values().filter_map(|it| Some(it.feed.as_ref()?.connection)).collect();
+            sink.analysis.forget_past(|number| numbers.contains(&number), |id| connections.contains(&id));
+        }
+    }
+
+    /// Forgets the idlest connections in each room that is too full.
+    fn make_room(&mut self, now: Timestamp, sink: &mut Sink<impl Watcher>) {
+        let all: Vec<_> = self.all.values().map(|it| (it.worth(now, &sink.analysis.state), it.last.frame)).collect();
+        // Each connection has another last frame.
+        let mut leaving = HashSet::default();
         for (worth, most, is_loss) in ROOMS {
-            let state = &sink.analysis.state;
-            let mut room: Vec<_> = self.all.iter().filter(|(_, it)| it.worth(now, state) == worth).collect();
-            let Some(surplus) = room.len().checked_sub(most).filter(|surplus| *surplus > 0) else { continue };
-            let (idlest, ..) = room.select_nth_unstable_by_key(surplus, |(_, stream)| stream.last.frame);
-            let idlest: Vec<_> = idlest.iter().map(|(key, _)| **key).collect();
-            idlest.iter().filter_map(|key| self.all.remove(key)?.feed).for_each(|mut feed| feed.flush(sink));
-            sink.analysis.state.coverage.lost_connections += if is_loss { surplus as u64 } else { 0 };
+            let mut room: Vec<u32> = all.iter().filter(|(of, _)| *of == worth).map(|(_, frame)| *frame).collect();
+            if let Some(surplus) = room.len().checked_sub(most) {
+                leaving.extend(room.select_nth_unstable(surplus).0.iter().copied());
+                sink.analysis.state.coverage.lost_connections += if is_loss { surplus as u64 } else { 0 };
+            }
         }
-        if W::LOOKS_BACK {
-            return;
-        }
-        let numbers: HashSet<u32> = self.all.values().map(|stream| stream.number).collect();
-        let connections: HashSet<_> = self.all.values().filter_map(|it| Some(it.feed.as_ref()?.connection)).collect();
-        sink.analysis.forget_past(|number| numbers.contains(&number), |id| connections.contains(&id));
+        self.all.retain(|_, stream| {
+            let leaves = leaving.contains(&stream.last.frame);
+            stream.feed.iter_mut().filter(|_| leaves).for_each(|feed| feed.flush(sink));
+            !leaves
+        });
     }
 
     /// The newest connections keep their buffers, as far as there is room.
