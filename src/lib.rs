@@ -1,17 +1,47 @@
-//! Decoder and Wireshark dissector for Kafka.
+//! Says why Kafka does not work, from a capture of its traffic. This is the analysis of the Wireshark plugin and of the command
+//! `kraft-story`, for regression tests over captures. Without default features, it needs neither Wireshark nor clang.
 //!
-//! The crate has two parts. The *decoder* does not depend on Wireshark. It turns one PDU into a flat [`tape`](bytes::tape) of events
-//! and a [`Summary`](analysis::Summary). It has no unsafe code. Its only global state are the lists of fields of each version,
-//! which never change once they are made. Values in a message never determine how much memory it allocates. The module `epan`, behind
-//! the feature `plugin`, shows a tape in Wireshark and contains all unsafe code.
+//! [`report()`] says what is wrong in a capture. If the test fails, it prints the story:
 //!
-//! ```text
-//! PDUs, and what TCP, TLS and DNS show ──► Analysis ──► Tape + Summary ──► epan (protocol tree, columns, expert items)
-//!                                             └── facts ──► rules, state ──► troubles ──► Report ──► text, JSON, Wireshark's tables
+//! ```
+//! # fn main() -> std::io::Result<()> { this_capture_has_no_trouble() }
+//! fn this_capture_has_no_trouble() -> std::io::Result<()> {
+//!     let report = kraft::report("captures/ok/v4-kafka-4.4.pcap")?;
+//!     // `Healthy` also means that the capture has Kafka, and that all of it was read.
+//!     assert_eq!(report.verdict, kraft::Verdict::Healthy, "{report}");
+//!     assert!(report.earlier.is_empty(), "{report}");
+//!     Ok(())
+//! }
 //! ```
 //!
-//! The modules are layers. Each one imports only modules to its left: [`bytes`] < [`schema`] < [`decode`] < [`net`] < [`facts`] < [`state`] <
-//! [`findings`] < [`rules`] < [`summary`] < [`analysis`] < [`report`](mod@report) < `epan` < [`offline`] < `bin`.
+//! [`messages()`] gives the requests and responses, with their fields by the names of Wireshark's filters:
+//!
+//! ```
+//! # fn main() -> std::io::Result<()> { broker_1_registers_with_rack_a() }
+//! fn broker_1_registers_with_rack_a() -> std::io::Result<()> {
+//!     let registration = kraft::messages("captures/ok/v4-kafka-4.4.pcap")?
+//!         .filter(|message| message.is_request_of("BrokerRegistration"))
+//!         .find(|request| request["kraft.broker_id"] == 1)
+//!         .expect("broker 1 registers");
+//!     assert_eq!(registration["kraft.rack"], "rack-a");
+//!     Ok(())
+//! }
+//! ```
+//!
+//! [`report_from`] takes any reader. A [`Reader`] merges several captures, takes other ports, and follows a capture that still runs. The
+//! library does not decrypt TLS: the report then has [`Reason::Encrypted`].
+
+// ```text
+// Wireshark (epan) ─┐  segments, PDUs, and what                 ┌─► Tape + Summary ─► protocol tree, columns, `Message`
+//                   ├─ TCP, TLS and DNS show ─────► Analysis ───┤
+// files (offline) ──┘                                           └─► facts ─► rules, state ─► troubles ─► Report ─► text, JSON, tables
+// ```
+//
+// All unsafe code is in `epan`, behind the feature `plugin`. The rest has no global state but the lists of fields of each version, which
+// never change once they are made. Values in a message never determine how much memory is allocated.
+//
+// The modules are layers. Each one imports only modules to its left: `bytes` < `schema` < `decode` < `net` < `facts` < `state` <
+// `findings` < `rules` < `summary` < `analysis` < `report` < `epan` < `offline` < `bin`.
 
 #![cfg_attr(not(feature = "plugin"), forbid(unsafe_code))]
 #![deny(unsafe_code)]
@@ -31,9 +61,16 @@ pub mod schema;
 pub mod state;
 pub mod summary;
 
+pub use bytes::expert::Severity;
+pub use bytes::name::Prose;
 pub use bytes::time::Timestamp;
+pub use findings::sentence::Certainty;
 pub use offline::reader::{Messages, Reader, Reading, Step, messages, report, report_from};
+pub use report::entry::Entry;
+pub use report::events::Event;
 pub use report::message::Message;
 pub use report::news::News;
+pub use report::rows::{Cell, TableRow};
 pub use report::text::Style;
-pub use report::{NotRead, Reason, Report, Verdict};
+pub use report::value::Value;
+pub use report::{Capture, NotRead, Reason, Report, Verdict};

@@ -23,13 +23,31 @@ const TALK: usize = 12;
 
 fn main() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for folder in ["ok", "bad"] {
+    for folder in ["ok", "bad", "cases"] {
         let entries = fs::read_dir(here.join("../captures").join(folder)).expect("the captures are there");
         for path in entries.map(|entry| entry.expect("a folder can be listed").path()) {
             if path.extension().is_some_and(|end| end == "pcap" || end == "pcapng") {
                 seed(here, &path);
+                seed_files(here, &path);
             }
         }
+    }
+}
+
+/// Small files for the target `capture`: the beginning of a capture, and of a pcap file also later packets.
+fn seed_files(here: &Path, capture: &Path) {
+    const SIZE: usize = 12_000;
+    let name = capture.file_stem().expect("a capture has a name").to_string_lossy();
+    let bytes = fs::read(capture).expect("it can be read");
+    write(here, "capture", &name, 0, &bytes[..bytes.len().min(SIZE)]);
+    let Ok((mut rest, parser)) = pcap_file::pcap::PcapParser::new(&bytes) else { return };
+    let (header, mut last) = (&bytes[..bytes.len() - rest.len()], rest.len());
+    while let Ok((behind, _)) = parser.next_raw_packet(rest) {
+        if last - rest.len() > SIZE.max(bytes.len() / 8) {
+            last = rest.len();
+            write(here, "capture", &name, last, &[header, &rest[..last.min(SIZE)]].concat());
+        }
+        rest = behind;
     }
 }
 

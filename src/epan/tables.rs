@@ -1,4 +1,4 @@
-//! The tables `-z kraft,NAME`, and the report as text and JSON. They print what [`report`](crate::report) makes.
+//! The tables `-z kraft,NAME`, and the report as text and JSON. They print what [`report`](mod@crate::report) makes.
 //!
 //! While a packet is dissected, each PDU is stored if anybody listens. After the packet, epan calls the listeners whose filter matches.
 //! `tables.c` says when rows are shown.

@@ -75,7 +75,7 @@ impl Feed {
         Feed { connection, route, reads, directions }
     }
 
-    /// Adds a segment with data. See [`Order::add`].
+    /// Adds a segment with data. `acknowledged` is how far its receiver has got, if the capture shows it.
     pub fn add(&mut self, chunk: Chunk, sender: Side, acknowledged: Option<u32>, sink: &mut Sink<impl Watcher>) {
         if self.reads != Reads::Nothing {
             let (order, mut take) = self.direction(sender, sink);

@@ -27,7 +27,7 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, Field, Kind, generated,
 /// Names and values are those of `tshark -T fields -e NAME`. `docs/fields.md` lists them.
 ///
 /// ```
-/// # fn check(registration: kraft::report::message::Message) {
+/// # fn check(registration: kraft::Message) {
 /// assert!(registration.is_request_of("BrokerRegistration"));
 /// assert_eq!(registration["kraft.broker_id"], 1);
 /// assert_eq!(registration["kraft.rack"], "a");

@@ -65,6 +65,20 @@ fn damaged_first_messages_do_no_harm() {
     }
 }
 
+#[test]
+fn damaged_files_break_nothing() {
+    let mut random = Random::new();
+    for capture in captures() {
+        let mut bytes = std::fs::read(capture).expect("it is bundled");
+        bytes.truncate(12_000 - random.below(12));
+        for _ in 0..20 {
+            let at = random.below(bytes.len());
+            bytes[at] ^= 1 << random.below(8);
+            fuzz::capture::try_out(&bytes);
+        }
+    }
+}
+
 // Frames of 100 MiB.
 
 /// Events of one element and of all that is open around it.

@@ -27,7 +27,7 @@ fn a_folder_imports_only_those_below_it() {
 /// The decoder calls itself, because messages contain records and records contain messages. What follows it has no such reason.
 #[test]
 fn no_files_import_each_other_in_a_circle() {
-    let all = layers().into_iter().skip_while(|layer| *layer != "net").take_while(|layer| *layer != "epan");
+    let all = layers().into_iter().skip_while(|layer| *layer != "net").filter(|layer| !["epan", "bin"].contains(layer));
     // A folder's `mod.rs` lists its files, and they use its types.
     let all: Vec<PathBuf> =
         all.flat_map(|layer| files(&src().join(layer))).filter(|it| !it.ends_with("mod.rs")).collect();

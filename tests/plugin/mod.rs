@@ -9,6 +9,7 @@ mod failing_items;
 mod floods;
 mod found;
 mod golden;
+mod hosts;
 mod kafka_port;
 mod large_cluster;
 mod leaks;

@@ -38,6 +38,8 @@ pub struct CaptureWriter {
     file: PcapWriter<Vec<u8>>,
     frames: u32,
     time: Duration,
+    /// Whether its first bytes were taken.
+    is_begun: bool,
 }
 
 /// One connection of it.
@@ -53,7 +55,7 @@ impl CaptureWriter {
     pub fn new() -> CaptureWriter {
         let header = PcapHeader { snaplen: 1 << 18, endianness: Endianness::Little, ..PcapHeader::default() };
         let file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
-        CaptureWriter { file, frames: 0, time: Duration::from_secs(1_700_000_000) }
+        CaptureWriter { file, frames: 0, time: Duration::from_secs(1_700_000_000), is_begun: false }
     }
 
     /// A connection from its first packet on.
@@ -83,13 +85,11 @@ impl CaptureWriter {
     }
 
     /// One end ends a connection; gives the number of the frame.
-    #[allow(dead_code, reason = "most tests leave connections open")]
     pub fn close(&mut self, connection: &Connection, from: End) -> u32 {
         self.packet(connection, from, connection.next[from as usize], &[], Flag::Fin)
     }
 
     /// Somebody tries to connect, and the server refuses it.
-    #[allow(dead_code, reason = "most tests need servers that answer")]
     pub fn refuse(&mut self, client: u16, server: u16) {
         let mut connection = Connection { ports: [client, server], next: [0, 0] };
         self.packet(&connection, End::Client, 0, &[], Flag::Syn);
@@ -98,9 +98,14 @@ impl CaptureWriter {
     }
 
     /// Nothing happens for so long.
-    #[allow(dead_code, reason = "most tests do not care for the time")]
     pub fn pause(&mut self, time: Duration) {
         self.time += time;
+    }
+
+    /// The bytes that were written since the last call. Only the first ones have a header.
+    pub fn take(&mut self) -> Vec<u8> {
+        let bytes = std::mem::replace(&mut self.file, CaptureWriter::new().file).into_writer();
+        bytes[if std::mem::replace(&mut self.is_begun, true) { PCAP_HEADER } else { 0 }..].to_vec()
     }
 
     /// The file.

@@ -32,6 +32,15 @@ pub fn all_captures() -> Vec<PathBuf> {
     files().into_iter().filter(|path| is_capture(path)).collect()
 }
 
+/// Captures on which the plugin was once wrong. They have no golden text.
+#[cfg(feature = "plugin")]
+pub fn cases() -> Vec<PathBuf> {
+    listing(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases"))
+        .into_iter()
+        .filter(|it| is_capture(it))
+        .collect()
+}
+
 /// Whether a file is a capture, by its extension.
 pub fn is_capture(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "pcap" || extension == "pcapng")

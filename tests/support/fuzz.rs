@@ -3,6 +3,8 @@
 #[allow(dead_code, reason = "fuzz targets need more of it")]
 #[path = "../../fuzz/src/batches.rs"]
 pub mod batches;
+#[path = "../../fuzz/src/capture.rs"]
+pub mod capture;
 #[path = "../../fuzz/src/codecs.rs"]
 pub mod codecs;
 #[path = "../../fuzz/src/connection.rs"]

@@ -3,7 +3,7 @@
 pub mod alone;
 pub mod batches;
 pub mod bombs;
-#[cfg(feature = "plugin")]
+#[cfg_attr(not(feature = "plugin"), allow(dead_code, reason = "the tests of the plugin need more of it"))]
 pub mod capture_writer;
 pub mod conversation;
 pub mod corpus;
@@ -12,6 +12,7 @@ pub mod encoder;
 #[allow(dead_code, reason = "benchmarks need more of it")]
 pub mod fetched;
 pub mod floods;
+pub mod frames;
 pub mod fuzz;
 pub mod instructions;
 pub mod kafka_json;
@@ -30,5 +31,5 @@ pub mod told;
 #[cfg(feature = "plugin")]
 pub mod tshark;
 pub mod work;
-#[cfg(feature = "plugin")]
+#[cfg_attr(not(feature = "plugin"), allow(dead_code, reason = "the tests of the plugin need more of it"))]
 pub mod worst;

@@ -103,6 +103,18 @@ impl Tshark {
         self.output(arguments).0
     }
 
+    /// What another program prints for the user of this tshark.
+    ///
+    /// # Panics
+    /// If it fails.
+    pub fn run_beside(&self, program: &Path, arguments: &[&str]) -> String {
+        // A file cannot be run while a process has it open for writing, and other tests start processes. So `cp` writes it.
+        let copy = self.home.join(format!("program-{:?}", std::thread::current().id()));
+        assert!(Command::new("cp").args([program, &copy]).status().is_ok_and(|status| status.success()));
+        let output = self.with_home(&[&[&*copy.to_string_lossy()], arguments].concat()).output();
+        texts(output.expect("it can be run"), arguments).0
+    }
+
     /// A run that may fail.
     pub fn attempt(&self, arguments: &[&str]) -> Output {
         self.attempt_under(&[], arguments)

@@ -69,7 +69,8 @@ fn client_fails(case: &EventCase) -> Option<bool> {
 fn bootstrap(case: &EventCase, report: &mut Reporter) -> Option<()> {
     const FIRST_EPHEMERAL_PORT: u16 = 32768;
     let (server, state) = (case.server, case.state);
-    let is_usual = is_brokers(server.port) && server.port < FIRST_EPHEMERAL_PORT;
+    let is_usual =
+        state.ports.brokers.contains(&server.port) || (is_brokers(server.port) && server.port < FIRST_EPHEMERAL_PORT);
     client_fails(case).filter(|_| is_usual && state.advertised.is_empty() && !state.clients.is_any_at_work)?;
     let streak = report.count((), &[Purpose::Connects(server), Purpose::Kafka], goes_on(case));
     let cause = say!("{server} does not accept connections: is the broker down, or bootstrap.servers wrong?", server);

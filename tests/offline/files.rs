@@ -1,0 +1,180 @@
+//! Tests that the same traffic gives the same report, however it is stored, and that bad files are named.
+
+use std::fs;
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use etherparse::{IpNumber, PacketBuilder};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use kraft::{Reader, Reason, Report, Verdict, report, report_from};
+use pcap_file::DataLink;
+
+use crate::support::capture_writer::CaptureWriter;
+use crate::support::frames::{ETHERNET, Frame, frames, pcap, pcap_of};
+
+const TROUBLE: &str = "captures/ok/trouble-duplicate-id.pcap";
+const HEALTHY: &str = "captures/ok/typical-v4.pcap";
+
+fn of(capture: &[u8]) -> Report {
+    report_from(capture).expect("it is a capture")
+}
+
+fn expected() -> Report {
+    let expected = report(TROUBLE).expect("it is bundled");
+    assert_eq!(expected.troubles[0].rule, "duplicate_registration");
+    expected
+}
+
+fn reasons(report: &Report) -> Vec<Reason> {
+    report.not_read.iter().map(|it| it.reason).collect()
+}
+
+#[test]
+fn each_link_type_gives_the_same_report() {
+    let (frames, expected) = (frames(TROUBLE), expected());
+    let cooked = [&[0; 14][..], &[8, 0]].concat();
+    let cooked_2 = [&[8, 0][..], &[0; 18]].concat();
+    let two_vlans = [&[0; 12][..], &[0x88, 0xa8, 0, 7, 0x81, 0, 0, 9, 8, 0]].concat();
+    for (link, header) in [
+        (DataLink::RAW, &[][..]),
+        (DataLink::IPV4, &[]),
+        (DataLink::NULL, &[2, 0, 0, 0]),
+        (DataLink::LOOP, &[0, 0, 0, 2]),
+        (DataLink::LINUX_SLL, &cooked),
+        (DataLink::LINUX_SLL2, &cooked_2),
+        (DataLink::ETHERNET, &two_vlans),
+    ] {
+        assert_eq!(of(&pcap_of(link, &frames, |frame| [header, &frame[ETHERNET..]].concat())), expected, "{link:?}");
+    }
+}
+
+/// A frame with a datagram to this port.
+fn datagram(port: u16, header: &[u8], inside: &[u8]) -> Vec<u8> {
+    let (mut frame, outer) = (Vec::new(), PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64));
+    outer.udp(50_000, port).write(&mut frame, &[header, inside].concat()).expect("it is small enough");
+    frame
+}
+
+#[test]
+fn mirrored_traffic_is_read_inside_its_tunnel() {
+    let (frames, expected) = (frames(TROUBLE), expected());
+    let vxlan = |frame: &[u8]| datagram(4789, &[8, 0, 0, 0, 0, 0, 7, 0], frame);
+    let geneve = |frame: &[u8]| datagram(6081, &[0, 0, 0x65, 0x58, 0, 0, 7, 0], frame);
+    // A gateway load balancer of AWS sends IP packets, with options.
+    let of_gateway =
+        |frame: &[u8]| datagram(6081, &[2, 0, 8, 0, 0, 0, 7, 0, 1, 8, 3, 1, 9, 9, 9, 9], &frame[ETHERNET..]);
+    let ip_in_ip = |frame: &[u8]| {
+        let (mut outer, header) = (Vec::new(), PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64));
+        header.write(&mut outer, IpNumber::IPV4, &frame[ETHERNET..]).expect("it is small enough");
+        outer
+    };
+    let tunnels: [&dyn Fn(&[u8]) -> Vec<u8>; 5] =
+        [&vxlan, &geneve, &of_gateway, &ip_in_ip, &|frame| of_gateway(&vxlan(frame))];
+    for (place, tunnel) in tunnels.into_iter().enumerate() {
+        assert_eq!(of(&pcap_of(DataLink::ETHERNET, &frames, tunnel)), expected, "tunnel {place}");
+    }
+}
+
+#[test]
+fn an_unknown_link_type_is_not_called_free_of_kafka() {
+    let report = of(&pcap_of(DataLink::IEEE802_11, &frames(HEALTHY), <[u8]>::to_vec));
+    assert_eq!((report.verdict, reasons(&report)), (Verdict::Incomplete, vec![Reason::Undecoded]));
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut file = GzEncoder::new(Vec::new(), Compression::fast());
+    file.write_all(bytes).and_then(|()| file.finish()).expect("a vector takes all")
+}
+
+#[test]
+fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
+    let (plain, expected) = (fs::read(TROUBLE).expect("it is bundled"), expected());
+    let (whole, parts) = (gzip(&plain), plain.chunks(1000).flat_map(gzip).collect::<Vec<u8>>());
+    assert_eq!((of(&whole), of(&parts)), (expected.clone(), expected.clone()));
+    let cut = of(&whole[..whole.len() - 200]);
+    assert_eq!((&cut.troubles[0].text, reasons(&cut)), (&expected.troubles[0].text, vec![Reason::FileDamaged]));
+}
+
+#[test]
+fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
+    for path in [HEALTHY, "captures/ok/pcapng-interfaces.pcapng"] {
+        let (whole, mut frames, mut clean_ends) = (fs::read(path).expect("it is bundled"), 0, 0);
+        for report in (0..=whole.len()).map(|end| report_from(&whole[..end])).skip_while(Result::is_err) {
+            let report = report.expect("the header is there");
+            assert!((frames..=frames + 1).contains(&report.capture.frames));
+            match reasons(&report)[..] {
+                [] => clean_ends += 1,
+                [Reason::FileDamaged] => assert!(report.capture.frames == frames && report.verdict != Verdict::Healthy),
+                _ => panic!("{report}"),
+            }
+            frames = report.capture.frames;
+        }
+        assert!(frames > 5 && (frames + 1..frames + 9).contains(&clean_ends), "{frames} frames, {clean_ends} ends");
+    }
+}
+
+#[test]
+fn damage_does_not_become_a_packet() {
+    let (whole, expected) = (fs::read(HEALTHY).expect("it is bundled"), report(HEALTHY).expect("it is bundled"));
+    let endless = [&whole[24..32], &[0xff, 0xff, 0xff, 0x7f, 1, 0, 0, 0], &[7; 1 << 20]].concat();
+    for tail in [&[0; 4096][..], &[0xff; 4096], &endless] {
+        let report = of(&[&whole, tail].concat());
+        assert_eq!((report.capture, reasons(&report)), (expected.capture, vec![Reason::FileDamaged]));
+    }
+}
+
+#[test]
+fn what_is_no_capture_is_an_error_that_names_it() {
+    let error = |result: std::io::Result<Report>| result.expect_err("it is no capture").to_string();
+    assert!(error(report("README.md")).starts_with("README.md cannot be read: it is not a capture"));
+    assert!(error(report("nowhere.pcap")).starts_with("nowhere.pcap cannot be read: No such file"));
+    assert!(error(report("src")).starts_with("src cannot be read: Is a directory"));
+    assert!(error(report_from(&[][..])).ends_with("it is empty"));
+    assert!(error(report_from(&gzip(b"Some text that is longer than a header")[..])).contains("not a capture"));
+    assert!(error(report_from(&[0x28, 0xb5, 0x2f, 0xfd, 0][..])).contains("zstdcat"));
+    assert!(error(Reader::new().file(HEALTHY).file("LICENSE").report()).starts_with("LICENSE cannot be read"));
+}
+
+#[test]
+fn the_files_of_a_ring_buffer_are_one_capture_in_any_order() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("ring");
+    fs::create_dir_all(&folder).expect("the folder of the build can be written");
+    let mut reader = Reader::new();
+    for (number, part) in frames(TROUBLE).chunks(17).chain([&[][..]]).rev().enumerate() {
+        let path = folder.join(format!("{number}.pcap"));
+        fs::write(&path, pcap(part)).expect("the folder of the build can be written");
+        reader = reader.file(path);
+    }
+    assert_eq!(reader.report().expect("all are captures"), expected());
+}
+
+#[test]
+fn packets_that_two_machines_have_captured_count_once() {
+    let (all, expected) = (frames(TROUBLE), expected());
+    let later = |(time, bytes): &Frame| (*time + Duration::from_micros(40), bytes.clone());
+    let (one, other) = (pcap(&all[..150]), pcap(&all[50..].iter().map(later).collect::<Vec<_>>()));
+    let report = Reader::new().stream("one", &one[..]).stream("other", &other[..]).report().expect("both are captures");
+    assert_eq!(report.capture.frames, expected.capture.frames + 100);
+    let told =
+        |report: &Report| (report.capture.messages, report.troubles[0].text.to_string(), report.troubles[0].count);
+    assert_eq!((told(&report), report.troubles.len()), (told(&expected), 1));
+}
+
+#[test]
+fn a_named_port_is_read_like_that_of_kafka() {
+    let mut capture = CaptureWriter::new();
+    for client in 40_000..40_010 {
+        capture.refuse(client, 7000);
+        capture.pause(Duration::from_secs(1));
+    }
+    let capture = capture.finish();
+    let rules = |reader: Reader| -> Vec<String> {
+        let report = reader.stream("", std::io::Cursor::new(capture.clone())).report().expect("it is a capture");
+        report.troubles.into_iter().chain(report.notes).map(|trouble| trouble.rule).collect()
+    };
+    assert_eq!(rules(Reader::new()), [""; 0]);
+    assert_eq!(rules(Reader::new().port(7000)), ["no_broker_found"]);
+    assert_eq!(rules(Reader::new().controller_port(7000)).len(), 1);
+}

@@ -1,0 +1,128 @@
+//! Tests that the memory for a capture does not grow with its length, and that no small one takes much.
+
+use std::io::{self, Read};
+use std::time::{Duration, Instant};
+
+use kraft::{Reason, Report, report_from};
+
+use crate::support::capture_writer::{CaptureWriter, Connection, End};
+use crate::support::floods::sized;
+use crate::support::worst::{ALL, Talk};
+
+/// A capture that is made while it is read, round by round.
+struct Endless<F> {
+    writer: CaptureWriter,
+    rounds: std::ops::Range<u32>,
+    round: F,
+    bytes: io::Cursor<Vec<u8>>,
+}
+
+impl<F: FnMut(&mut CaptureWriter, u32)> Read for Endless<F> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.bytes.position() == self.bytes.get_ref().len() as u64 {
+            self.rounds.by_ref().take(10).for_each(|number| (self.round)(&mut self.writer, number));
+            self.bytes = io::Cursor::new(self.writer.take());
+        }
+        self.bytes.read(buffer)
+    }
+}
+
+/// The report of a capture, and the most memory that it takes at a time, in MB.
+fn measured(capture: impl Read) -> (Report, u64) {
+    let mut report = None;
+    let taken = allocation_counter::measure(|| report = report_from(capture).ok());
+    (report.expect("it is a capture"), taken.bytes_max >> 20)
+}
+
+fn of_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (Report, u64) {
+    measured(Endless { writer: CaptureWriter::new(), rounds: 0..rounds, round, bytes: io::Cursor::default() })
+}
+
+/// Produce v3 for partition 0 of topic t, without records.
+fn request(id: u32) -> Vec<u8> {
+    let body = b"\0\x03app\xff\xff\xff\xff\0\0\x0b\xb8\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0\0\0\0\0";
+    sized([&[0, 0, 0, 3], &id.to_be_bytes()[..], body].concat())
+}
+
+fn response(id: u32, error: u8) -> Vec<u8> {
+    sized([&id.to_be_bytes()[..], b"\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0\0", &[error], &[0; 20]].concat())
+}
+
+#[test]
+fn a_million_messages_with_trouble_that_comes_and_goes_take_little_memory() {
+    const DENIED: u8 = 29;
+    let mut connection = Connection::midway(40_000, 9092);
+    let (report, megabytes) = of_rounds(500_000, |capture, id| {
+        capture.send(&mut connection, End::Client, &request(id));
+        capture.send(&mut connection, End::Server, &response(id, if id % 2 == 1 { DENIED } else { 0 }));
+    });
+    assert_eq!((report.capture.messages, &*report.troubles[0].rule), (1_000_000, "access_denied"));
+    assert!(megabytes < 24, "{megabytes} MB");
+}
+
+#[test]
+fn closed_connections_are_forgotten_without_a_word() {
+    let (report, megabytes) = of_rounds(200_000, |capture, number| {
+        let mut connection = capture.open(20_000 + (number % 40_000) as u16, 9092 + 10_000 * (number / 40_000) as u16);
+        capture.send(&mut connection, End::Client, &request(1));
+        capture.send(&mut connection, End::Server, &response(1, 0));
+        capture.close(&connection, End::Client);
+    });
+    assert_eq!((report.capture.messages, report.not_read.len()), (400_000, 0), "{report}");
+    assert!(report.troubles.iter().all(|it| it.rule == "connection_per_message" && it.count == 40_000), "{report}");
+    assert!(megabytes < 64, "{megabytes} MB");
+}
+
+#[test]
+fn a_request_that_waits_is_not_forgotten_among_idle_connections() {
+    let (report, _) = of_rounds(40_000, |capture, number| {
+        let mut connection = capture.open(20_000 + number as u16, if number == 0 { 9092 } else { 19092 });
+        capture.send(&mut connection, End::Client, &request(1));
+        capture.send(&mut connection, End::Server, &response(1, 0));
+        if number == 0 {
+            capture.send(&mut connection, End::Client, &request(2));
+        }
+        capture.pause(Duration::from_millis(100));
+    });
+    let trouble = &report.troubles[0];
+    assert_eq!((&*trouble.rule, trouble.first_frame, report.not_read.len()), ("never_answered", 6, 0));
+}
+
+#[test]
+fn requests_that_nobody_answers_have_a_limit() {
+    let mut connection = Connection::midway(40_000, 9092);
+    let (report, megabytes) = of_rounds(600_000, |capture, id| {
+        capture.send(&mut connection, End::Client, &request(id));
+        if id == 0 {
+            capture.send(&mut connection, End::Server, &response(id, 0));
+        }
+    });
+    assert_eq!((report.not_read[0].reason, report.troubles[0].first_frame), (Reason::Limit, 3), "{report}");
+    assert!(megabytes < 64, "{megabytes} MB");
+}
+
+#[test]
+fn large_messages_that_never_end_make_room_and_the_report_says_so() {
+    const SEGMENT: usize = 60_000;
+    const SEGMENTS: u32 = 150;
+    let mut connections: Vec<Connection> = (0..40).map(|place| Connection::midway(40_000 + place, 9092)).collect();
+    let mut first = [&(SEGMENT as u32 * SEGMENTS - 4).to_be_bytes(), &request(1)[4..]].concat();
+    first.resize(SEGMENT, 0);
+    let (report, megabytes) = of_rounds(40 * SEGMENTS, |capture, number| {
+        let bytes = if number < 40 { &first[..] } else { &[0; SEGMENT] };
+        capture.send(&mut connections[number as usize % 40], End::Client, bytes);
+    });
+    assert_eq!((report.capture.messages, report.not_read[0].reason), (40, Reason::Limit));
+    assert!(megabytes < 128, "{megabytes} MB for 360 MB of messages");
+}
+
+/// The bounds are those of the plugin. This build is hardly optimized, and what gets out of hand takes far longer.
+#[test]
+fn no_capture_costs_more_than_its_size_allows() {
+    for worst in ALL {
+        let (capture, began) = (Talk::capture(worst.make), Instant::now());
+        let (report, megabytes) = measured(&capture[..]);
+        assert!(report.capture.frames > 0 && megabytes < 64, "{}: {megabytes} MB", worst.what);
+        assert!(began.elapsed() < Duration::from_secs(20), "{}: {:?}", worst.what, began.elapsed());
+    }
+}

@@ -1,0 +1,6 @@
+//! Tests of the library and of the command `kraft-story`, as their users call them.
+
+mod command;
+mod files;
+mod memory;
+mod news;

@@ -1,0 +1,73 @@
+//! Tests that Wireshark and the reader of files give the same report.
+
+use std::fs;
+use std::path::Path;
+
+use kraft::{Reason, Report};
+
+use crate::support::corpus::{all_captures, cases, in_parallel, name};
+use crate::support::printed::json_of;
+use crate::support::tshark::tshark;
+
+/// Captures in which the reader of files finds more messages. tshark drops one that has a hole, or whose segments overlap or come out
+/// of order. The verdict and the troubles are the same.
+const READ_BETTER: [&str; 3] = ["tcp-lost-segment.pcap", "tcp-out-of-order.pcap", "tcp-overlap.pcap"];
+
+fn of_tshark(capture: &Path) -> Report {
+    Report::from_json(json_of(capture).as_bytes()).expect("tshark prints a report")
+}
+
+fn json(report: &Report) -> String {
+    serde_json::to_string_pretty(report).expect("it is plain data")
+}
+
+#[test]
+fn both_hosts_give_the_same_report_unless_there_are_secrets() {
+    let compared = in_parallel(&[all_captures(), cases()].concat(), |capture| {
+        let mut reading = kraft::Reader::new().file(capture).start().expect("it is bundled");
+        while reading.step() != kraft::Step::End {}
+        let (has_secrets, ours, theirs) = (reading.has_secrets(), reading.report(), of_tshark(capture));
+        if READ_BETTER.contains(&name(capture)) {
+            assert!(ours.capture.messages > theirs.capture.messages);
+            assert_eq!((ours.verdict, ours.troubles.len()), (theirs.verdict, theirs.troubles.len()));
+        } else if !has_secrets {
+            let (ours, theirs) = (json(&ours), json(&theirs));
+            assert_eq!(ours.lines().zip(theirs.lines()).find(|(ours, theirs)| ours != theirs), None);
+        }
+        !has_secrets
+    });
+    assert!(compared.into_iter().filter(|is_compared| *is_compared).count() > 190);
+}
+
+/// The report of the command, for a user who has the plugin.
+fn of_command(arguments: &[&str]) -> Report {
+    let json = tshark().run_beside(Path::new(env!("CARGO_BIN_EXE_kraft-story")), &[&["--json"], arguments].concat());
+    Report::from_json(json.as_bytes()).expect("it prints a report")
+}
+
+#[test]
+fn the_command_asks_tshark_for_a_file_with_secrets() {
+    let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
+    let (whole, expected) = (fs::read(capture).expect("it is bundled"), of_tshark(capture));
+    assert!(expected.capture.messages > 300);
+    assert_eq!(of_command(&[&tshark().readable(capture)]), expected);
+    let cut = of_command(&[&tshark().write("cut-with-secrets.pcapng", &whole[..whole.len() * 3 / 4 + 1])]);
+    assert!(cut.capture.messages > 100 && cut.not_read.iter().any(|it| it.reason == Reason::FileDamaged), "{cut}");
+}
+
+#[test]
+fn the_command_passes_a_key_log_on() {
+    let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
+    let mut bytes = fs::read(capture).expect("it is bundled");
+    // The block of secrets has their kind, their length, and then the key log. Another kind hides them.
+    let at = bytes.windows(4).position(|kind| kind == b"KSLT").expect("it has secrets");
+    let length = u32::from_le_bytes(*bytes[at + 4..].first_chunk().expect("it has a length"));
+    let keys = tshark().write("apart.keys", &bytes[at + 8..][..length as usize]);
+    bytes[at..at + 4].copy_from_slice(b"NONE");
+    let file = tshark().write("apart.pcapng", &bytes);
+    assert_eq!(of_command(&[&file]).capture.messages, 0);
+    assert_eq!(
+        of_command(&["--keys", &keys, "--controller-port", "7000", "--port", "7001", &file]),
+        of_tshark(capture)
+    );
+}
