@@ -50,6 +50,8 @@ fn each_link_type_gives_the_same_report() {
     }
 }
 
+type Tunnel<'a> = dyn Fn(&[u8]) -> Vec<u8> + 'a;
+
 /// A frame with a datagram to this port.
 fn datagram(port: u16, header: &[u8], inside: &[u8]) -> Vec<u8> {
     let (mut frame, outer) = (Vec::new(), PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64));
@@ -70,8 +72,7 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
         header.write(&mut outer, IpNumber::IPV4, &frame[ETHERNET..]).expect("it is small enough");
         outer
     };
-    let tunnels: [&dyn Fn(&[u8]) -> Vec<u8>; 5] =
-        [&vxlan, &geneve, &of_gateway, &ip_in_ip, &|frame| of_gateway(&vxlan(frame))];
+    let tunnels: [&Tunnel; 5] = [&vxlan, &geneve, &of_gateway, &ip_in_ip, &|frame| of_gateway(&vxlan(frame))];
     for (place, tunnel) in tunnels.into_iter().enumerate() {
         assert_eq!(of(&pcap_of(DataLink::ETHERNET, &frames, tunnel)), expected, "tunnel {place}");
     }
