@@ -70,7 +70,7 @@ pub use report::entry::Entry;
 pub use report::events::Event;
 pub use report::message::Message;
 pub use report::news::News;
-pub use report::rows::{Cell, TableRow};
+pub use report::rows::{Cell, Cells};
 pub use report::text::Style;
 pub use report::value::Value;
 pub use report::{Capture, NotRead, Reason, Report, Verdict};

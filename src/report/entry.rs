@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use foldhash::HashSet;
 
-use super::rows::Cell;
+use super::rows::{Cell, Cells};
 use crate::bytes::expert::Severity;
 use crate::bytes::name::{Dictionary, Prose};
 use crate::bytes::time::Timestamp;
@@ -34,7 +34,7 @@ pub struct Entry {
     /// All who have it.
     pub who: Vec<Prose>,
     /// The values in the text and in the remedy.
-    pub values: BTreeMap<String, Cell>,
+    pub values: Cells,
     /// How often it has happened.
     pub count: u64,
     /// The frame of the first time.
@@ -87,6 +87,7 @@ impl Entry {
             if frames.contains(&first.frame) { String::new() } else { format!(" or frame.number == {}", first.frame) };
         let frames = frames.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
         let values = said.remedy.values().into_iter().chain(said.cause.values());
+        let values: BTreeMap<_, _> = values.filter(|(name, _)| !name.is_empty()).collect();
         Some(Entry {
             rule: said.rule.name.to_owned(),
             severity: said.rule.severity,
@@ -94,10 +95,7 @@ impl Entry {
             text,
             remedy,
             who: who.iter().map(|who| prose(|out| write_who(*who, names, out))).collect(),
-            values: values
-                .filter(|(name, _)| !name.is_empty())
-                .map(|(name, value)| (name.to_owned(), cell(value, names)))
-                .collect(),
+            values: values.into_iter().map(|(name, value)| (name.to_owned(), cell(value, names))).collect(),
             count: of_rule().map(|it| u64::from(it.trouble.streak.count)).sum(),
             first_frame: first.frame,
             last_frame: last.frame,

@@ -21,7 +21,7 @@ use std::io;
 
 use self::entry::{Entry, prose};
 use self::events::{Event, History};
-use self::rows::{Section, TableRow};
+use self::rows::{Cells, Section};
 use self::selection::Selection;
 use self::tables::table::Table;
 
@@ -57,7 +57,7 @@ pub struct Report {
     /// What happened, in order.
     pub events: Vec<Event>,
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
-    pub tables: BTreeMap<String, Vec<TableRow>>,
+    pub tables: BTreeMap<String, Vec<Cells>>,
 }
 
 /// The answer in one word.

@@ -234,22 +234,22 @@ impl Section {
     }
 
     /// Its rows, as the report has them.
-    pub fn into_rows(self) -> Vec<TableRow> {
+    pub fn into_rows(self) -> Vec<Cells> {
         let keys = self.keys();
-        self.rows.into_iter().map(|cells| TableRow { keys: Arc::clone(&keys), cells }).collect()
+        self.rows.into_iter().map(|cells| Cells { keys: Arc::clone(&keys), cells }).collect()
     }
 }
 
-/// A row of a table in the report. Its cells have the keys of JSON: `row["records_written"] == 67`.
+/// A row of a table, or the values of a trouble. Its cells have the keys of JSON: `row["records_written"] == 67`.
 #[derive(Clone, Debug, PartialEq, serde::Deserialize)]
 #[serde(from = "LinkedHashMap<String, Cell>")]
-pub struct TableRow {
+pub struct Cells {
     keys: Arc<[String]>,
     cells: Vec<Cell>,
 }
 
-impl TableRow {
-    /// The cell with this key, if the table has such a column.
+impl Cells {
+    /// The cell with this key, if there is one.
     pub fn get(&self, key: &str) -> Option<&Cell> {
         self.iter().find(|(of, _)| *of == key).map(|(_, cell)| cell)
     }
@@ -260,23 +260,30 @@ impl TableRow {
     }
 }
 
-impl Index<&str> for TableRow {
+impl Index<&str> for Cells {
     type Output = Cell;
 
-    /// Panics if the table has no such column.
+    /// Panics if there is no such key.
     fn index(&self, key: &str) -> &Cell {
-        self.get(key).unwrap_or_else(|| panic!("The table has no column {key}, only {}", self.keys.join(", ")))
+        self.get(key).unwrap_or_else(|| panic!("There is no key {key}, only {}", self.keys.join(", ")))
     }
 }
 
-impl From<LinkedHashMap<String, Cell>> for TableRow {
-    fn from(object: LinkedHashMap<String, Cell>) -> TableRow {
-        let (keys, cells): (Vec<String>, _) = object.into_iter().unzip();
-        TableRow { keys: keys.into(), cells }
+impl From<LinkedHashMap<String, Cell>> for Cells {
+    fn from(object: LinkedHashMap<String, Cell>) -> Cells {
+        object.into_iter().collect()
     }
 }
 
-impl Serialize for TableRow {
+impl FromIterator<(String, Cell)> for Cells {
+    fn from_iter<I: IntoIterator<Item = (String, Cell)>>(all: I) -> Cells {
+        let (keys, mut cells): (Vec<String>, Vec<Cell>) = all.into_iter().unzip();
+        cells.shrink_to_fit();
+        Cells { keys: keys.into(), cells }
+    }
+}
+
+impl Serialize for Cells {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.iter())
     }

@@ -6,7 +6,7 @@ use super::lines::{BOLD, Lines, NORMAL, Style, harmless, width_of};
 use super::story::not_read;
 use crate::analysis::Analysis;
 use crate::report::Report;
-use crate::report::rows::{ColumnType, Section, TableRow};
+use crate::report::rows::{Cells, ColumnType, Section};
 use crate::report::selection::Selection;
 use crate::report::tables::ALL;
 
@@ -66,9 +66,9 @@ struct Column {
     cells: Vec<String>,
 }
 
-fn columns(layout: &Section, rows: &[TableRow]) -> Vec<Column> {
+fn columns(layout: &Section, rows: &[Cells]) -> Vec<Column> {
     let column = |(&(name, kind), key): (&(&'static str, ColumnType), &String)| {
-        let cell = |row: &TableRow| row.get(key).map(|cell| harmless(&cell.to_string())).unwrap_or_default();
+        let cell = |row: &Cells| row.get(key).map(|cell| harmless(&cell.to_string())).unwrap_or_default();
         let cells: Vec<String> = rows.iter().map(cell).collect();
         let width = cells.iter().map(|cell| width_of(cell).min(WIDEST)).fold(name.len(), usize::max);
         Column { name, is_text: kind == ColumnType::Text, width, cells }
