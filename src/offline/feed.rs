@@ -85,8 +85,10 @@ impl Feed {
 
     /// A side acknowledges what the other one has sent.
     pub fn acknowledge(&mut self, number: u32, by: Side, sink: &mut Sink<impl Watcher>) {
-        let (order, mut take) = self.direction(by.other(), sink);
-        order.release_until(number, &mut take);
+        if self.directions[by.other() as usize].0.has_hole() {
+            let (order, mut take) = self.direction(by.other(), sink);
+            order.release_until(number, &mut take);
+        }
     }
 
     /// Reads all that waits behind holes, requests first.

@@ -95,6 +95,11 @@ impl Order {
         self.early = VecDeque::new();
     }
 
+    /// Whether segments wait behind a hole.
+    pub fn has_hole(&self) -> bool {
+        !self.early.is_empty()
+    }
+
     /// The number of bytes that the waiting segments take.
     pub fn memory(&self) -> usize {
         self.held + self.early.capacity() * size_of::<(Chunk, Box<[u8]>)>()

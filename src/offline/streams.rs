@@ -1,7 +1,7 @@
 //! The TCP connections of a capture, of whatever protocol, and which of them are forgotten so that the memory stays bounded.
 
 use std::cmp::Reverse;
-use std::net::SocketAddr;
+use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
 
@@ -49,10 +49,19 @@ const ROOMS: [(Worth, usize, bool); 4] = [
 /// All connections that are not forgotten.
 #[derive(Debug, Default)]
 pub struct Streams {
-    /// By their ends, A and B. One whose ends a newer connection has taken also has its number there.
-    all: HashMap<([SocketAddr; 2], Option<u32>), Box<Stream>>,
+    all: HashMap<Key, Box<Stream>>,
     /// The number of the next new one.
     next: u32,
+}
+
+/// The ends of a connection, A and B.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Key {
+    /// Addresses of version 4 are mapped to version 6.
+    hosts: (u128, u128),
+    ports: (u16, u16),
+    /// The number of the connection, if a newer one has taken its ends.
+    replaced: Option<u32>,
 }
 
 #[derive(Debug)]
@@ -68,18 +77,20 @@ struct Stream {
 impl Streams {
     /// Reads a segment, in the order of the plugin: first its data, then what it means for the connection.
     pub fn read(&mut self, segment: &TcpSegment, sighting: Sighting, sink: &mut Sink<impl Watcher>) {
-        let (source, destination) = (segment.source, segment.destination);
-        let (sender, ends) = match (source.port(), source.ip()) > (destination.port(), destination.ip()) {
-            true => (Side::B, [destination, source]),
-            false => (Side::A, [source, destination]),
+        let [from, to] = [segment.source, segment.destination].map(|end| match end.ip() {
+            IpAddr::V4(host) => (end.port(), host.to_ipv6_mapped().to_bits()),
+            IpAddr::V6(host) => (end.port(), host.to_bits()),
+        });
+        let (sender, (a, b), ends) = match from > to {
+            true => (Side::B, (to, from), [segment.destination, segment.source]),
+            false => (Side::A, (from, to), [segment.source, segment.destination]),
         };
-        if segment.tcp.syn()
-            && self.all.get(&(ends, None)).is_some_and(|it| it.counters.is_reopened_by(segment, sender))
-        {
-            let old = self.all.remove(&(ends, None));
-            self.all.extend(old.map(|old| ((ends, Some(old.number)), old)));
+        let key = Key { hosts: (a.1, b.1), ports: (a.0, b.0), replaced: None };
+        if segment.tcp.syn() && self.all.get(&key).is_some_and(|it| it.counters.is_reopened_by(segment, sender)) {
+            let old = self.all.remove(&key);
+            self.all.extend(old.map(|old| (Key { replaced: Some(old.number), ..key }, old)));
         }
-        let stream = self.all.entry((ends, None)).or_insert_with(|| {
+        let stream = self.all.entry(key).or_insert_with(|| {
             self.next += 1;
             Box::new(Stream { number: self.next - 1, last: sighting, counters: Counters::default(), feed: None })
         });
