@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds and installs the plugin for this machine's Wireshark. Usage: ./install.sh --help
+# Builds and installs the plugin for this machine's Wireshark, and the command kraft-story. Usage: ./install.sh --help
 # Start reading at the bottom: `main` calls the steps, which are defined above it.
 set -euo pipefail
 cd -- "$(dirname -- "$(readlink -f -- "$0")")"
@@ -7,21 +7,22 @@ source scripts/common.sh
 
 readonly CAPTURE=captures/ok/trouble-duplicate-id.pcap
 readonly PROFILE=packaging/profile/KRaft
+readonly COMMAND=bin/kraft-story MANUAL=share/man/man1/kraft-story.1 # below the prefix
 
 usage() {
     cat <<'END'
 Usage: ./install.sh [--test | --package | --uninstall | --help]
 
-  (no option)   build and install the plugin and its Wireshark profile, then explain an example
-  --test        run all tests; the plugin is not installed
+  (no option)   build and install the plugin, its Wireshark profile and the command kraft-story, then explain an example
+  --test        run all tests; nothing is installed
   --package     build a Debian package for this machine's version of Wireshark; the package is not installed
-  --uninstall   remove the plugin
+  --uninstall   remove the plugin, the profile and the command
   --help        show this help
 
 The first three install missing build tools, after asking. Only that needs sudo.
 
-If you run the script as a normal user, it installs the plugin for you alone. As root, it installs the plugin for all users,
-because Wireshark ignores personal plugins when root runs it.
+If you run the script as a normal user, it installs for you alone: kraft-story and its manual page go to ~/.local. As root, it
+installs for all users, because Wireshark ignores personal plugins when root runs it: kraft-story goes to /usr/local.
 END
 }
 
@@ -82,6 +83,48 @@ warn_of_other_copies() {
     done < <(copies)
 }
 
+# --- Command ---------------------------------------------------------------------------------------------------------
+
+# `prefix Personal` is for one user, and `prefix Global` for all users.
+prefix() { if [[ $1 == Global ]]; then echo /usr/local; else echo "$HOME/.local"; fi; }
+
+# The package that owns a file. Its folder may be a link, such as /usr/local/bin to /usr/bin.
+owner_of() { package_of "$(realpath --canonicalize-missing -- "${1%/*}")/${1##*/}"; }
+
+check_command_is_ours() {
+    local file package
+    for file in "$1/$COMMAND" "$1/$MANUAL"; do
+        package=$(owner_of "$file")
+        [[ -z $package ]] || die "$file belongs to the package $package. Remove the package first: sudo apt purge $package"
+    done
+}
+
+# Installs a built command below a prefix. The previous one is only replaced if the new one runs there.
+put_command() (
+    built=$1 command=$2/$COMMAND manual=$2/$MANUAL
+    step "Installing the command kraft-story"
+    trap 'rm -f "$command.new"' EXIT
+    install -D -m 755 "$built" "$command.new" || die "$command cannot be written. Check the permissions of its folder, then try again."
+    "$command.new" --version >"$scratch/said" 2>&1 || die "$(<"$scratch/said")
+The new kraft-story does not run in ${command%/*}, so it was not installed."
+    mv -f "$command.new" "$command"
+    say "$command"
+    install -D -m 644 packaging/kraft-story.1 "$manual" || die "$manual cannot be written. Check the permissions of its folder, then try again."
+    say "$manual"
+)
+
+# Says so if typing kraft-story does not start the given file.
+warn_of_path() {
+    local found folder=${1%/*}
+    found=$(type -P kraft-story) || true
+    if [[ -z $found ]]; then
+        warn "$folder is not in PATH, so your shell does not find kraft-story. Run this, and add it to ~/.profile:
+    export PATH=${folder@Q}:\$PATH"
+    elif [[ ! $found -ef $1 ]]; then
+        warn "Your shell finds another kraft-story, $found. Remove it, or put $folder first in PATH."
+    fi
+}
+
 # --- Profile ---------------------------------------------------------------------------------------------------------
 
 # Users change their profiles, so an existing one is never overwritten.
@@ -111,9 +154,9 @@ profile_folders() {
 # Wireshark itself changes the file `recent`.
 is_profile_unchanged() { diff --recursive --exclude=recent "$PROFILE" "$1" >/dev/null; }
 
-# --- Removing both ---------------------------------------------------------------------------------------------------
+# --- Removing --------------------------------------------------------------------------------------------------------
 
-# Removes a file or folder of ours, then the empty folders that it leaves, up to the one called `wireshark`.
+# Removes a file or folder of ours, then the empty folders that it leaves, up to the one called `wireshark`. Other folders stay.
 remove() {
     local folder=${1%/*} top=${1%/wireshark/*}
     if ! rm -rf -- "$1" 2>/dev/null; then
@@ -121,19 +164,28 @@ remove() {
         return
     fi
     say "removed $1"
+    [[ $1 != */"$COMMAND" && $1 != */"$MANUAL" ]] || return 0
     [[ -n $(package_of "$folder") ]] || (cd "$top" && rmdir --parents ".${folder#"$top"}") 2>/dev/null || true
 }
 
-remove_plugins() {
+# The installed files of the command.
+command_files() {
+    local file
+    for file in {"$(prefix Personal)","$(prefix Global)"}/{"$COMMAND","$MANUAL"}; do
+        [[ ! -e $file ]] || printf '%s\n' "$file"
+    done
+}
+
+remove_programs() {
     local copy package
     while read -r copy; do
-        found=yes package=$(package_of "$copy")
+        found=yes package=$(owner_of "$copy")
         if [[ -n $package ]]; then
             say "$copy belongs to the package $package and was not removed. To remove it: sudo apt purge $package"
         else
             remove "$copy"
         fi
-    done < <(copies)
+    done < <(copies; command_files)
 }
 
 # Removes the profile only if the user has not changed it.
@@ -150,16 +202,18 @@ remove_profiles() {
     done < <(profile_folders)
 }
 
-# --- The commands ----------------------------------------------------------------------------------------------------
+# --- The options -----------------------------------------------------------------------------------------------------
 
-# Shows what the story of a capture says first: what is wrong.
+# Shows what the story of a capture says first: what is wrong. The command and tshark must both be able to tell it.
 show_example() {
-    local story
+    local command=$1 story
     step "Example: a broker does not start. Why?"
-    say "\$ tshark -q -r $CAPTURE -z kraft,story"
-    story=$(tshark -q -r "$CAPTURE" -z kraft,story 2>"$scratch/said") || die "$(<"$scratch/said")
-tshark could not decode $CAPTURE."
+    say "\$ kraft-story $CAPTURE"
+    story=$("$command" "$CAPTURE") || die "kraft-story could not read $CAPTURE."
     sed '/^What happened/,$d' <<<"$story"
+    tshark -q -r "$CAPTURE" -z kraft,story >/dev/null 2>"$scratch/said" || die "$(<"$scratch/said")
+tshark could not decode $CAPTURE."
+    say "The plugin tells this story, too: tshark -q -r $CAPTURE -z kraft,story"
 }
 
 # What people need next, but the build does not. tcpdump may be in a folder that only root has in PATH.
@@ -176,46 +230,50 @@ show_next_steps() {
     step "Done"
     cat <<'END'
     Record your own:     sudo tcpdump -i any -s 0 -w kraft.pcap 'port 53 or (tcp and not port 22)'
-    What is wrong?       tshark -q -r kraft.pcap -z kraft,story
+    What is wrong?       kraft-story kraft.pcap
     In Wireshark:        Statistics > Kafka KRaft Story
-    More:                README.md
+    More:                README.md, man kraft-story
 END
     name_absent
     say "The folder target ($(du -sh target | cut -f 1)) is only needed to build again. You may delete it."
     say "After an upgrade of Wireshark to another minor version, run ./install.sh again."
 }
 
-install_plugin() {
-    local plugin whose=Personal
+install_all() {
+    local plugin prefix whose=Personal
     ((EUID != 0)) || whose=Global
     if ((EUID == 0)) && [[ -n ${SUDO_USER:-} ]]; then
-        say "With sudo, the plugin is installed for all users. To install it for $SUDO_USER only, run the script without sudo."
+        say "With sudo, all is installed for all users. To install for $SUDO_USER only, run the script without sudo."
     fi
     provide "${TO_BUILD[@]}"
     check_global_copy
-    step "Building the plugin (this takes a few minutes)"
+    prefix=$(prefix "$whose")
+    check_command_is_ours "$prefix"
+    step "Building the plugin and the command (this takes a few minutes)"
     run_cargo "The build failed" build --release --target-dir target
     plugin=$(plugin_folder "$whose")/kraft.so
     put_plugin target/release/libkraft.so "$plugin"
     warn_of_other_copies "$plugin"
     put_profile "$(profile_folder "$whose")"
-    show_example
+    put_command target/release/kraft-story "$prefix"
+    show_example "$prefix/$COMMAND"
     show_next_steps
+    warn_of_path "$prefix/$COMMAND"
 }
 
 uninstall() {
     local found='' left=()
-    step "Removing the plugin"
-    remove_plugins
+    step "Removing the plugin and the command"
+    remove_programs
     remove_profiles
     ((${#left[@]} == 0)) || die "Not removed, because it is installed for all users: ${left[*]}
 To remove it, run: sudo ./install.sh --uninstall"
-    [[ -n $found ]] || say "The plugin is not installed."
+    [[ -n $found ]] || say "Neither the plugin nor the command is installed."
 }
 
 main() {
     case $* in
-    '') install_plugin ;;
+    '') install_all ;;
     --test) scripts/test ;;
     --package) packaging/package ;;
     --uninstall) uninstall ;;

@@ -1,12 +1,14 @@
-"""Compares what the plugin prints on Windows or macOS with what it prints on Linux, line by line.
+"""Compares what the plugin and kraft-story print on Windows or macOS with what they print on Linux, line by line.
 
-compare.py write FOLDER            writes what this tshark prints
-compare.py check FOLDER [TSHARK]   compares it with what this tshark prints, such as `wine tshark.exe`
+compare.py write FOLDER                     writes what this tshark prints
+compare.py check FOLDER [TSHARK]            compares it with what this tshark prints, such as `wine tshark.exe`
+compare.py write-reports FOLDER             writes what this kraft-story prints
+compare.py check-reports FOLDER [COMMAND]   compares it with what this kraft-story prints
 
 Run it at the top of the checkout.
 
 tshark reads all captures, also cut ones, and prints all tables. In some runs, it allows so few items in the tree that it interrupts the
-plugin in the middle of a message.
+plugin in the middle of a message. kraft-story prints JSON for each capture, and text for several captures as one story.
 """
 import gzip
 import itertools
@@ -29,23 +31,32 @@ TREE_LIMITS = 150, 200, 300
 
 
 def main():
-    do, folder, *tshark = sys.argv[1:]
-    folder, tshark = Path(folder), tshark or ["tshark"]
+    do, folder, *program = sys.argv[1:]
+    do, _, reports = do.partition("-")
+    folder, program = Path(folder, reports), program or ["kraft-story" if reports else "tshark"]
     if do == "write":
         folder.mkdir(parents=True, exist_ok=True)
-        (folder / "version").write_text(re.search(r"\d+\.\d+\.\d+", output(tshark, ["--version"], folder))[0])
-        (folder / "runs.json").write_text(json.dumps(list(all_runs(tshark, folder))))
+        (folder / "version").write_text(re.search(r"\d+\.\d+\.\d+", output(program, ["--version"], folder))[0])
+        (folder / "runs.json").write_text(json.dumps(list(report_runs() if reports else all_runs(program, folder))))
     runs = json.loads((folder / "runs.json").read_text())
     step = {"write": write, "check": check}[do]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(lambda run: step(tshark, run[1], folder, run[0]), enumerate(runs)))
+        results = list(pool.map(lambda run: step(program, run[1], folder, run[0]), enumerate(runs)))
     lines, different = (sum(column) for column in zip(*results))
-    print(f"{len(CAPTURES)} captures, {len(runs)} runs, {lines} lines, {different} runs with differences")
+    print(f"{len(runs)} runs, {lines} lines, {different} runs with differences")
     sys.exit(different > 0)
 
 
+def report_runs():
+    """The arguments of each run of kraft-story. It passes a pcapng file with secrets to tshark, which is not everywhere."""
+    for capture in CAPTURES:
+        if capture.suffix == ".pcap":
+            yield ["--json", capture.as_posix()]
+    yield [capture.as_posix() for capture in SOME]
+
+
 def all_runs(tshark, folder):
-    """The arguments of each run. Cut captures lie in the folder, which is `@`."""
+    """The arguments of each run of tshark. Cut captures lie in the folder, which is `@`."""
     for capture in CAPTURES:
         yield [*TREES, capture.as_posix()]
     for capture, length in itertools.product(SOME, SNAP_LENGTHS):
@@ -68,25 +79,25 @@ def with_tree_limit(tshark, capture, least):
             return run
 
 
-def write(tshark, run, folder, number):
-    text = output(tshark, run, folder)
+def write(program, run, folder, number):
+    text = output(program, run, folder)
     (folder / f"{number}.gz").write_bytes(gzip.compress(text.encode(), 1))
     return text.count("\n"), 0
 
 
-def check(tshark, run, folder, number):
+def check(program, run, folder, number):
     """The number of lines, and whether one differs."""
     expected = gzip.decompress((folder / f"{number}.gz").read_bytes()).decode()
-    pairs = itertools.zip_longest(expected.splitlines(), output(tshark, run, folder).splitlines())
+    pairs = itertools.zip_longest(expected.splitlines(), output(program, run, folder).splitlines())
     for line, (linux, here) in enumerate(pairs, 1):
         if linux != here:
-            print(f"tshark {' '.join(run)}\n  line {line} on Linux: {linux}\n  line {line} here:     {here}", flush=True)
+            print(f"{' '.join(program + run)}\n  line {line} on Linux: {linux}\n  line {line} here:     {here}", flush=True)
             return expected.count("\n"), 1
     return expected.count("\n"), 0
 
 
-def output(tshark, run, folder):
-    command = [*tshark, *(word.replace("@", str(folder), 1) if word.startswith("@") else word for word in run)]
+def output(program, run, folder):
+    command = [*program, *(word.replace("@", str(folder), 1) if word.startswith("@") else word for word in run)]
     result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True)
     if result.returncode != 0:
         sys.exit(f"{' '.join(command)}: exit {result.returncode}\n{result.stderr[-2000:].decode(errors='replace')}")

@@ -1,7 +1,7 @@
 """Tests the installers for Windows and macOS as users get them: test_installers.py ZIP TSHARK
 
 ZIP is the one for Windows. install.ps1 runs in PowerShell for Linux, and a script takes the place of tshark, except in one test: it uses
-TSHARK, which is the one for Windows, under wine.
+TSHARK, which is the one for Windows, under wine. PowerShell for Linux has no registry, so a file takes the place of the user's PATH.
 """
 import fcntl
 import os
@@ -33,6 +33,24 @@ REAL = f"""#!/bin/sh
 wine {shlex.quote(str(TSHARK))} "$@" | tr -d '\\r' | sed 's/[A-Z]:\\\\/\\//g; s/\\\\/\\//g'
 """
 
+# Runs install.ps1. Functions hide the commands of the same name.
+WITH_REGISTRY = r"""
+function Get-Item($key) {
+    if ($key -ne 'HKCU:\Environment') { throw $key }
+    New-Object psobject | Add-Member -PassThru ScriptMethod GetValue {
+        if ("$args" -ne 'Path  DoNotExpandEnvironmentNames') { throw "$args" }
+        [IO.File]::ReadAllText($env:USER_PATH)
+    }
+}
+function Set-ItemProperty($key, $Name, $Value, $Type) {
+    if ("$key $Name $Type" -ne 'HKCU:\Environment Path ExpandString') { throw "$key $Name $Type" }
+    [IO.File]::WriteAllText($env:USER_PATH, $Value)
+}
+$global:LASTEXITCODE = 0
+try { ./install.ps1 @args } catch { Write-Host $_; exit 1 }
+exit $LASTEXITCODE
+"""
+
 
 class Installer:
     """The tests that both installers pass."""
@@ -46,6 +64,8 @@ class Installer:
         self.data = self.home / "Anwendungs daten/Wireshark"
         self.plugin = self.data / "plugins/4.4/epan" / self.name
         self.profile = self.data / "profiles/KRaft"
+        self.user = self.home / "user"
+        self.story = self.user / self.story_path
         self.program = self.home / "Program Files" / self.tshark
         self.program.parent.mkdir()
         self.put_tshark(FAKE)
@@ -56,7 +76,7 @@ class Installer:
 
     def install(self, *arguments, fails=False, **environment):
         """What the installer says."""
-        paths = {"PATH": f"{self.program.parent}:{os.environ['PATH']}", "DATA": str(self.data), "VERSION": "4.4"}
+        paths = {"PATH": f"{self.program.parent}:{os.environ['PATH']}", "DATA": str(self.data), "VERSION": "4.4", **self.environment}
         result = subprocess.run([*self.command, *arguments], cwd=self.home / "wireshark-kraft", env={**os.environ, **paths, **environment},
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.assertEqual(result.returncode != 0, fails, result.stdout)
@@ -74,6 +94,16 @@ class Installer:
         self.install(self.uninstall)
         self.assertEqual(self.files(), [])
         self.assertIn("not installed", self.install(self.uninstall))
+
+    def test_installs_and_removes_the_command(self):
+        self.assertIn(f"Installed the command: {self.story}", self.install())
+        self.assertEqual(self.story.read_bytes(), (self.home / "wireshark-kraft" / self.story.name).read_bytes())
+        self.install(self.uninstall)
+        self.assertEqual([path for path in self.user.rglob("*") if path.is_file()], [])
+
+    def test_installs_the_command_without_a_plugin_for_this_wireshark(self):
+        self.install(fails=True, VERSION="4.2")
+        self.assertTrue(self.story.exists())
 
     def test_removes_the_plugin_after_an_upgrade_of_wireshark(self):
         self.install()
@@ -100,7 +130,15 @@ class Installer:
 
 class Windows(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.dll", "tshark.exe", "-Uninstall"
-    command = "pwsh", "-NoProfile", "-File", "install.ps1"
+    command = "pwsh", "-NoProfile", "-File", "../with-registry.ps1"
+    story_path = "Programs/kraft-story/kraft-story.exe"
+
+    def setUp(self):
+        super().setUp()
+        (self.home / "with-registry.ps1").write_text(WITH_REGISTRY)
+        self.path = self.home / "path"
+        self.path.write_text("")
+        self.environment = {"LOCALAPPDATA": str(self.user), "USER_PATH": str(self.path)}
 
     def zip(self):
         return ZIP
@@ -108,6 +146,21 @@ class Windows(Installer, unittest.TestCase):
     def test_says_that_there_is_no_wireshark(self):
         self.program.unlink()
         self.assertIn("Wireshark was not found", self.install(fails=True))
+        self.assertTrue(self.story.exists())
+
+    def test_adds_the_command_to_the_path_once_and_changes_nothing_else(self):
+        for before in "", r"%USERPROFILE%\bin", r"C:\a b;%TOOLS%;":
+            self.path.write_text(before)
+            self.install()
+            self.assertNotIn("PATH", self.install())
+            self.assertEqual(self.path.read_text(), f"{before}{before and ';'}{self.story.parent}")
+            self.install(self.uninstall)
+            self.assertEqual(self.path.read_text(), before)
+
+    def test_installs_a_command_that_runs_alone(self):
+        self.install()
+        command = ["wine", self.story, self.home / "wireshark-kraft/example.pcap"]
+        self.assertIn("Two brokers have node.id 1", subprocess.run(command, capture_output=True, text=True).stdout)
 
     def test_uses_the_named_wireshark(self):
         self.assertIn("Installed for", self.install("-Wireshark", str(self.program.parent), PATH=os.environ["PATH"]))
@@ -134,15 +187,32 @@ class Windows(Installer, unittest.TestCase):
 class MacOS(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.so", "tshark", "--uninstall"
     command = "sh", "install.sh"
+    story_path = ".local/bin/kraft-story"
+
+    def setUp(self):
+        super().setUp()
+        self.environment = {"HOME": str(self.user)}
 
     def zip(self):
-        """Only a Mac can build the plugin, so a text takes its place."""
+        """Only a Mac can build the plugin and the command, so texts take their place."""
         folder = self.home / "plugins/4.4"
         folder.mkdir(parents=True)
         (folder / self.name).write_text("a plugin")
+        story = self.home / "kraft-story"
+        story.write_text('#!/bin/sh\ntest -z "$OTHER_PROCESSOR"\n')
         file = self.home / "macos.zip"
-        subprocess.run([ROOT / "packaging/pack", "macos", folder.parent, file], check=True)
+        subprocess.run([ROOT / "packaging/pack", "macos", folder.parent, story, file], check=True)
         return file
+
+    def test_says_if_the_command_is_not_in_the_path(self):
+        self.assertIn("not in PATH", self.install())
+        self.assertNotIn("not in PATH", self.install(PATH=f"{self.story.parent}:{self.program.parent}:{os.environ['PATH']}"))
+
+    def test_keeps_the_old_command_if_the_new_one_does_not_run(self):
+        self.install()
+        self.story.write_text("old")
+        self.assertIn("does not run on this Mac", self.install(fails=True, OTHER_PROCESSOR="yes"))
+        self.assertEqual([path.read_text() for path in self.story.parent.iterdir()], ["old"])
 
 
 unittest.main(argv=sys.argv[:1])

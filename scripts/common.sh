@@ -64,11 +64,14 @@ fix_date() {
     export SOURCE_DATE_EPOCH
 }
 
-# Builds the plugin without paths of this machine, and without the build id, which depends on them:
-# `build_reproducibly FOLDER [OPTION OF CARGO]...`
+# The version of this project.
+release() { sed -nE 's/^version *= *"(.*)"/\1/p' Cargo.toml; }
+
+# Builds without paths of this machine, and without the build id, which depends on them:
+# `[rustc_flag=FLAG] build_reproducibly FOLDER [OPTION OF CARGO]...`
 build_reproducibly() {
-    local flags next=$'\x1f' # cargo's separator for flags that contain spaces
+    local builder=("${builder[@]}") flags next=$'\x1f' # cargo's separator for flags that contain spaces
     flags="--remap-path-prefix=$PWD=.$next--remap-path-prefix=$(cargo_home)=cargo$next-Clink-arg=-Wl,--build-id=none"
-    builder+=(env "CARGO_ENCODED_RUSTFLAGS=$flags")
+    builder+=(env "CARGO_ENCODED_RUSTFLAGS=$flags${rustc_flag:+$next$rustc_flag}")
     run_cargo "The build failed" build --release --target-dir "$@"
 }

@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 jobs:
-  # All tests. This also writes what the plugin prints on Linux, with which Windows and macOS are compared.
+  # All tests. This also writes what the plugin and kraft-story print on Linux, with which Windows and macOS are compared.
   linux:
     runs-on: ubuntu-24.04
     # The tests of cost have numbers only for this Rust and for Debian 12's Wireshark (tests/instructions.txt).
@@ -52,6 +52,11 @@ jobs:
         shell: cmd
       - run: python .ci/compare.py check target/texts/${{ matrix.wireshark }} "C:/Program Files/Wireshark/tshark.exe"
         env: {PYTHONUTF8: 1}
+      # Finds the command as a new terminal does: by the PATH that the installer has saved.
+      - run: |
+          $env:PATH += ';' + [Environment]::GetEnvironmentVariable('Path', 'User')
+          python .ci/compare.py check-reports target/texts/${{ matrix.wireshark }}
+        env: {PYTHONUTF8: 1}
 
   # Homebrew's package wireshark has the headers, and cannot be installed together with the official program.
   macos:
@@ -69,6 +74,7 @@ jobs:
       - run: brew uninstall wireshark && brew install --cask wireshark-app
       - run: unzip target/macos/*.zip -d target && sh target/wireshark-kraft/install.sh
       - run: python3 .ci/compare.py check target/texts/4.6 /Applications/Wireshark.app/Contents/MacOS/tshark
+      - run: python3 .ci/compare.py check-reports target/texts/4.6 ~/.local/bin/kraft-story
       - uses: actions/upload-artifact@v4
         with: {name: "files-${{ matrix.machine }}", path: target/macos/*.zip}
 
@@ -81,7 +87,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
         with: {path: files, pattern: "files*", merge-multiple: true}
-      - run: cd files && sha256sum -- *.deb *.zip > SHA256SUMS
+      - run: cd files && sha256sum -- *kraft* > SHA256SUMS
       - run: git fetch --tags --force # the tag's message has the release notes
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-from-tag files/*
         env: {GH_TOKEN: "${{ github.token }}"}

@@ -1,9 +1,10 @@
 #!/bin/sh
-# Installs the Kafka plugin for the Wireshark of this Mac, or removes it. In a terminal, in this folder:
-#   sh install.sh               install the plugin and its profile for your user
+# Installs the Kafka plugin for the Wireshark of this Mac and the command kraft-story, or removes them. In a terminal, in this folder:
+#   sh install.sh               install the command, the plugin and its profile for your user
 #   sh install.sh --uninstall   remove them
 set -eu
 cd "$(dirname "$0")"
+users_path=$PATH
 PATH=$PATH:/Applications/Wireshark.app/Contents/MacOS
 
 stop() {
@@ -14,11 +15,43 @@ stop() {
 # Wireshark itself knows its folders: that of version 4.6 is called 4-6.
 folder() { tshark -G folders 2>/dev/null | sed -n "s/^$1:[[:space:]]*//p"; }
 
+install_command() {
+    mkdir -p "${command%/*}" "${manual%/*}"
+    # Copies only the content: macOS marks downloaded files, and refuses to run or load them.
+    cat kraft-story >"$command.new"
+    chmod 755 "$command.new"
+    if ! "$command.new" --version >/dev/null; then
+        rm "$command.new"
+        stop "kraft-story does not run on this Mac, so nothing was installed. Is this the zip for its processor ($(uname -m))?"
+    fi
+    mv -f "$command.new" "$command"
+    cat kraft-story.1 >"$manual"
+    echo "Installed the command: $command"
+    case :$users_path: in
+    *:"${command%/*}":*) ;;
+    *) echo "Its folder is not in PATH. Add this line to ~/.zprofile: export PATH=\$HOME/.local/bin:\$PATH" ;;
+    esac
+}
+
+uninstall_command() {
+    for file in "$command" "$manual"; do
+        [ -e "$file" ] || continue
+        rm "$file"
+        echo "Removed $file"
+    done
+}
+
+find_wireshark() {
+    command -v tshark >/dev/null || stop "Wireshark was not found. Only the plugin needs it. Install it from https://www.wireshark.org, then try again."
+    version=$(tshark --version 2>/dev/null | sed -nE '1s/^[^0-9]*([0-9]+\.[0-9]+)\..*/\1/p')
+    plugin=$(folder 'Personal Plugins')/epan/kraft.so
+    profile=$(folder 'Personal configuration')/profiles/KRaft
+}
+
 install_plugin() {
     [ -e "plugins/$version/kraft.so" ] || stop "This is Wireshark $version, but there is only a plugin for Wireshark $(cd plugins && echo *).
 Install this version, or look for a newer release of the plugin."
     mkdir -p "${plugin%/*}"
-    # Copies only the content: macOS marks downloaded files, and refuses to load them.
     cat "plugins/$version/kraft.so" >"$plugin.new"
     mv -f "$plugin.new" "$plugin"
     # tshark also runs if it cannot load a plugin.
@@ -58,12 +91,19 @@ uninstall_plugin() {
     fi
 }
 
-command -v tshark >/dev/null || stop "Wireshark was not found. Install it from https://www.wireshark.org, then try again."
-version=$(tshark --version 2>/dev/null | sed -nE '1s/^[^0-9]*([0-9]+\.[0-9]+)\..*/\1/p')
-plugin=$(folder 'Personal Plugins')/epan/kraft.so
-profile=$(folder 'Personal configuration')/profiles/KRaft
+command=$HOME/.local/bin/kraft-story
+manual=$HOME/.local/share/man/man1/kraft-story.1
+# The command comes first, because it needs no Wireshark.
 case ${1:-} in
-'') install_plugin ;;
---uninstall) uninstall_plugin ;;
+'')
+    install_command
+    find_wireshark
+    install_plugin
+    ;;
+--uninstall)
+    uninstall_command
+    find_wireshark
+    uninstall_plugin
+    ;;
 *) stop "Unknown argument $1. Usage: sh install.sh [--uninstall]" ;;
 esac

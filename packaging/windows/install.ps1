@@ -1,5 +1,6 @@
-# Installs the Kafka plugin for the Wireshark of this machine, or removes it. Double-click install.cmd, or run in a terminal:
-#   install.cmd                     install the plugin and its profile for your user
+# Installs the Kafka plugin for the Wireshark of this machine and the command kraft-story, or removes them.
+# Double-click install.cmd, or run in a terminal:
+#   install.cmd                     install the command, the plugin and its profile for your user
 #   install.cmd -Uninstall          remove them
 #   install.cmd -Wireshark FOLDER   if Wireshark is not in its usual folder
 # It has to work with PowerShell 5.1, which is part of Windows. That reads this file as ASCII.
@@ -25,7 +26,7 @@ function Find-Tshark {
         if (Test-Path -LiteralPath $program -PathType Leaf) { return $program }
     }
     if ($Wireshark) { Stop-Here "There is no tshark.exe in $Wireshark." }
-    Stop-Here ("Wireshark was not found. Install it from https://www.wireshark.org, with its component TShark, then try again.`n" +
+    Stop-Here ("Wireshark was not found. Only the plugin needs it. Install it from https://www.wireshark.org, with its component TShark, then try again.`n" +
         "If it is in an unusual folder, run: install.cmd -Wireshark FOLDER")
 }
 
@@ -53,11 +54,11 @@ function Read-Folder([string]$name) {
     Stop-Here "$tshark does not name its folder '$name'."
 }
 
-# Windows locks a plugin while Wireshark uses it.
-function Assert-Unused([string]$file) {
+# Windows locks a program or a plugin while it is used.
+function Assert-Unused([string]$file, [string]$user) {
     if (-not (Test-Path -LiteralPath $file)) { return }
     try { [IO.File]::Open($file, 'Open', 'ReadWrite', 'None').Close() }
-    catch { Stop-Here "$file cannot be changed. Close Wireshark, then try again.`n($($_.Exception.InnerException.Message))" }
+    catch { Stop-Here "$file cannot be changed. Close $user, then try again.`n($($_.Exception.InnerException.Message))" }
 }
 
 # Copies only the content: Windows marks downloaded files, and a copy would have the mark, too.
@@ -76,13 +77,50 @@ function Test-Unchanged {
     return $true
 }
 
+# The folders in the user's own PATH, as they are written. [Environment] would replace %NAME% in them, and save them so.
+function Read-UserPath {
+    $path = (Get-Item 'HKCU:\Environment').GetValue('Path', '', 'DoNotExpandEnvironmentNames')
+    if ($path) { $path -split ';' }
+}
+
+function Write-UserPath([string[]]$folders) {
+    Set-ItemProperty 'HKCU:\Environment' -Name 'Path' -Value ($folders -join ';') -Type ExpandString
+    # Removing a variable, even one that does not exist, tells Explorer to read all again. New terminals then have the new PATH.
+    [Environment]::SetEnvironmentVariable('KRAFT_STORY_INSTALLER', $null, 'User')
+}
+
+function Install-Command {
+    Assert-Unused $command 'kraft-story'
+    Copy-Content (Join-Path $PSScriptRoot 'kraft-story.exe') $command
+    Write-Host "Installed the command: $command"
+    $folders = @(Read-UserPath)
+    if ($folders -notcontains $commandFolder) {
+        Write-UserPath ($folders + $commandFolder)
+        Write-Host "Added its folder to your PATH. In a new terminal, run: kraft-story FILE"
+    }
+}
+
+function Uninstall-Command {
+    if (Test-Path -LiteralPath $command) {
+        Assert-Unused $command 'kraft-story'
+        Remove-Item -LiteralPath $command
+        if (-not (Get-ChildItem -LiteralPath $commandFolder -Force)) { Remove-Item -LiteralPath $commandFolder }
+        Write-Host "Removed $command"
+    }
+    $folders = @(Read-UserPath)
+    if ($folders -contains $commandFolder) {
+        Write-UserPath @($folders | Where-Object { $_ -ne $commandFolder })
+        Write-Host "Removed $commandFolder from your PATH."
+    }
+}
+
 function Install-Plugin {
     $ours = Join-Path $PSScriptRoot "plugins/$version/kraft.dll"
     if (-not (Test-Path -LiteralPath $ours)) {
         $versions = (Get-ChildItem -LiteralPath (Join-Path $PSScriptRoot 'plugins') | ForEach-Object { $_.Name }) -join ' and '
         Stop-Here "This is Wireshark $version, but there is only a plugin for Wireshark $versions. Install one of these versions, or look for a newer release of the plugin."
     }
-    Assert-Unused $plugin
+    Assert-Unused $plugin 'Wireshark'
     Copy-Content $ours $plugin
     # tshark also runs if it cannot load a plugin.
     $said = Read-Tshark '-G plugins'
@@ -109,7 +147,7 @@ function Uninstall-Plugin {
     $copies = @($versions | ForEach-Object { Join-Path $_.FullName 'epan/kraft.dll' } | Where-Object { Test-Path -LiteralPath $_ })
     if (-not $copies) { Write-Host "The plugin is not installed." }
     foreach ($copy in $copies) {
-        Assert-Unused $copy
+        Assert-Unused $copy 'Wireshark'
         Remove-Item -LiteralPath $copy
         Write-Host "Removed $copy"
     }
@@ -122,6 +160,11 @@ function Uninstall-Plugin {
         }
     }
 }
+
+# The command comes first, because it needs no Wireshark.
+$commandFolder = [IO.Path]::GetFullPath((Join-Path $env:LOCALAPPDATA 'Programs/kraft-story'))
+$command = Join-Path $commandFolder 'kraft-story.exe'
+if ($Uninstall) { Uninstall-Command } else { Install-Command }
 
 $tshark = Find-Tshark
 $version = Read-Version

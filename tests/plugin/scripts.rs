@@ -45,6 +45,69 @@ fn a_plugin_that_does_not_load_does_not_replace_the_old_one() {
 }
 
 #[test]
+fn a_command_that_does_not_run_does_not_replace_the_old_one() {
+    let prefix = fresh("command");
+    let put = |built: &str| format!("put_command {built} '{}'", prefix.display());
+
+    let run = in_script("install.sh", &put("/bin/true"));
+    assert!(run.status.success(), "{run:?}");
+    assert_eq!(mode(&prefix.join("bin/kraft-story")), 0o755);
+    assert_eq!(mode(&prefix.join("share/man/man1/kraft-story.1")), 0o644);
+
+    let said = refusal(&put("/bin/false"));
+    assert!(said.contains("The new kraft-story does not run"), "{said}");
+    assert!(Command::new(prefix.join("bin/kraft-story")).status().expect("the old one is there").success());
+    assert_eq!(fs::read_dir(prefix.join("bin")).expect("a folder").count(), 1, "nothing else is left");
+}
+
+#[test]
+fn the_command_of_a_package_is_neither_replaced_nor_removed() {
+    let prefix = fresh("owned").canonicalize().expect("a folder has a path");
+    fs::create_dir(prefix.join("packaged")).expect("a folder can be made");
+    std::os::unix::fs::symlink("packaged", prefix.join("bin")).expect("a link can be made");
+    fs::write(prefix.join("bin/kraft-story"), "").expect("a file can be written");
+    let machine = format!(
+        "prefix() {{ echo '{0}'; }}; copies() {{ :; }}; package_of() {{ [[ $1 != '{0}/packaged/kraft-story' ]] || echo theirs; }}",
+        prefix.display()
+    );
+
+    let said = refusal(&format!("{machine}; check_command_is_ours \"$(prefix)\""));
+    assert!(said.contains("belongs to the package theirs"), "{said}");
+
+    let run = in_script("install.sh", &format!("{machine}; remove_programs"));
+    assert!(run.status.success() && prefix.join("bin/kraft-story").exists(), "{run:?}");
+}
+
+#[test]
+fn uninstalling_removes_the_command_and_keeps_its_folders() {
+    let prefix = fresh("uninstall");
+    let machine = format!("prefix() {{ echo '{}'/\"$1\"; }}; copies() {{ :; }}", prefix.display());
+
+    let run =
+        in_script("install.sh", &format!("{machine}; put_command /bin/true \"$(prefix Personal)\"; remove_programs"));
+
+    assert!(run.status.success(), "{run:?}");
+    for folder in ["Personal/bin", "Personal/share/man/man1"] {
+        assert_eq!(fs::read_dir(prefix.join(folder)).expect("the folder stays").count(), 0, "{folder}");
+    }
+}
+
+#[test]
+fn a_user_is_told_if_the_shell_does_not_find_the_new_command() {
+    let folder = fresh("path");
+    let warning = |path: &str| {
+        let put = "put_command /bin/true \"$FOLDER/new\"; put_command /bin/true \"$FOLDER/old\"";
+        let commands = format!("{put}; PATH=\"{path}\" warn_of_path \"$FOLDER/new/bin/kraft-story\"");
+        let run = script(&root(), "install.sh", &commands).env("FOLDER", &folder).output().expect("bash runs");
+        String::from_utf8(run.stderr).expect("install.sh writes UTF-8")
+    };
+
+    assert!(warning("$FOLDER").contains("new/bin is not in PATH"));
+    assert!(warning("$FOLDER/old/bin:$FOLDER/new/bin").contains("finds another kraft-story"));
+    assert_eq!(warning("$FOLDER/new/bin:$FOLDER/old/bin"), "");
+}
+
+#[test]
 fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
     let clone = fresh("umask");
     let copied = Command::new("sh")
