@@ -19,6 +19,8 @@ certificates | CA certificates (to download crates)     | ca-certificates       
 setpriv      | setpriv (to run tests as non-root)       | util-linux                      | util-linux                  | util-linux
 valgrind     | valgrind (to count instructions)         | valgrind                        | valgrind                    | valgrind
 time         | GNU time (to measure memory)             | time                            | time                        | time
+java         | Java (to test the Spark job)             | default-jre-headless            | java-headless               | jre-openjdk-headless
+venv         | Python with venv (to test the Spark job) | python3-venv                    | python3                     | python
 dpkg-dev     | Debian's packaging tools                 | dpkg-dev                        |                             |
 END
 }
@@ -54,6 +56,7 @@ has_headers() { pkg-config --exists wireshark 2>/dev/null; }
 has_compiler() { cc -x c -o "$scratch/program" - <<<'int main(void) { return 0; }' 2>/dev/null; }
 has_cargo() { find_cargo >/dev/null; }
 has_certificates() { [[ -n ${SSL_CERT_FILE:-}${CARGO_HTTP_CAINFO:-} ]] || compgen -G '/etc/ssl/certs/*' >/dev/null; }
+has_venv() { python3 -c 'import ensurepip' 2>/dev/null; }
 has_dpkg-dev() { type -P dpkg-gencontrol >/dev/null; }
 
 # Looks where bindgen looks. bindgen also needs clang's own headers, not only the library.

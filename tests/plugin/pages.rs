@@ -106,24 +106,6 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
     assert!(asked.len() > 10, "{asked:?}");
 }
 
-/// Spark does not run here, but the files that tshark writes for it must still contain what it answered.
-#[test]
-fn what_spark_has_answered_is_still_true() {
-    const REFUSED: &str = "kraft.api_key == \"BrokerRegistration\" and kraft.error";
-    let page = read(&root().join("docs/many-captures.md"));
-    let (_, answer) = page.split_once("```text\n").expect("the answer is a block of its own");
-    let rows: Vec<Vec<&str>> =
-        answer.lines().map_while(|line| Some(line.split('\t').collect()).filter(|_| line != "```")).collect();
-    assert!(rows.len() > 2, "{rows:?}");
-    for row in rows {
-        let [file, broker, why, count] = row[..] else { panic!("{row:?}") };
-        let capture = readable(&format!("captures/ok/{}", file.trim_end_matches(".json")));
-        let fields = ["-T", "fields", "-e", "kraft.broker_id", "-e", "_ws.expert.message"];
-        let refused = tshark().run(&[&["-2", "-r", &capture, "-Y", REFUSED][..], &fields].concat());
-        assert_eq!(refused, format!("{broker}\t{why}\n").repeat(count.parse().expect("a number")), "{file}");
-    }
-}
-
 /// `| [question](capture) | filter |`
 #[test]
 fn each_question_is_answered_in_the_capture_that_it_links_to() {
