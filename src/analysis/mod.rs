@@ -23,6 +23,7 @@ use crate::findings::rule::Evidence;
 use crate::findings::trouble::{Finding, Site, Streak};
 use crate::net::dns::unknown_name;
 use crate::net::tcp::TcpFrame;
+use crate::rules::symptoms::calls::owed;
 use crate::state::State;
 
 pub use events::TlsSegment;
@@ -78,6 +79,11 @@ impl Analysis {
         if let Some(name) = unknown_name(message) {
             self.state.advertised.record_unknown(&name);
         }
+    }
+
+    /// Whether a trouble may be lost if a connection is forgotten now.
+    pub fn has_stake_in(&self, connection: ConnectionId) -> bool {
+        owed(self.state.connection(connection)).is_some()
     }
 
     /// Forgets what only a later pass would need. A host without one calls this now and then, between two frames, and says which streams

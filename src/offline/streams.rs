@@ -9,14 +9,13 @@ use super::feed::{Feed, Reads, Sink, Watcher, segment};
 use super::link::TcpSegment;
 use super::order::Chunk;
 use super::tcp::Counters;
-use crate::analysis::may_be_opening;
+use crate::analysis::{Analysis, may_be_opening};
 use crate::bytes::pdu::Sighting;
 use crate::bytes::time::{Span, Timestamp};
 use crate::net::framing::{ForeignProtocol, foreign};
 use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::tcp::{TcpFrame, TcpValues};
-use crate::state::State;
 
 /// After this time without a segment, a connection is idle. Clients at work send something every few seconds.
 const IDLE: Span = Span::secs(60);
@@ -30,7 +29,7 @@ const MAX_SPARE: usize = 16 << 20;
 enum Worth {
     /// It is in use.
     Active,
-    /// It is idle, and a request waits on it. That may be a trouble.
+    /// It is idle, and a request on it is a trouble if it is never answered.
     Waiting,
     /// It is closed, or idle. If it goes on, it is found like one that began before the capture.
     Resting,
@@ -120,7 +119,7 @@ impl Streams {
 
     /// Forgets the idlest connections in each room that is too full.
     fn make_room(&mut self, now: Timestamp, sink: &mut Sink<impl Watcher>) {
-        let all: Vec<_> = self.all.values().map(|it| (it.worth(now, &sink.analysis.state), it.last.frame)).collect();
+        let all: Vec<_> = self.all.values().map(|it| (it.worth(now, &sink.analysis), it.last.frame)).collect();
         // Each connection has another last frame.
         let mut leaving = HashSet::default();
         for (worth, most, is_loss) in ROOMS {
@@ -215,12 +214,12 @@ impl Stream {
         opens.then(|| Feed::new(route, Reads::Kafka, [None; 2], analysis))
     }
 
-    fn worth(&self, now: Timestamp, state: &State) -> Worth {
-        match self.feed.as_ref().map(|feed| state.connection(feed.connection)) {
+    fn worth(&self, now: Timestamp, analysis: &Analysis) -> Worth {
+        match self.feed.as_ref().map(|feed| feed.connection) {
             None => Worth::Foreign,
-            Some(connection) if connection.is_closed() => Worth::Resting,
+            Some(id) if analysis.state.connection(id).is_closed() => Worth::Resting,
             Some(_) if now - self.last.time <= IDLE => Worth::Active,
-            Some(connection) if connection.calls.next().is_some() => Worth::Waiting,
+            Some(id) if analysis.has_stake_in(id) => Worth::Waiting,
             Some(_) => Worth::Resting,
         }
     }

@@ -10,11 +10,12 @@ use crate::findings::journal::Journal;
 use crate::findings::rule::{Rule, Tier};
 use crate::findings::sentence::{Value, say};
 use crate::findings::subject::Who;
+use crate::net::call::Call;
 use crate::net::framing::Flow;
 use crate::rules::network::waiting::waits_for_others;
 use crate::schema;
 use crate::state::State;
-use crate::state::connection::Connection;
+use crate::state::connection::{Connection, Pending};
 
 /// Finds requests that were sent long ago, on a connection that is still open.
 pub static NEVER_ANSWERED: EndCheck = EndCheck {
@@ -39,18 +40,25 @@ fn unexplained(state: &State, journal: &Journal) -> Vec<Conclusion> {
     others.filter_map(|connection| never_answered(connection, state)).collect()
 }
 
-fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> {
+/// The call on a connection that is a trouble if it waits long enough.
+pub fn owed(connection: &Connection) -> Option<&Call<Pending>> {
     // What the capture lacks may have been sent.
     let is_whole =
         connection.is_server_heard && !connection.has_gaps && connection.flows.iter().all(Flow::is_between_messages);
     let call = connection.calls.next().filter(|call| is_whole && call.fact.is_whole && !connection.is_closed())?;
-    let waited = state.now - call.asked_at;
-    let is_repeated = connection.repeated_at.is_some_and(|at| at > call.asked_at);
     // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
-    let is_poll = connection.wait_of(call.api.0) > Span::ZERO && !is_repeated;
-    if waited < PATIENCE || is_poll || waits_for_others(call) {
-        return None;
-    }
+    let is_poll = connection.wait_of(call.api.0) > Span::ZERO && !is_repeated(call, connection);
+    (!is_poll && !waits_for_others(call)).then_some(call)
+}
+
+/// Whether TCP has sent a request again.
+fn is_repeated(call: &Call<Pending>, connection: &Connection) -> bool {
+    connection.repeated_at.is_some_and(|at| at > call.asked_at)
+}
+
+fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> {
+    let call = owed(connection).filter(|call| state.now - call.asked_at >= PATIENCE)?;
+    let waited = state.now - call.asked_at;
     let side = connection.client?;
     let (client, server) = (connection.client_key(side, call.request), connection.ends[side.other() as usize]);
     let mut others = state.clients.get(client).into_iter().flat_map(|client| state.work_of(client));
@@ -75,7 +83,7 @@ fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> 
             client,
             seconds
         ),
-        remedy: match is_repeated {
+        remedy: match is_repeated(call, connection) {
             true => say!("TCP repeats it, because it is not acknowledged: is the host down, or a firewall in between?"),
             false => say!("The server likely hangs: check its load, its disks and its log"),
         },
