@@ -3,21 +3,19 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::pdu::{ConnectionId, Sighting};
+use captured::{as_sent, first_pass};
+use kraft::Reader;
+use kraft::analysis::Pass;
 use kraft::bytes::tape::{Event, FieldId, Tape, Value};
-use kraft::bytes::time::Timestamp;
 use kraft::decode::records::{RECORDS_OF_BATCH, SET_VALUE};
-use kraft::net::recognize::Side;
 use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
 use kraft::schema::{self, Direction, Kind};
 use kraft_fuzz::{batches, codecs, connection, pdu};
 
-#[path = "../../tests/support/reader/mod.rs"]
-mod reader;
+#[path = "../../tests/support/captured.rs"]
+#[allow(dead_code, reason = "the tests need more of it")]
+mod captured;
 
-/// Controllers and brokers.
-const SERVERS: [u16; 5] = [9093, 9094, 9095, 19092, 19093];
 /// PDUs of one input of a connection.
 const TALK: usize = 12;
 
@@ -53,23 +51,10 @@ fn seed_files(here: &Path, capture: &Path) {
 
 fn seed(here: &Path, capture: &Path) {
     let name = capture.file_stem().expect("a capture has a name").to_string_lossy().into_owned();
-    let Ok(capture) = reader::read(capture, &SERVERS) else { return };
-    let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
-    let streams = capture.pdus.iter().map(|pdu| pdu.stream + 1).max().unwrap_or(0);
-    let connections: Vec<ConnectionId> = (0..streams).map(|_| analysis.state.connect(None)).collect();
-    for (i, read) in capture.pdus.iter().enumerate() {
-        let from_server = SERVERS.contains(&read.source.port());
-        let about = Pdu {
-            captured: &read.bytes,
-            length: read.length,
-            sighting: Sighting { frame: read.frame, time: Timestamp(read.time_ns) },
-            connection: connections[read.stream as usize],
-            sender: if from_server { Side::B } else { Side::A },
-            server: Some(Side::B),
-            stray: false,
-            records: || kraft::decode::message::Wanted::All,
-        };
-        let summary = analysis.dissect(&about, Pass::First, &mut tape);
+    let (pdus, mut analysis) = first_pass(Reader::new().file(capture));
+    let (mut tape, mut segments) = (Tape::new(), Vec::new());
+    for (i, (read, id)) in pdus.iter().enumerate() {
+        let summary = analysis.dissect(&as_sent(read), Pass::Again(*id), &mut tape);
         let (key, version) = summary.api.unwrap_or((62, 4));
         let flags = if summary.direction == Direction::Response { pdu::RESPONSE } else { 0 };
         let bytes = read.bytes.get(4..).unwrap_or_default();
@@ -81,15 +66,13 @@ fn seed(here: &Path, capture: &Path) {
             write(here, "codecs", &format!("{name}-{j}"), i, seed);
         }
         write(here, "opening", &name, i, &[&[0, 0], &read.bytes[..]].concat());
+        let from_server = if summary.direction == Direction::Response { connection::FROM_SERVER } else { 0 };
+        let other = if read.connection.0 % 2 == 1 { connection::OTHER } else { 0 };
+        let cut = if (read.bytes.len() as u32) < read.length { connection::CUT } else { 0 };
+        segments.push((from_server | other | cut, &read.bytes[..]));
     }
-    for (i, talk) in capture.pdus.chunks(TALK).enumerate() {
-        let segments = talk.iter().map(|pdu| {
-            let from_server = if SERVERS.contains(&pdu.source.port()) { connection::FROM_SERVER } else { 0 };
-            let other = if pdu.stream % 2 == 1 { connection::OTHER } else { 0 };
-            let cut = if (pdu.bytes.len() as u32) < pdu.length { connection::CUT } else { 0 };
-            (from_server | other | cut, &pdu.bytes[..])
-        });
-        write(here, "connection", &name, i, &connection::input(segments));
+    for (i, talk) in segments.chunks(TALK).enumerate() {
+        write(here, "connection", &name, i, &connection::input(talk.iter().copied()));
     }
 }
 

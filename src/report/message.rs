@@ -221,7 +221,7 @@ fn check(name: &str) {
 }
 
 /// The address of an end of a connection.
-fn address(Machine { host, port }: Machine, analysis: &Analysis) -> SocketAddr {
+pub fn address(Machine { host, port }: Machine, analysis: &Analysis) -> SocketAddr {
     let ip = String::from_utf8_lossy(&analysis.state.names.bytes(host)).parse();
     SocketAddr::new(ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), port)
 }

@@ -363,7 +363,7 @@ fn request_of<'a>(talk: &'a [Dissected], answer: &Dissected) -> Option<&'a Disse
 
 /// The next request of the same connection, and its answer if that comes. A chunk of a snapshot needs those before it.
 fn next_pair(talk: &[Dissected], number: usize) -> Vec<&Dissected> {
-    let later = || talk[number + 1..].iter().filter(|next| next.read.stream == talk[number].read.stream);
+    let later = || talk[number + 1..].iter().filter(|next| next.read.connection == talk[number].read.connection);
     let is_request = |next: &&Dissected| {
         next.summary.direction == Direction::Request
             && next.summary.api.is_some_and(|(key, _)| key != FETCH_SNAPSHOT_REQUEST.key)

@@ -5,18 +5,19 @@ use std::iter;
 
 use kraft::analysis::{Pass, Pdu, Summary};
 use kraft::bytes::fault::StopReason;
+use kraft::bytes::pdu::ConnectionId;
 use kraft::bytes::tape::{Event, Tape, Value};
+use kraft::bytes::time::Timestamp;
 use kraft::decode::message::MAX_EVENTS;
+use kraft::net::recognize::Side;
 use kraft::report::dump;
 use kraft::schema::{Direction, header};
 
-use crate::support::conversation::{
-    Conversation, Dissected, as_sent, conversation, look, pdus_of, remembering_nothing_of,
-};
+use crate::support::captured::{Captured, as_sent};
+use crate::support::conversation::{Conversation, Dissected, conversation, look, pdus_of, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
 use crate::support::damage::damaged;
 use crate::support::random::Random;
-use crate::support::reader;
 use crate::support::tiling::tiled;
 
 /// Events that a byte can give at most: an unknown tagged field of two bytes gives an open, three leaves, a note that its tag
@@ -94,7 +95,7 @@ fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
     for _ in 0..ROUNDS {
         let said = &originals[random.below(originals.len())];
         let (bytes, length) = damaged(&said.read.bytes, &said.tape, &mut random);
-        let read = reader::Pdu { bytes, length, ..said.read.clone() };
+        let read = Captured { bytes, length, ..said.read.clone() };
         let (tape, summary) = alone(&read, &said.summary);
         sound(&as_sent(&read), &tape);
         show(&as_sent(&read), &tape, &summary);
@@ -179,14 +180,14 @@ fn lengthless(event: &Event) -> Event {
 }
 
 /// Dissects a PDU as if nothing else had been captured but, for a response, the header of its request.
-fn alone(read: &reader::Pdu, original: &Summary) -> (Tape, Summary) {
+fn alone(read: &Captured, original: &Summary) -> (Tape, Summary) {
     let (mut analysis, mut tape) = (remembering_nothing_of([read]), Tape::new());
     if let (Direction::Response, Some((key, version)), Some(id)) =
         (original.direction, original.api, read.bytes.get(4..8))
     {
         let bytes = [&[0, 0, 0, 10][..], &key.to_be_bytes(), &version.to_be_bytes(), id, &[0, 0]].concat();
         let (source, destination, length) = (read.destination, read.source, bytes.len() as u32);
-        let request = reader::Pdu { bytes, length, source, destination, ..read.clone() };
+        let request = Captured { bytes, length, source, destination, ..read.clone() };
         look(&request, Pass::First, &mut analysis, &mut tape);
     }
     let summary = look(read, Pass::First, &mut analysis, &mut tape);
@@ -207,16 +208,15 @@ fn flooded(beginning: &str) -> Tape {
     let mut captured = vec![0; 4 + size];
     captured[..4].copy_from_slice(&(size as u32).to_be_bytes());
     captured[4..4 + beginning.len()].copy_from_slice(&beginning);
-    let read = reader::Pdu {
+    let read = Captured {
         frame: 1,
-        time_ns: 0,
-        stream: 0,
+        time: Timestamp(0),
+        connection: ConnectionId(0),
         source: ([127, 0, 0, 1], 40000).into(),
         destination: ([127, 0, 0, 1], 9093).into(),
-        stream_offset: 0,
+        server: Some(Side::A),
         length: captured.len() as u32,
         bytes: captured,
-        framing: reader::Framing::Intact,
     };
     let mut tape = Tape::new();
     look(&read, Pass::First, &mut remembering_nothing_of([&read]), &mut tape);

@@ -1,7 +1,6 @@
 //! Tests of the decoder. They need neither Wireshark nor clang.
 
 mod broker_logs;
-mod capture_reader;
 mod captures;
 mod cost;
 mod echoes;
@@ -15,7 +14,6 @@ mod kafka_classes;
 mod layers;
 mod lines;
 mod log_dump;
-pub mod messages;
 mod nested;
 mod openings;
 mod pairing;

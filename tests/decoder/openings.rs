@@ -4,6 +4,7 @@
 //! `cargo test --release --no-default-features the_heuristic -- --ignored --nocapture` measures the error rate with 12
 //! million connections.
 
+use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
@@ -14,10 +15,11 @@ use kraft::net::recognize::{Sender, opens_connection};
 use kraft::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
 use kraft::schema::{APIS, Api, header};
 
+use crate::support::captured::Captured;
+use crate::support::conversation::pdus_of;
 use crate::support::corpus::{captures, name};
 use crate::support::protocols::{Opening, PROTOCOLS};
 use crate::support::random::Random;
-use crate::support::reader;
 
 /// The largest size prefix that is plausible; the default of `kraft.max_message_size`.
 const MAX_SIZE: u32 = 100 << 20;
@@ -411,25 +413,27 @@ fn registration(bytes: Vec<u8>) -> Option<Registration> {
 fn first_requests() -> Vec<(String, Vec<u8>)> {
     let mut requests = Vec::new();
     for capture in captures().iter().filter(|capture| is_ok(capture)) {
-        let firsts = pdus(capture).into_iter().filter(|pdu| is_request(pdu) && pdu.stream_offset == 0);
+        let mut seen = HashSet::new();
+        let firsts = pdus(capture).into_iter().filter(|pdu| is_request(pdu) && seen.insert(pdu.connection));
         requests.extend(firsts.map(|pdu| (format!("{} frame {}", name(capture), pdu.frame), pdu.bytes)));
     }
     assert!(requests.len() > 50, "the captures have connections");
     requests
 }
 
-fn ok_pdus() -> impl Iterator<Item = reader::Pdu> {
+fn ok_pdus() -> impl Iterator<Item = Captured> {
     captures().into_iter().filter(|capture| is_ok(capture)).flat_map(|capture| pdus(&capture))
 }
 
-fn pdus(capture: &Path) -> Vec<reader::Pdu> {
-    reader::read(capture, &[9093]).unwrap_or_else(|error| panic!("{error}")).pdus
+fn pdus(capture: &Path) -> Vec<Captured> {
+    let all = pdus_of(capture).iter().map(|said| &said.read);
+    all.filter(|pdu| is_request(pdu) || pdu.source.port() == 9093).cloned().collect()
 }
 
 fn is_ok(capture: &Path) -> bool {
     capture.parent().is_some_and(|folder| folder.ends_with("ok"))
 }
 
-fn is_request(pdu: &reader::Pdu) -> bool {
+fn is_request(pdu: &Captured) -> bool {
     pdu.destination.port() == 9093
 }

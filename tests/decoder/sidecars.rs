@@ -15,7 +15,6 @@ use serde_json::Value;
 
 use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
-use crate::support::reader::Framing;
 use crate::support::rows::{Is, Row, rows};
 
 /// Differences that are shown.
@@ -27,7 +26,6 @@ fn every_pdu_is_read_at_its_place_with_its_bytes() {
         let read = &said.read;
         let end = |end: &str| (want[end].clone(), want[format!("{end}port")].clone());
         let address = |end: SocketAddr| (Value::from(end.ip().to_string()), Value::from(end.port()));
-        same("frame", &want["frame"], &read.frame.into())?;
         same("source", &end("src"), &address(read.source))?;
         same("destination", &end("dst"), &address(read.destination))?;
         same("length", &want["pdu_length"], &read.length.into())?;
@@ -112,8 +110,12 @@ fn requests_and_responses_know_each_other() {
         };
         let is_read = talk.iter().any(|said| *partner == said.read.frame);
         let partner = if is_read { partner } else { &Value::Null };
+        // A sidecar does not list a message that has a hole.
+        let has_hole =
+            |frame| talk.iter().any(|it| it.read.frame == frame && it.read.bytes.len() < it.read.length as usize);
+        let found = said.summary.partner.map(|found| found.frame).filter(|frame| is_read || !has_hole(*frame));
         same("direction", &direction, &said.summary.direction)?;
-        same("partner", partner, &said.summary.partner.map(|partner| partner.frame).into())
+        same("partner", partner, &found.into())
     });
 }
 
@@ -129,10 +131,13 @@ fn hold(check: impl Fn(&Case) -> Result<(), String>) {
     let mut wrong = Vec::new();
     for (capture, sidecar) in sidecars() {
         let talk = pdus_of(&capture);
-        for want in array(&sidecar["pdus"]) {
-            let held = match talk.iter().find(|said| is_place(want, said)) {
+        let all = array(&sidecar["pdus"]);
+        for want in all {
+            let is_ahead = |other: &&Value| other["frame"] == want["frame"] && is_before(other, want);
+            let in_frame = |said: &&Dissected| want["frame"] == said.read.frame && has_ports(want, said);
+            let held = match talk.iter().filter(in_frame).nth(all.iter().filter(is_ahead).count()) {
                 Some(said) => check(&Case { want, said, talk }),
-                None if may_be_missing(want, talk) => Ok(()),
+                None if may_be_missing(want, all) => Ok(()),
                 None => Err("it is not read".to_owned()),
             };
             let what = || format!("{} PDU {} {}", name(&capture), want["index"], want["malformed"]["case"]);
@@ -157,21 +162,22 @@ fn sidecar(capture: &Path) -> Option<Value> {
     Some(serde_json::from_slice(&text).unwrap_or_else(|error| panic!("{}: {error}", capture.display())))
 }
 
-fn is_place(want: &Value, said: &Dissected) -> bool {
-    let read = &said.read;
-    want["stream"] == read.stream
-        && want["stream_offset"] == read.stream_offset
-        && want["srcport"] == read.source.port()
+fn has_ports(want: &Value, said: &Dissected) -> bool {
+    want["srcport"] == said.read.source.port() && want["dstport"] == said.read.destination.port()
+}
+
+/// Whether the same side has sent one PDU before another one.
+fn is_before(one: &Value, other: &Value) -> bool {
+    (&one["stream"], &one["srcport"]) == (&other["stream"], &other["srcport"])
+        && one["stream_offset"].as_u64() < other["stream_offset"].as_u64()
 }
 
 /// A PDU is not there for the reader if the capture has not all of it, or if it comes after one with a wrong size.
-fn may_be_missing(want: &Value, talk: &[Dissected]) -> bool {
-    let is_before = |said: &&Dissected| {
-        want["stream"] == said.read.stream
-            && want["srcport"] == said.read.source.port()
-            && want["stream_offset"].as_u64() > Some(said.read.stream_offset)
+fn may_be_missing(want: &Value, all: &[Value]) -> bool {
+    let has_wrong_size = |pdu: &Value| {
+        pdu.get("hex").is_some_and(|hex| !bytes(hex).starts_with(&(number(&pdu["pdu_length"]) - 4).to_be_bytes()))
     };
-    want["incomplete"] == true || talk.iter().filter(is_before).any(|said| said.read.framing == Framing::Lost)
+    want["incomplete"] == true || all.iter().any(|other| is_before(other, want) && has_wrong_size(other))
 }
 
 /// One row of a sidecar. It has no length where the reader that wrote it stopped inside.

@@ -312,8 +312,8 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
     for (name, brokers, topics) in [("snapshot-kafka-3.9", 1, 12), ("snapshot-kafka-4.4", 1, 12)] {
         let all = pdus_of(&captures().join(format!("{name}.pcap")));
         let last = all.iter().rfind(|said| is_snapshot(said.summary.body)).expect("a snapshot");
-        let stream = last.read.stream;
-        let until = all.iter().filter(|said| said.read.stream == stream && said.read.frame <= last.read.frame);
+        let connection = last.read.connection;
+        let until = all.iter().filter(|said| said.read.connection == connection && said.read.frame <= last.read.frame);
         let mut analysis = remembering_nothing_of(all.iter().map(|said| &said.read));
         for said in until {
             look(&said.read, Pass::First, &mut analysis, &mut Tape::new());
@@ -334,7 +334,7 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
                 _ => {}
             }
         }
-        let (levels, logged) = known(&analysis, ConnectionId(stream));
+        let (levels, logged) = known(&analysis, connection);
         let levels = levels.into_iter().map(|(feature, (level, _))| (feature, Some(i64::from(level)))).collect();
         let logged = logged.into_iter().map(|(broker, (epoch, _))| (Some(i64::from(broker)), Some(epoch))).collect();
         assert_eq!((levels, logged), told, "{name}");

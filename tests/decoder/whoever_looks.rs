@@ -1,9 +1,9 @@
 //! Tests that what the plugin finds does not depend on who looks. In the list of packets, only those records are decoded that rules
 //! read; with a tree, all are; with the table of expert items, those with faults.
 
-use crate::support::conversation::{PORTS, as_sent, remembering_nothing_of};
+use crate::support::captured::as_sent;
+use crate::support::conversation::{pdus_of, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
-use crate::support::reader;
 use kraft::analysis::{Analysis, Pass, Pdu};
 use kraft::bytes::tape::Tape;
 use kraft::decode::message::Wanted;
@@ -13,10 +13,10 @@ use kraft::findings::trouble::Finding;
 fn lines_and_findings_are_the_same_whoever_looks() {
     let mut fewer = 0;
     for path in captures() {
-        let capture = reader::read(&path, &PORTS).unwrap_or_else(|error| panic!("{error}"));
+        let pdus = || pdus_of(&path).iter().map(|said| &said.read);
         let looks: [fn() -> Wanted; 3] = [|| Wanted::All, || Wanted::Faults, || Wanted::Metadata];
-        let mut memories = looks.map(|_| remembering_nothing_of(&capture.pdus));
-        for read in &capture.pdus {
+        let mut memories = looks.map(|_| remembering_nothing_of(pdus()));
+        for read in pdus() {
             let mut shown = Vec::new();
             for (records, analysis) in looks.into_iter().zip(&mut memories) {
                 shown.push(look(&Pdu { records, ..as_sent(read) }, analysis));

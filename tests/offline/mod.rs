@@ -3,4 +3,8 @@
 mod command;
 mod files;
 mod memory;
+mod messages;
 mod news;
+mod report;
+mod tcp;
+mod verdict;

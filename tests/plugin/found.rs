@@ -12,9 +12,9 @@ use End::{Client, Server};
 use serde_json::Value;
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End, joined, on_other_ports};
+use crate::support::captured::{Captured, captured};
 use crate::support::corpus::{captures, files, name};
 use crate::support::pdml::{self, Item};
-use crate::support::reader;
 use crate::support::tshark::tshark;
 
 /// The port of the controllers in all captures.
@@ -421,7 +421,7 @@ fn sasl_does_not_disturb_pairing() {
     let pdus = pdus(&capture);
     for response in pdus.iter().filter(|pdu| pdu.source.port() == CONTROLLER) {
         let id = &response.bytes[4..8];
-        let is_request = |pdu: &&reader::Pdu| pdu.destination == response.source && pdu.stream == response.stream;
+        let is_request = |pdu: &&Captured| pdu.destination == response.source && pdu.connection == response.connection;
         let mut requests = pdus.iter().filter(is_request).filter(|pdu| &pdu.bytes[8..12] == id);
         let request = requests.next().unwrap_or_else(|| panic!("frame {}: no request", response.frame));
         shown.assert_exchange(request.frame, response.frame);
@@ -690,8 +690,8 @@ fn with_id(frame: u32, at: usize, id: i32) -> Vec<u8> {
     bytes
 }
 
-fn pdus(capture: &Path) -> Vec<reader::Pdu> {
-    reader::read(capture, &[CONTROLLER]).unwrap_or_else(|error| panic!("{error}")).pdus
+fn pdus(capture: &Path) -> Vec<Captured> {
+    captured(kraft::Reader::new().file(capture))
 }
 
 fn read(file: &str) -> Vec<u8> {

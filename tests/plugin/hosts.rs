@@ -2,10 +2,14 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use kraft::{Reason, Report};
 
+use super::report::read;
+use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::{all_captures, cases, in_parallel, name};
+use crate::support::load::{request, response};
 use crate::support::printed::json_of;
 use crate::support::tshark::tshark;
 
@@ -37,6 +41,55 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
         !has_secrets
     });
     assert!(compared.into_iter().filter(|is_compared| *is_compared).count() > 190);
+}
+
+/// Wireshark's TCP and that of `src/offline` each count what was sent, repeated and lost. Rules about connections depend on it.
+#[test]
+fn both_hosts_see_the_same_on_connections_that_fail() {
+    type Scene = fn(&mut CaptureWriter, u16);
+    fn asks(writer: &mut CaptureWriter, client: u16) -> Connection {
+        let mut connection = writer.open(client, 9093);
+        writer.send(&mut connection, End::Client, &request());
+        connection
+    }
+    let scenes: [(&str, Scene); 5] = [
+        ("refused", |writer, client| writer.refuse(client, 9093)),
+        ("reset", |writer, client| {
+            let connection = asks(writer, client);
+            writer.reset(&connection, End::Server);
+        }),
+        ("closed", |writer, client| {
+            let connection = asks(writer, client);
+            writer.close(&connection, End::Server);
+        }),
+        ("repeated", |writer, client| {
+            let (mut connection, request) = (asks(writer, client), request());
+            for seconds in [1, 2, 4, 8] {
+                writer.pause(Duration::from_secs(seconds));
+                writer.send_again(&mut connection, End::Client, request.len() as u32, &request);
+            }
+            writer.close(&connection, End::Client);
+        }),
+        ("gap", |writer, client| {
+            let mut connection = asks(writer, client);
+            connection.lose(End::Server, response().len());
+            writer.send(&mut connection, End::Client, &request());
+            writer.send(&mut connection, End::Server, &response());
+            writer.close(&connection, End::Client);
+        }),
+    ];
+    for (name, scene) in scenes {
+        let mut writer = CaptureWriter::new();
+        for client in 40_000..40_080 {
+            scene(&mut writer, client);
+            writer.pause(Duration::from_millis(500));
+        }
+        let file = tshark().write(&format!("scene-{name}.pcap"), &writer.finish());
+        let ours = kraft::report(&file).expect("it is a capture");
+        // A response that only the capture has lost is no trouble.
+        assert_eq!(ours.troubles.is_empty(), name == "gap", "{name}: {ours}");
+        assert_eq!(json(&ours), json(&read(&["-r", &file, "-z", "kraft,json"])), "{name}");
+    }
 }
 
 /// The report of the command, for a user who has the plugin.

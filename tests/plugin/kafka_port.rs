@@ -9,7 +9,7 @@ use kraft::report::story;
 use serde_json::{Value, json};
 
 use super::report::read;
-use crate::support::capture_writer::with_broker_on_port;
+use crate::support::capture_writer::{ports_asked_for, with_broker_on_port};
 use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::tshark::{Tshark, tshark};
 
@@ -28,7 +28,9 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
     let mut captures: Vec<_> = all_captures().into_iter().filter(|path| name(path).starts_with("client")).collect();
     captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(case));
     let stories = in_parallel(&captures, |path| {
-        let (capture, recorded) = (fs::read(path).expect("a capture"), brokers_port(path));
+        let capture = fs::read(path).expect("a capture");
+        // The first port like 9092 or 9192.
+        let recorded = ports_asked_for(&capture).find(|port| port % 100 == 92).expect("a client connects");
         let [on_9092, on_other] = [KAFKA, OTHER].map(|port| {
             let file =
                 tshark().write(&format!("{port}-{}", name(path)), &with_broker_on_port(&capture, recorded, port));
@@ -43,13 +45,6 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
     });
     let different: BTreeSet<_> = stories.into_iter().collect();
     assert!(different.len() > 25, "each trouble has its own story: {different:#?}");
-}
-
-/// The first port like 9092 or 9192 that a client connects to.
-fn brokers_port(capture: &Path) -> u16 {
-    let file = tshark().readable(capture);
-    let ports = tshark().run(&["-r", &file, "-Y", "tcp.flags == 2", "-T", "fields", "-e", "tcp.dstport"]);
-    ports.lines().filter_map(|port| port.parse().ok()).find(|port| port % 100 == 92).expect("a client connects")
 }
 
 /// The sections and rows that a window would show of tshark's report.

@@ -9,8 +9,8 @@ use kraft::report::message::Message;
 use kraft::report::value::Value;
 
 use super::tshark::{UNFRAMED, hex, in_two_passes, read_alike};
-use crate::decoder::messages::messages;
-use crate::support::conversation::{Conversation, as_sent, conversation};
+use crate::support::captured::as_sent;
+use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{in_parallel, name};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::tshark::tshark;
@@ -37,13 +37,13 @@ fn messages_of_the_first_pass_have_the_fields_that_tshark_is_asked_for() {
         let file = tshark().readable(&Path::new("captures").join(capture));
         let filter = format!("kraft or {}", ASKED_FOR.join(" or "));
         let trees = pdml::pdus(&tshark().run(&[&["-r", &file, "-Y", &filter][..], &pdml::OURS].concat()));
-        compare(capture, messages(capture).into_iter(), &trees, &LATER);
+        compare(capture, messages(capture), &trees, &LATER);
     }
 }
 
 #[test]
 fn messages_know_every_name_of_the_plugin() {
-    let message = messages("ok/errors-v4.pcap").remove(0);
+    let message = messages("ok/errors-v4.pcap").next().expect("it has messages");
     let fields = tshark().run(&["-G", "fields"]);
     let names = fields.lines().filter_map(|line| line.strip_prefix("F\t")?.split('\t').nth(1));
     let names = names.filter(|name| name.starts_with("kraft."));
@@ -52,6 +52,10 @@ fn messages_know_every_name_of_the_plugin() {
         panic.is_some_and(|said| said.downcast_ref::<String>().expect("a text").contains("is no filter name"))
     };
     assert_eq!(names.filter(is_unknown).collect::<Vec<_>>(), ["kraft.expert.internal_error"]);
+}
+
+fn messages(capture: &str) -> kraft::Messages<'static> {
+    kraft::messages(Path::new("captures").join(capture)).expect("it is bundled")
 }
 
 /// Asserts that each message has the values of its tree, apart from those with the names in `except`.

@@ -27,4 +27,3 @@ mod topics;
 mod traffic;
 mod transport;
 mod tshark;
-mod verdict;

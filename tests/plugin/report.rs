@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Duration;
 
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -142,61 +141,11 @@ fn a_report_that_is_read_back_gives_the_same_json() {
 }
 
 #[test]
-fn only_a_whole_report_of_this_format_is_read_back() {
-    let json = json_of(Path::new("captures/ok/trouble-duplicate-id.pcap"));
-    let error = |json: &str| Report::from_json(json.as_bytes()).expect_err("it is no report").to_string();
-    assert!(error(&json.replace("\"format\": 1", "\"format\": 2")).contains("has format 2"));
-    assert!(error(&json.replace("\"verdict\"", "\"answer\"")).contains("verdict"));
-    assert!(error(&json[..json.len() / 2]).contains("EOF"));
-    assert!(Report::from_json(json.replacen('{', "{\"new_key\": 1,", 1).as_bytes()).is_ok());
-}
-
-#[test]
-fn the_parts_of_a_report_compare_with_plain_values() {
-    let report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
-    let (trouble, broker) = (&report.troubles[0], &report.tables["brokers"][1]);
-    assert!(trouble.rule == "duplicate_registration" && trouble.text.contains("node.id 1"), "{report}");
-    assert!(trouble.who == ["broker 1"] && trouble.values["id"] == 1 && trouble.values["id"] != "1", "{trouble}");
-    assert!(broker["state"] == "refused" && broker["attempts"] == 5 && broker["attempts"] != 4, "{broker:?}");
-    assert_eq!(broker.get("no_such_column"), None);
-}
-
-#[test]
 fn a_filter_chooses_what_the_report_is_about() {
     let file = tshark().readable(Path::new("captures/ok/trouble-old-broker.pcap"));
     let verdicts = ["kraft.broker_id == 2", "kraft.broker_id == 1 and kraft.api_key == 63", "udp"]
         .map(|filter| parsed(&["-r", &file, "-z", &format!("kraft,json,{filter}")])["verdict"].clone());
     assert_eq!(verdicts, ["trouble", "healthy", "no_kafka"]);
-}
-
-#[test]
-fn a_late_poll_is_no_connection_that_failed() {
-    for capture in ["captures/ok/clients-late-poll.pcap", "captures/ok/clients-late-poll-librdkafka.pcap"] {
-        let report = report(Path::new(capture));
-        assert!(entries(report).any(|entry| text(&entry["text"]).contains("poll()")), "{capture}");
-        assert_eq!(report["tables"]["failed_connections"], json!([]), "{capture}");
-    }
-}
-
-#[test]
-fn refused_connections_are_counted() {
-    let mut writer = CaptureWriter::new();
-    for attempt in 0..80 {
-        writer.refuse(40_000 + attempt, 9093);
-        writer.pause(Duration::from_millis(500));
-    }
-    let report = parsed(&["-r", &tshark().write("refused-80-times.pcap", &writer.finish()), "-z", "kraft,json"]);
-    let [trouble] = list(&report["troubles"]) else { panic!("{report:#}") };
-    assert_eq!((&trouble["count"], &trouble["last_frame"]), (&json!(80), &json!(160)));
-    assert_eq!(report["tables"]["failed_connections"][0]["state"], "refused");
-}
-
-#[test]
-fn all_clients_of_a_host_are_named_if_their_connections_fail() {
-    let report = report(Path::new("captures/ok/client-without-sasl.pcap"));
-    assert_eq!(report["troubles"][0]["who"], json!(["orders-app (127.0.0.1)", "rdk-plain (127.0.0.1)"]));
-    let in_trouble = list(&report["tables"]["clients"]).iter().filter(|row| !row["why"].is_null());
-    assert!(in_trouble.map(|row| text(&row["client"])).eq(["orders-app", "rdk-plain"]));
 }
 
 #[test]

@@ -130,16 +130,6 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
 }
 
 #[test]
-fn two_brokers_with_one_id_have_a_row_each() {
-    let [brokers, ..] = tables(&capture("trouble-duplicate-id.pcap"), &[], "");
-    let rows: Vec<String> = rows(&brokers)
-        .iter()
-        .map(|row| ["Address", "State", "Attempts"].map(|column| &*row[column]).join(" "))
-        .collect();
-    assert_eq!(rows, ["127.0.0.1:19092 gone 1", "127.0.0.1:19094 refused 5"]);
-}
-
-#[test]
 fn every_filter_of_a_row_finds_something() {
     for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(capture) {
         let [brokers, quorum] = tables_in(&totals(&recording).statistics);

@@ -11,6 +11,7 @@ use kraft::rules::network::protocol::FOREIGN;
 use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
 use crate::support::conversation::conversation;
 use crate::support::corpus::{captures, in_parallel, name, some_of};
+use crate::support::frames::{frames, pcap};
 use crate::support::told::of_connections;
 use crate::support::tshark::tshark;
 
@@ -36,9 +37,7 @@ fn listed(file: &str) -> Vec<String> {
 
 #[test]
 fn findings_about_connections_are_the_same_in_wireshark() {
-    // Without Wireshark, only the ports in `PORTS` are read, and most clients use others.
-    let is_left_out = |path: &PathBuf| name(path).contains("malformed") || name(path).starts_with("clients-");
-    let captures: Vec<PathBuf> = captures().into_iter().filter(|path| !is_left_out(path)).collect();
+    let captures: Vec<PathBuf> = captures().into_iter().filter(|path| !name(path).contains("malformed")).collect();
     let in_all_forms = some_of(captures.clone(), 3);
     let rules = in_parallel(&captures, |path| {
         let analysis = conversation(path).analysis;
@@ -85,24 +84,11 @@ fn disabled_findings_about_connections_disappear() {
 
 #[test]
 fn a_port_that_was_given_back_has_no_findings() {
-    let file = tshark().readable(Path::new("captures/ok/trouble-controller-down.pcap"));
     // Nothing but attempts that are refused, twenty a second.
-    let refused = tshark().write("refused.pcap", &packets(&fs::read(&file).expect("a capture"), 106..400));
+    let refused = tshark().write("refused.pcap", &pcap(&frames("captures/ok/trouble-controller-down.pcap")[106..400]));
     let rules = |arguments: &[&str]| said(&refused, arguments).len();
     assert_eq!((rules(&[]), rules(&["-2"])), (1, 1));
     assert_eq!(rules(&["-o", "kraft.tcp.port:19093"]), 0);
-}
-
-/// A capture of some packets of another.
-fn packets(capture: &[u8], which: std::ops::Range<usize>) -> Vec<u8> {
-    let (header, mut rest) = capture.split_at(24);
-    let mut all = Vec::new();
-    while !rest.is_empty() {
-        let length = 16 + u32::from_le_bytes(rest[8..12].try_into().expect("four bytes")) as usize;
-        all.push(&rest[..length]);
-        rest = &rest[length..];
-    }
-    [&[header], &all[which]].concat().concat()
 }
 
 #[test]
@@ -122,17 +108,6 @@ fn tls_to_a_plaintext_broker_is_only_reported_on_ports_of_kafka() {
         said(&tshark().write(&format!("tls-to-{port}.pcap"), &moved), &[]).len()
     };
     assert_eq!([9092, 31492].map(findings), [1, 0]);
-}
-
-#[test]
-fn the_story_names_a_first_broker_that_refuses_connections() {
-    let capture = fs::read("captures/ok/trouble-no-controller.pcap").expect("a capture");
-    let story = |port| {
-        let moved = on_other_ports(&capture, |old| if old == 39093 { port } else { old });
-        tshark().run(&["-q", "-z", "kraft,story", "-r", &tshark().write(&format!("refused-at-{port}.pcap"), &moved)])
-    };
-    assert!(story(9092).contains("is the broker down, or bootstrap.servers wrong?"));
-    assert!(story(8080).contains("No Kafka messages found"));
 }
 
 #[test]

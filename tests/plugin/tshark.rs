@@ -17,7 +17,7 @@ use kraft::net::pdus::NamedBroker;
 use kraft::schema::values::Names;
 use kraft::schema::{self, Class, Direction, Field, Kind, Style};
 
-use crate::support::conversation::{Conversation, Dissected, conversation};
+use crate::support::conversation::{BEGINS_WRONG, Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, in_parallel, name, some_of};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::printed::printed;
@@ -32,8 +32,6 @@ const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 const WITH_STATE: [&str; 6] = ["kafka", "trouble", "correlation", "seg-", "tcp-", "duplicate"];
 /// A connection that begins with an impossible size is only decoded if the user asks for it.
 const DECODE_AS: [&str; 2] = ["-d", "tcp.port==9093,kraft"];
-/// The capture with such connections.
-const BEGINS_WRONG: &str = "malformed-size-prefix.pcap";
 
 /// The options with which tshark finds the same PDUs as the offline reader.
 fn options(capture: &Path) -> &'static [&'static str] {
@@ -58,9 +56,13 @@ pub fn in_two_passes(capture: &Path) -> Cow<'static, Pdus> {
 /// Said of bytes after framing was lost.
 pub const UNFRAMED: &str = "kraft.expert.unframed";
 
-/// The captures that have the same PDUs without Wireshark. Only the ports in `PORTS` are read, and most clients use others.
+/// The captures whose trees are compared. tshark drops a message with a hole, which the offline reader keeps. Those of clients would
+/// take too long.
 pub fn read_alike() -> Vec<PathBuf> {
-    captures().into_iter().filter(|path| !name(path).starts_with("client")).collect()
+    captures()
+        .into_iter()
+        .filter(|path| name(path) != "tcp-lost-segment.pcap" && !name(path).starts_with("client"))
+        .collect()
 }
 
 #[test]

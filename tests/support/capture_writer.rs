@@ -29,7 +29,7 @@ enum Flag {
     Syn,
     /// It ends it.
     Fin,
-    /// It refuses it.
+    /// It refuses it, or breaks it off.
     Rst,
 }
 
@@ -87,6 +87,11 @@ impl CaptureWriter {
     /// One end ends a connection; gives the number of the frame.
     pub fn close(&mut self, connection: &Connection, from: End) -> u32 {
         self.packet(connection, from, connection.next[from as usize], &[], Flag::Fin)
+    }
+
+    /// One end breaks a connection off.
+    pub fn reset(&mut self, connection: &Connection, from: End) {
+        self.packet(connection, from, connection.next[from as usize], &[], Flag::Rst);
     }
 
     /// Somebody tries to connect, and the server refuses it.
@@ -193,6 +198,12 @@ pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
         }
     }
     copy
+}
+
+/// The ports that clients try to connect to, in the order of the packets.
+pub fn ports_asked_for(capture: &[u8]) -> impl Iterator<Item = u16> {
+    let segments = packets(capture).into_iter().filter_map(|(link, packet)| tcp(link, packet));
+    segments.filter(|tcp| tcp.syn() && !tcp.ack()).map(|tcp| tcp.destination_port())
 }
 
 /// The packets of a capture, as parts of it.

@@ -5,18 +5,20 @@ use std::iter;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use kraft::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::bytes::pdu::{ConnectionId, Sighting};
+use etherparse::{NetSlice, SlicedPacket, TransportSlice};
+use kraft::Reader;
+use kraft::analysis::{Analysis, Pass, Summary};
+use kraft::bytes::pdu::{ConnectionId, PduId};
 use kraft::bytes::tape::Tape;
 use kraft::bytes::time::Timestamp;
 use kraft::net::recognize::Side;
-use kraft::net::tcp::{TcpFrame, seen};
 
-use super::corpus::PerCapture;
-use super::reader;
+use super::captured::{Captured, as_sent, first_pass, side};
+use super::corpus::{PerCapture, name};
+use super::frames::frames;
 
-/// The ports of the controllers and of the brokers in all captures; the first is the one that is known without being told.
-pub const PORTS: [u16; 5] = [9093, 9094, 9095, 19092, 19093];
+/// A capture whose connections begin with impossible sizes. They are only decoded with Wireshark's *Decode As*.
+pub const BEGINS_WRONG: &str = "malformed-size-prefix.pcap";
 
 /// What a capture holds.
 pub struct Conversation {
@@ -29,7 +31,7 @@ pub struct Conversation {
 /// One PDU of a capture, dissected.
 pub struct Dissected {
     /// The PDU as it was read.
-    pub read: reader::Pdu,
+    pub read: Captured,
     /// What it consists of.
     pub tape: Tape,
     /// What it is.
@@ -44,107 +46,58 @@ pub fn pdus_of(path: &Path) -> &'static [Dissected] {
 
 /// Dissects a capture file anew, for tests that need the analysis, which threads cannot share.
 pub fn conversation(path: &Path) -> Conversation {
-    let capture = reader::read(path, &PORTS).unwrap_or_else(|error| panic!("{error}"));
-    let ends = capture.segments.iter().map(|segment| (segment.stream, segment.source, segment.destination));
-    let mut conversation = Conversation { talk: Vec::new(), analysis: connected(ends) };
-    let analysis = &mut conversation.analysis;
-    let (mut pdus, mut segments) = (capture.pdus.iter().peekable(), capture.segments.iter().peekable());
-    let mut firsts = Vec::new();
-    for (frame, time) in iter::zip(1.., &capture.times) {
-        let at = Sighting { frame, time: Timestamp(*time) };
-        analysis.see_frame(at, Timestamp(capture.times[0]));
-        while let Some(read) = pdus.next_if(|read| read.frame == frame) {
-            firsts.push(look(read, Pass::First, analysis, &mut Tape::new()));
-        }
-        // Wireshark shows a frame of TCP to us when all that is sent in it was read.
-        if let Some(segment) = segments.next_if(|segment| segment.frame == frame) {
-            see(segment, at, analysis);
-        }
-    }
-    let pdus = capture.pdus;
-    for (read, first) in iter::zip(pdus, firsts) {
+    let (pdus, mut analysis) =
+        if name(path) == BEGINS_WRONG { each_segment_as_a_pdu(path) } else { first_pass(Reader::new().file(path)) };
+    let again = |(read, id)| {
         let mut tape = Tape::new();
-        let summary = look(&read, Pass::Again(first.id), analysis, &mut tape);
-        conversation.talk.push(Dissected { read, tape, summary });
-    }
-    conversation
+        let summary = look(&read, Pass::Again(id), &mut analysis, &mut tape);
+        Dissected { read, tape, summary }
+    };
+    Conversation { talk: pdus.into_iter().map(again).collect(), analysis }
 }
 
-/// Tells what TCP knows after a segment, as Wireshark's analysis would.
-fn see(segment: &reader::Seen, sighting: Sighting, analysis: &mut Analysis) {
-    let (sender, connection) = (side(segment.source, segment.destination), ConnectionId(segment.stream));
-    let client = segment.client.map(|client| if client == segment.source { sender } else { sender.other() });
-    let (source, destination) = ((segment.source, segment.sent[0]), (segment.destination, segment.sent[1]));
-    let [(a, sent_by_a), (b, sent_by_b)] =
-        if sender == Side::A { [source, destination] } else { [destination, source] };
-    let server = if client == Some(Side::A) { b } else { a };
-    let sight = TcpFrame {
-        stream: segment.stream,
-        bits: segment.bits,
-        sighting,
-        sender,
-        client,
-        ends: [a, b],
-        is_controllers_port: client.is_some() && server.port() == PORTS[0],
-        is_tls: segment.is_tls,
-
-        sent: [sent_by_a, sent_by_b],
-        unacknowledged: [None; 2],
-        lost: [0; 2],
-        follows_gap: false,
-    };
-    let is_read = sight.has(seen::DATA) && [a, b].iter().any(|end| PORTS.contains(&end.port()));
-    if analysis.state.streams.is_relevant(sight.stream, sight.bits) {
-        analysis.see_tcp(&sight, is_read.then_some(connection));
+/// The first pass of *Decode As*, for a capture in which the server has the lower port.
+fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analysis) {
+    let (mut pdus, mut connections) = (Vec::new(), BTreeMap::new());
+    for (frame, (time, packet)) in iter::zip(1.., frames(path)) {
+        let packet = SlicedPacket::from_ethernet(&packet).expect("it is whole");
+        let (Some(NetSlice::Ipv4(ip)), Some(TransportSlice::Tcp(tcp))) = (packet.net, packet.transport) else {
+            panic!("frame {frame} is not TCP in IPv4")
+        };
+        let source = SocketAddr::from((ip.header().source(), tcp.source_port()));
+        let destination = SocketAddr::from((ip.header().destination(), tcp.destination_port()));
+        let next = ConnectionId(connections.len() as u32);
+        let connection = *connections.entry(source.port().max(destination.port())).or_insert(next);
+        let (time, bytes, server) = (Timestamp(time.as_nanos() as i64), tcp.payload().to_vec(), Some(Side::A));
+        let length = bytes.len() as u32;
+        pdus.extend((length > 0).then_some(Captured {
+            frame,
+            time,
+            connection,
+            source,
+            destination,
+            server,
+            bytes,
+            length,
+        }));
     }
+    let mut analysis = remembering_nothing_of(&pdus);
+    let ids: Vec<_> = pdus.iter().map(|read| look(read, Pass::First, &mut analysis, &mut Tape::new()).id).collect();
+    (iter::zip(pdus, ids).collect(), analysis)
 }
 
 /// An analysis that knows the connections of these PDUs and nothing else.
-pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a reader::Pdu>) -> Analysis {
-    connected(pdus.into_iter().map(|pdu| (pdu.stream, pdu.source, pdu.destination)))
-}
-
-/// An analysis in which each stream is the connection with its number.
-fn connected(streams: impl Iterator<Item = (u32, SocketAddr, SocketAddr)>) -> Analysis {
+pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a Captured>) -> Analysis {
     let in_order = |one, other| if side(one, other) == Side::A { [one, other] } else { [other, one] };
-    let ends: BTreeMap<_, _> = streams.map(|(stream, one, other)| (stream, in_order(one, other))).collect();
-    let mut analysis = Analysis::new();
-    for stream in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
-        analysis.state.connect(ends.get(&stream).copied());
+    let ends = pdus.into_iter().map(|read| (read.connection.0, in_order(read.source, read.destination)));
+    let (ends, mut analysis) = (ends.collect::<BTreeMap<_, _>>(), Analysis::new());
+    for number in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
+        analysis.state.connect(ends.get(&number).copied());
     }
     analysis
 }
 
 /// Dissects a PDU.
-pub fn look(read: &reader::Pdu, look: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
+pub fn look(read: &Captured, look: Pass, analysis: &mut Analysis, tape: &mut Tape) -> Summary {
     analysis.dissect(&as_sent(read), look, tape)
-}
-
-/// A PDU as `dissect` takes it.
-pub fn as_sent(read: &reader::Pdu) -> Pdu<'_> {
-    Pdu {
-        captured: &read.bytes,
-        length: read.length,
-        sighting: Sighting { frame: read.frame, time: Timestamp(read.time_ns) },
-        connection: ConnectionId(read.stream),
-        sender: side(read.source, read.destination),
-        server: server(read),
-        stray: false,
-        records: || kraft::decode::message::Wanted::All,
-    }
-}
-
-/// Side A is the end with the lower port, or with the lower address if both have the same.
-fn side(of: SocketAddr, other: SocketAddr) -> Side {
-    let rank = |end: SocketAddr| (end.port(), end.ip());
-    if rank(of) < rank(other) { Side::A } else { Side::B }
-}
-
-fn server(read: &reader::Pdu) -> Option<Side> {
-    let (source, destination) = (read.source, read.destination);
-    match (PORTS.contains(&source.port()), PORTS.contains(&destination.port())) {
-        (true, false) => Some(side(source, destination)),
-        (false, true) => Some(side(destination, source)),
-        _ => None,
-    }
 }

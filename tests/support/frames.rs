@@ -1,6 +1,7 @@
 //! Takes bundled captures apart into their frames, and makes other files of those.
 
 use std::fs::File;
+use std::path::Path;
 use std::time::Duration;
 
 use pcap_file::DataLink;
@@ -13,9 +14,10 @@ pub type Frame = (Duration, Vec<u8>);
 pub const ETHERNET: usize = 14;
 
 /// The frames of a pcap file of Ethernet.
-pub fn frames(path: &str) -> Vec<Frame> {
+pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
+    let path = path.as_ref();
     let mut file = PcapReader::new(File::open(path).expect("it is bundled")).expect("it is a pcap file");
-    assert_eq!(file.header().datalink, DataLink::ETHERNET, "{path}");
+    assert_eq!(file.header().datalink, DataLink::ETHERNET, "{}", path.display());
     let next = || Some(file.next_packet()?.map(|it| (it.timestamp, it.data.into_owned())).expect("it is whole"));
     std::iter::from_fn(next).collect()
 }

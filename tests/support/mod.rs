@@ -5,6 +5,7 @@ pub mod batches;
 pub mod bombs;
 #[cfg_attr(not(feature = "plugin"), allow(dead_code, reason = "the tests of the plugin need more of it"))]
 pub mod capture_writer;
+pub mod captured;
 pub mod conversation;
 pub mod corpus;
 pub mod damage;
@@ -23,7 +24,6 @@ pub mod pdml;
 pub mod printed;
 pub mod protocols;
 pub mod random;
-pub mod reader;
 pub mod rows;
 pub mod talk;
 pub mod tiling;

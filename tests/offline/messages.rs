@@ -3,24 +3,11 @@
 use std::panic::catch_unwind;
 use std::path::Path;
 
-use kraft::analysis::Pass;
-use kraft::bytes::tape::Tape;
-use kraft::report::message::Message;
-use kraft::report::value::Value;
-
-use crate::support::conversation::{PORTS, as_sent, remembering_nothing_of};
-use crate::support::reader;
-
-/// The messages of a file in `captures`, each as the first pass knows it.
-pub fn messages(capture: &str) -> Vec<Message> {
-    let pdus = reader::read(&Path::new("captures").join(capture), &PORTS).expect("a bundled capture").pdus;
-    let (mut analysis, mut tape) = (remembering_nothing_of(&pdus), Tape::new());
-    let message = |pdu| Message::of(&analysis.dissect(&pdu, Pass::First, &mut tape), &pdu, &tape, &analysis);
-    pdus.iter().map(as_sent).map(message).collect()
-}
+use kraft::{Message, Value};
 
 fn first(capture: &str, is_it: impl Fn(&Message) -> bool) -> Message {
-    messages(capture).into_iter().find(is_it).expect("the capture has such a message")
+    let mut messages = kraft::messages(Path::new("captures").join(capture)).expect("it is bundled");
+    messages.find(is_it).expect("the capture has such a message")
 }
 
 fn registration() -> Message {

@@ -1,15 +1,10 @@
-//! Tests the capture reader that the other tests use: TCP with its irregularities, all link types, and damaged files.
-
-use std::env;
-use std::fs;
-use std::io;
-use std::process;
+//! Tests which PDUs are found in TCP with its irregularities.
 
 use etherparse::PacketBuilder;
+use kraft::Reader;
 
-use crate::support::corpus::captures;
-use crate::support::random::Random;
-use crate::support::reader::{Capture, Framing, read};
+use crate::support::captured::captured;
+use crate::support::load::request;
 
 const CLIENT: u16 = 40000;
 const SERVER: u16 = 9093;
@@ -17,29 +12,22 @@ const ETHERNET: u32 = 1;
 /// Bytes of the Ethernet, IPv4 and TCP headers.
 const HEADERS: usize = 14 + 20 + 20;
 
-/// Of a PDU: frame, stream, stream offset, captured bytes, length.
-type Place = (u32, u32, u64, usize, u32);
+/// Of a PDU: frame, connection, captured bytes, length.
+type Place = (u32, u32, usize, u32);
 
 #[test]
 fn sequence_numbers_wrap() {
     let mut file = File::new(ETHERNET);
     let pdu = pdu(200);
     file.syn(u32::MAX - 50).request(u32::MAX - 49, &pdu[..100]).request(50, &pdu[100..]).request(154, &self::pdu(10));
-    assert_eq!(places(&file), [(3, 0, 0, 204, 204), (4, 0, 204, 14, 14)]);
-}
-
-#[test]
-fn segments_are_put_in_order() {
-    let mut file = File::new(ETHERNET);
-    file.syn(u32::MAX - 50).request(100, &pdu(20)).request(u32::MAX - 49, &pdu(10));
-    assert_eq!(places(&file), [(2, 0, 150, 24, 24), (3, 0, 0, 14, 14)]);
+    assert_eq!(places(&file), [(3, 0, 204, 204), (4, 0, 14, 14)]);
 }
 
 #[test]
 fn reused_ports_are_a_new_stream_but_a_repeated_syn_is_not() {
     let mut file = File::new(ETHERNET);
     file.syn(100).syn(100).request(101, &pdu(10)).syn(5000).request(5001, &pdu(20));
-    assert_eq!(places(&file), [(3, 0, 0, 14, 14), (5, 1, 0, 24, 24)]);
+    assert_eq!(places(&file), [(3, 0, 14, 14), (5, 1, 24, 24)]);
 }
 
 #[test]
@@ -47,17 +35,15 @@ fn a_refused_connection_that_is_accepted_later_is_one_stream() {
     let mut file = File::new(ETHERNET);
     file.syn(100).server(Flags::RST, 0, b"go away").syn(100).server(Flags::SYN, 7000, b"");
     file.request(101, &pdu(10)).server(Flags::NONE, 7001, &pdu(12));
-    assert_eq!(places(&file), [(5, 0, 0, 14, 14), (6, 0, 0, 16, 16)]);
+    assert_eq!(places(&file), [(5, 0, 14, 14), (6, 0, 16, 16)]);
 }
 
 #[test]
 fn a_capture_that_begins_inside_a_pdu_is_read_from_the_next_one() {
-    let mut file = File::new(ETHERNET);
-    let pdu = pdu(400);
-    file.server(Flags::NONE, 1000, &self::pdu(300)[150..]);
-    file.server(Flags::NONE, 1154, &pdu[..200]).server(Flags::NONE, 1354, &pdu[200..300]);
-    file.server(Flags::NONE, 1454, &pdu[300..]);
-    assert_eq!(places(&file), [(4, 0, 154, 404, 404)]);
+    let (mut file, pdu) = (File::new(ETHERNET), request());
+    file.request(1000, &self::pdu(300)[150..]).request(1154, &pdu);
+    file.request(1443, &pdu[..100]).request(1543, &pdu[100..]);
+    assert_eq!(places(&file), [(2, 0, 289, 289), (4, 0, 289, 289)]);
 }
 
 #[test]
@@ -65,23 +51,22 @@ fn after_a_gap_reading_continues_at_the_next_message() {
     let mut file = File::new(ETHERNET);
     let two = [pdu(10), pdu(30)].concat();
     file.syn(0).request(1, &pdu(10)).request(101, &two[..40]).request(141, &two[40..]);
-    assert_eq!(places(&file), [(2, 0, 0, 14, 14), (3, 0, 100, 14, 14), (4, 0, 114, 34, 34)]);
+    assert_eq!(places(&file), [(2, 0, 14, 14), (3, 0, 14, 14), (4, 0, 34, 34)]);
 }
 
 #[test]
 fn messages_in_snapped_segments_are_found_by_their_sizes() {
     let mut file = File::new(ETHERNET);
     let three = [pdu(10), pdu(300), pdu(20)].concat();
-    file.syn(0).snapped(60, 1, &three).request(1 + 342, &pdu(8));
-    assert_eq!(places(&file), [(2, 0, 0, 14, 14), (2, 0, 14, 46, 304), (3, 0, 342, 12, 12)]);
+    file.syn(0).snapped(60, 1, &three).request(1 + 342, &pdu(10));
+    assert_eq!(places(&file), [(2, 0, 14, 14), (2, 0, 46, 304), (3, 0, 14, 14)]);
 }
 
 #[test]
 fn a_message_in_snapped_segments_ends_at_the_first_cut() {
-    let mut file = File::new(ETHERNET);
-    let pdu = pdu(300);
-    file.syn(0).snapped(60, 1, &pdu[..100]).snapped(60, 101, &pdu[100..]).snapped(60, 305, &pdu);
-    assert_eq!(places(&file), [(3, 0, 0, 60, 304), (4, 0, 304, 60, 304)]);
+    let (mut file, pdu) = (File::new(ETHERNET), request());
+    file.syn(0).snapped(60, 1, &pdu[..100]).snapped(60, 101, &pdu[100..]).snapped(60, 290, &pdu);
+    assert_eq!(places(&file), [(3, 0, 60, 289), (4, 0, 60, 289)]);
 }
 
 #[test]
@@ -89,29 +74,34 @@ fn segments_without_a_length_are_read() {
     let mut file = File::new(ETHERNET);
     let mut packet = ethernet(CLIENT, SERVER, 1, Flags::NONE, &pdu(100));
     packet[16..18].copy_from_slice(&[0, 0]);
-    file.syn(0).packet(&packet, packet.len()).request(105, &pdu(5));
-    assert_eq!(places(&file), [(2, 0, 0, 104, 104), (3, 0, 104, 9, 9)]);
+    file.syn(0).packet(&packet, packet.len()).request(105, &pdu(15));
+    assert_eq!(places(&file), [(2, 0, 104, 104), (3, 0, 19, 19)]);
 }
 
 #[test]
 fn an_impossible_size_takes_the_rest_of_its_segment() {
     let mut file = File::new(ETHERNET);
-    file.syn(0).request(1, b"GET / HTTP/1.0\r\n\r\n").request(19, b"more text").request(28, &pdu(40));
-    let pdus = file.read().expect("a sound file").pdus;
-    assert_eq!(pdus.iter().map(|pdu| pdu.framing).collect::<Vec<_>>(), [Framing::Lost, Framing::Intact]);
-    assert_eq!(places(&file), [(2, 0, 0, 18, 18), (4, 0, 27, 44, 44)]);
-    assert_eq!(pdus[1].time_ns, 100_000_004_000);
+    file.syn(0)
+        .request(1, &pdu(10))
+        .request(15, b"GET / HTTP/1.0\r\n\r\n")
+        .request(33, b"more text")
+        .request(42, &pdu(40));
+    assert_eq!(places(&file), [(2, 0, 14, 14), (3, 0, 18, 18), (5, 0, 44, 44)]);
 }
 
 #[test]
 fn an_impossible_size_may_be_split_across_segments() {
     let mut file = File::new(ETHERNET);
-    file.syn(0).request(1, &[0xff, 0xff]).request(3, &[0xff, 0xff, 1, 2, 3]).request(8, &pdu(40));
-    assert_eq!(places(&file), [(3, 0, 0, 7, 7), (4, 0, 7, 44, 44)]);
+    file.syn(0)
+        .request(1, &pdu(10))
+        .request(15, &[0xff, 0xff])
+        .request(17, &[0xff, 0xff, 1, 2, 3])
+        .request(22, &pdu(40));
+    assert_eq!(places(&file), [(2, 0, 14, 14), (4, 0, 7, 7), (5, 0, 44, 44)]);
 }
 
 #[test]
-fn every_kind_of_link_is_known() {
+fn each_link_type_carries_both_versions_of_ip() {
     let (v4, v6) = (ipv4(&pdu(30)), ipv6(&pdu(30)));
     let mac = [2; 12];
     let cases: [(u32, &[&[u8]]); 12] = [
@@ -132,36 +122,7 @@ fn every_kind_of_link_is_known() {
         let mut file = File::new(link);
         let packet = layers.concat();
         file.packet(&packet, packet.len());
-        assert_eq!(places(&file), [(1, 0, 0, 34, 34)], "link type {link}");
-    }
-}
-
-#[test]
-fn an_error_names_the_file_and_the_frame() {
-    let mut file = File::new(ETHERNET);
-    file.syn(0).syn(0).bytes.pop();
-    for (bytes, place) in [(file.bytes, ".pcap: frame 2: "), (Vec::new(), ".pcap: "), (vec![b'!'; 40], ".pcap: ")] {
-        let error = File { bytes, count: 0 }.read().expect_err("no sound file").to_string();
-        assert!(error.contains(place), "{error}");
-    }
-}
-
-#[test]
-fn a_damaged_capture_gives_an_error_or_fewer_pdus() {
-    let mut random = Random::new();
-    for path in captures() {
-        let whole = fs::read(&path).expect("a capture can be read");
-        for round in 0..8 {
-            let mut bytes = whole.clone();
-            for _ in 0..=random.below(1 << round) {
-                // The header of the file is spared, else most would be refused at once.
-                let at = 24 + random.below(bytes.len() - 24);
-                bytes[at] ^= 1 << random.below(8);
-            }
-            bytes.truncate(bytes.len() - random.below(bytes.len() / 4) * (round & 1));
-            // Whatever it gives, it does not panic.
-            let _ = File { bytes, count: 0 }.read();
-        }
+        assert_eq!(places(&file), [(1, 0, 34, 34)], "link type {link}");
     }
 }
 
@@ -204,17 +165,6 @@ impl File {
         let packet = ethernet(SERVER, CLIENT, sequence, flags, payload);
         self.packet(&packet, packet.len())
     }
-
-    fn read(&self) -> io::Result<Capture> {
-        // One file a test: they run at the same time.
-        let thread = std::thread::current();
-        let name = format!("kraft-{}-{}.pcap", process::id(), thread.name().unwrap_or_default());
-        let path = env::temp_dir().join(name);
-        fs::write(&path, &self.bytes)?;
-        let capture = read(&path, &[SERVER]);
-        fs::remove_file(&path)?;
-        capture
-    }
 }
 
 #[derive(Clone, Copy)]
@@ -256,12 +206,13 @@ fn ipv6(payload: &[u8]) -> Vec<u8> {
     packet
 }
 
-/// A size, then as many bytes that look like no size.
-fn pdu(size: u32) -> Vec<u8> {
-    size.to_be_bytes().into_iter().chain((0..size).map(|i| 0x80 | i as u8)).collect()
+/// An ApiVersions request. Its client id fills it up to the size.
+fn pdu(size: u16) -> Vec<u8> {
+    let (id, header) = (vec![b'k'; usize::from(size - 10)], [0, 18, 0, 0, 0, 0, 0, 1]);
+    [&u32::from(size).to_be_bytes()[..], &header, &(size - 10).to_be_bytes(), &id].concat()
 }
 
 fn places(file: &File) -> Vec<Place> {
-    let pdus = file.read().expect("a sound file").pdus;
-    pdus.iter().map(|pdu| (pdu.frame, pdu.stream, pdu.stream_offset, pdu.bytes.len(), pdu.length)).collect()
+    let pdus = captured(Reader::new().stream("", &file.bytes[..]));
+    pdus.iter().map(|pdu| (pdu.frame, pdu.connection.0, pdu.bytes.len(), pdu.length)).collect()
 }

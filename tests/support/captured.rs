@@ -1,0 +1,80 @@
+//! The PDUs of a capture, as `src/offline` finds them.
+
+use std::net::SocketAddr;
+
+use kraft::analysis::{Analysis, Pdu, Summary};
+use kraft::bytes::pdu::{ConnectionId, PduId, Sighting};
+use kraft::bytes::tape::Tape;
+use kraft::bytes::time::Timestamp;
+use kraft::decode::message::Wanted;
+use kraft::net::recognize::Side;
+use kraft::offline::feed::Watcher;
+use kraft::report::message::address;
+use kraft::{Reader, Step};
+
+/// A PDU that owns its bytes.
+#[derive(Clone, Debug)]
+pub struct Captured {
+    /// The frame that completes it.
+    pub frame: u32,
+    /// The time of that frame.
+    pub time: Timestamp,
+    pub connection: ConnectionId,
+    pub source: SocketAddr,
+    pub destination: SocketAddr,
+    /// The side that is known to be the server.
+    pub server: Option<Side>,
+    /// Its bytes from the size prefix on, up to the first one that was not captured.
+    pub bytes: Vec<u8>,
+    /// Its length on the wire, with the size prefix.
+    pub length: u32,
+}
+
+/// The PDUs of the first pass, with their ids. Bytes that belong to no PDU are left out.
+struct Collector(Vec<(Captured, Option<PduId>)>);
+
+impl Watcher for Collector {
+    const RECORDS: Wanted = Wanted::All;
+    const LOOKS_BACK: bool = true;
+
+    fn see(&mut self, summary: &Summary, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
+        let Pdu { captured, length, sighting: Sighting { frame, time }, connection, sender, .. } = *pdu;
+        let known = analysis.state.connection(connection);
+        let [source, destination] = [sender, sender.other()].map(|side| address(known.ends[side as usize], analysis));
+        let (server, bytes) = (pdu.server.or(known.client.map(Side::other)), captured.to_vec());
+        let read = Captured { frame, time, connection, source, destination, server, bytes, length };
+        self.0.extend((!pdu.stray).then_some((read, summary.id)));
+    }
+}
+
+/// Reads captures. Returns their PDUs with the ids for a later look, and the analysis at the end.
+pub fn first_pass(captures: Reader) -> (Vec<(Captured, Option<PduId>)>, Analysis) {
+    let mut run = captures.watch(Collector(Vec::new())).unwrap_or_else(|error| panic!("{error}"));
+    while run.step() != Step::End {}
+    (run.host.sink.watcher.0, run.host.sink.analysis)
+}
+
+/// Only the PDUs.
+pub fn captured(captures: Reader) -> Vec<Captured> {
+    first_pass(captures).0.into_iter().map(|(read, _)| read).collect()
+}
+
+/// A PDU as `dissect` takes it.
+pub fn as_sent(read: &Captured) -> Pdu<'_> {
+    Pdu {
+        captured: &read.bytes,
+        length: read.length,
+        sighting: Sighting { frame: read.frame, time: read.time },
+        connection: read.connection,
+        sender: side(read.source, read.destination),
+        server: read.server,
+        stray: false,
+        records: || Wanted::All,
+    }
+}
+
+/// Side A is the end with the lower port, or with the lower address if both have the same.
+pub fn side(of: SocketAddr, other: SocketAddr) -> Side {
+    let rank = |end: SocketAddr| (end.port(), end.ip());
+    if rank(of) < rank(other) { Side::A } else { Side::B }
+}
