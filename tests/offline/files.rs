@@ -166,9 +166,9 @@ fn packets_that_two_machines_have_captured_count_once() {
 #[test]
 fn a_named_port_is_read_like_that_of_kafka() {
     let mut capture = CaptureWriter::new();
-    for client in 40_000..40_010 {
+    for client in 40_000..40_020 {
         capture.refuse(client, 7000);
-        capture.pause(Duration::from_secs(1));
+        capture.pause(Duration::from_millis(500));
     }
     let capture = capture.finish();
     let rules = |reader: Reader| -> Vec<String> {
