@@ -21,14 +21,13 @@ use criterion::measurement::{Measurement, ValueFormatter, WallTime};
 use criterion::{BatchSize, Throughput};
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::Decodable;
-use kraft::analysis::{Pass, Pdu, Summary};
-use kraft::bytes::pdu::{ConnectionId, Sighting};
-use kraft::bytes::tape::Tape;
-use kraft::bytes::time::Timestamp;
-use kraft::decode::message::Wanted;
-use kraft::net::recognize::Side;
-use kraft::report::dump;
-use kraft::schema::Direction;
+use kraft::internals::analysis::{Pass, Pdu, Summary};
+use kraft::internals::bytes::pdu::{ConnectionId, Sighting};
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::decode::message::Wanted;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::schema::Direction;
 use load::{REQUEST_BYTES, REQUEST_HEADER, RESPONSE_BYTES, RESPONSE_HEADER, VERSION};
 use rustix::time::{ClockId, clock_gettime};
 use work::{Exchange, fetched_to_tape, to_tape};
@@ -129,7 +128,7 @@ fn decode<Header: Decodable, Body: Decodable>(message: &Bytes, header_version: i
     (header, body)
 }
 
-/// Tape to text: the line of the Info column, and the whole object tree.
+/// Tape to text: the line of the Info column.
 fn text(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("text");
     for (name, direction, bytes) in messages() {
@@ -137,7 +136,6 @@ fn text(criterion: &mut Criterion) {
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         let pdu = pdu(&bytes, direction);
         write(&mut group, &format!("info/{name}"), |out| summary.write_info(pdu.captured, black_box(&tape), out));
-        write(&mut group, &format!("tree/{name}"), |out| dump::tree(&pdu, black_box(&tape), &summary, out));
     }
     group.finish();
 }
@@ -238,6 +236,6 @@ fn pdu(bytes: &[u8], direction: Direction) -> Pdu<'_> {
         sender: if direction == Direction::Request { Side::A } else { Side::B },
         server: Some(Side::B),
         stray: false,
-        records: || kraft::decode::message::Wanted::All,
+        records: || kraft::internals::decode::message::Wanted::All,
     }
 }

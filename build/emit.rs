@@ -355,7 +355,7 @@ fn apis(messages: &[MessageFacts]) -> Vec<String> {
             });
         let (asked, answered) = (constant(&request.name), constant(&response.name));
         format!(
-            "Api {{ key: {key}, name: {name:?}, request: &messages::{asked}, response: &messages::{answered}, on_controllers: {on_controllers}, \
+            "Api {{ name: {name:?}, request: &messages::{asked}, response: &messages::{answered}, on_controllers: {on_controllers}, \
              exceptions: {exceptions} }}"
         )
     };

@@ -45,25 +45,72 @@
 
 #![cfg_attr(not(feature = "plugin"), forbid(unsafe_code))]
 #![deny(unsafe_code)]
+#![cfg_attr(
+    not(feature = "plugin"),
+    allow(dead_code, unused_imports, reason = "only the plugin uses some of the analysis")
+)]
 
-pub mod analysis;
-pub mod bytes;
-pub mod decode;
+mod analysis;
+mod bytes;
+mod decode;
 #[cfg(feature = "plugin")]
 mod epan;
-pub mod facts;
-pub mod findings;
-pub mod net;
-pub mod offline;
-pub mod report;
-pub mod rules;
-pub mod schema;
-pub mod state;
-pub mod summary;
+mod facts;
+mod findings;
+mod net;
+mod offline;
+mod report;
+mod rules;
+mod schema;
+mod state;
+mod summary;
 
+/// For the tests, benchmarks and fuzz targets of this package. It may change with any commit.
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod internals {
+    pub mod analysis {
+        pub use crate::analysis::*;
+    }
+    pub mod bytes {
+        pub use crate::bytes::*;
+    }
+    pub mod decode {
+        pub use crate::decode::*;
+    }
+    pub mod facts {
+        pub use crate::facts::*;
+    }
+    pub mod findings {
+        pub use crate::findings::*;
+    }
+    pub mod net {
+        pub use crate::net::*;
+    }
+    pub mod offline {
+        pub use crate::offline::*;
+    }
+    pub mod report {
+        pub use crate::report::*;
+    }
+    pub mod rules {
+        pub use crate::rules::*;
+    }
+    pub mod schema {
+        pub use crate::schema::*;
+    }
+    pub mod state {
+        pub use crate::state::*;
+    }
+    pub mod summary {
+        pub use crate::summary::*;
+    }
+}
+
+// The public API is this list. All else is `pub(crate)`, unless tests need it.
 pub use bytes::expert::Severity;
 pub use bytes::name::Prose;
-pub use bytes::time::Timestamp;
+pub use bytes::time::{Span, Timestamp};
 pub use findings::sentence::Certainty;
 pub use offline::reader::{Messages, Reader, Reading, Step, messages, report, report_from};
 pub use report::entry::Entry;

@@ -9,9 +9,9 @@ use std::hint::black_box;
 use std::ops::Range;
 use std::{env, fs};
 
-use kraft::bytes::tape::Tape;
-use kraft::decode::message::Wanted;
-use kraft::schema::Direction;
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::decode::message::Wanted;
+use kraft::internals::schema::Direction;
 use work::{Exchange, fetched_to_tape, to_tape};
 
 /// Connections that pairs go over.

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use captured::{as_sent, first_pass};
 use kraft::Reader;
-use kraft::analysis::Pass;
-use kraft::bytes::tape::{Event, FieldId, Tape, Value};
-use kraft::decode::records::{RECORDS_OF_BATCH, SET_VALUE};
-use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
-use kraft::schema::{self, Direction, Kind};
+use kraft::internals::analysis::Pass;
+use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value};
+use kraft::internals::decode::records::SET_VALUE;
+use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft::internals::schema::{self, Direction, Kind};
 use kraft_fuzz::{batches, codecs, connection, pdu};
 
 #[path = "../../tests/support/captured.rs"]
@@ -93,6 +93,7 @@ fn of_batches(pdu: &[u8], events: &[Event]) -> Vec<Vec<u8>> {
 
 /// What is decompressed.
 fn of_codecs(pdu: &[u8], events: &[Event]) -> Vec<Vec<u8>> {
+    const RECORDS_OF_BATCH: FieldId = BATCHES.id_of("RecordBatch.Records");
     const CODECS: [FieldId; 2] =
         [BATCHES.id_of("RecordBatch.Compression"), MESSAGE_SETS.id_of("RecordSet.Compression")];
     let (mut seeds, mut codec) = (Vec::new(), 0);

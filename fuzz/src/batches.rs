@@ -1,11 +1,11 @@
 //! Fuzzes record batches. An input consists of two bytes, which select the surrounding message, and the bytes of the batches.
 
-use kraft::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::bytes::pdu::Sighting;
-use kraft::bytes::tape::{Event, Tape};
-use kraft::bytes::time::Timestamp;
-use kraft::decode::message::Wanted;
-use kraft::net::recognize::Side;
+use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::internals::bytes::pdu::Sighting;
+use kraft::internals::bytes::tape::{Event, Tape};
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::decode::message::Wanted;
+use kraft::internals::net::recognize::Side;
 
 use super::sound::{show, sound};
 

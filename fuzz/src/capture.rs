@@ -1,6 +1,6 @@
 //! Any bytes as a capture file: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, and the report as text.
 
-use kraft::report::listeners::Listener;
+use kraft::internals::report::listeners::Listener;
 use kraft::{Reader, Report, Step, Style};
 
 /// Reads the input as a capture. Nothing may panic, and the report must not depend on when the past is forgotten.

@@ -1,7 +1,7 @@
 //! Fuzzes decompression. An input consists of one byte, which selects the codec and the surrounding message, and the compressed
 //! bytes.
 
-use kraft::decode::compression::{Codec, Limit, Outcome, decompress};
+use kraft::internals::decode::compression::{Codec, Limit, Outcome, decompress};
 
 use super::batches;
 

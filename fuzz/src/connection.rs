@@ -4,12 +4,12 @@
 //! This module does the same as Wireshark between TCP and a PDU (`tcp_dissect_pdus`, and `kraft_dissect_segment` in
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
-use kraft::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::bytes::pdu::{ConnectionId, PduId, Sighting};
-use kraft::bytes::tape::{Event, Tape};
-use kraft::bytes::time::Timestamp;
-use kraft::net::framing::Segment;
-use kraft::net::recognize::{Sender, Side, opens_connection};
+use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::internals::bytes::pdu::{ConnectionId, PduId, Sighting};
+use kraft::internals::bytes::tape::{Event, Tape};
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::net::framing::Segment;
+use kraft::internals::net::recognize::{Sender, Side, opens_connection};
 
 use super::sound::{show, sound};
 use super::told::told;
@@ -139,7 +139,7 @@ impl Capture {
             sender,
             server: (flags & OPENS == 0).then_some(Side::B),
             stray: false,
-            records: || kraft::decode::message::Wanted::All,
+            records: || kraft::internals::decode::message::Wanted::All,
         };
         if !self.analysis.state.connection_mut(connection_id).begins_pdu(sender, &segment) {
             self.pdu(&captured, Pdu { length, stray: true, ..about });

@@ -21,6 +21,9 @@ pub mod opening;
 pub mod pdu;
 pub mod sound;
 
+#[path = "../../tests/support/dump.rs"]
+mod dump;
+
 #[path = "../../tests/support/tiling.rs"]
 mod tiling;
 

@@ -1,8 +1,8 @@
 //! Fuzzes the recognition of connections. An input consists of two bytes, with the number of bytes that were not captured, and
 //! the first segment.
 
-use kraft::bytes::tape::Tape;
-use kraft::net::recognize::{Sender, opens_connection, request_likeness};
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::net::recognize::{Sender, opens_connection, request_likeness};
 
 use super::tiling::tiled;
 
@@ -33,11 +33,15 @@ pub fn try_out(input: &[u8]) {
 
 /// The tape of the last request that was tried, which begins behind the size prefix.
 fn tiled_or_empty(tape: &Tape) {
-    use kraft::bytes::tape::Event;
+    use kraft::internals::bytes::tape::Event;
     if tape.is_empty() {
         return;
     }
-    let size =
-        Event::Leaf { field: kraft::schema::header::SIZE, at: 0, len: 4, value: kraft::bytes::tape::Value::Int(0) };
+    let size = Event::Leaf {
+        field: kraft::internals::schema::header::SIZE,
+        at: 0,
+        len: 4,
+        value: kraft::internals::bytes::tape::Value::Int(0),
+    };
     tiled(&[&[size], tape.events()].concat());
 }

@@ -1,11 +1,11 @@
 //! Fuzzes single PDUs. An input consists of three bytes and the PDU without its size prefix. The first two bytes select the API
 //! and version of a response; the third describes how the PDU was captured.
 
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::pdu::Sighting;
-use kraft::bytes::tape::Tape;
-use kraft::bytes::time::Timestamp;
-use kraft::net::recognize::Side;
+use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::pdu::Sighting;
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::net::recognize::Side;
 
 use super::sound::{show, sound};
 
@@ -43,7 +43,7 @@ pub fn try_out(input: &[u8], shown: bool) {
         sender,
         server: Some(Side::B),
         stray: false,
-        records: || kraft::decode::message::Wanted::All,
+        records: || kraft::internals::decode::message::Wanted::All,
     };
     if let (true, Some(id)) = (is_response, captured.get(4..8)) {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();

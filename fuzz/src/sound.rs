@@ -1,11 +1,12 @@
 //! Properties that the tape of every PDU must have, whatever its bytes.
 
-use kraft::analysis::{Analysis, Pdu, Summary};
-use kraft::bytes::fault::StopReason;
-use kraft::bytes::tape::{Event, Tape};
-use kraft::decode::message::MAX_EVENTS;
-use kraft::report::dump;
-use kraft::report::statistics::Tally;
+use kraft::internals::analysis::{Analysis, Pdu, Summary};
+use kraft::internals::bytes::fault::StopReason;
+use kraft::internals::bytes::tape::MAX_EVENTS;
+use kraft::internals::bytes::tape::{Event, Tape};
+use kraft::internals::report::statistics::Tally;
+
+use super::dump;
 
 use super::tiling::tiled;
 

@@ -33,7 +33,7 @@ pub struct TlsSegment<'a> {
 }
 
 /// Processes a frame of TCP.
-pub fn see_tcp(frame: &TcpFrame, id: Option<ConnectionId>, state: &mut State, journal: &mut Journal) {
+pub(crate) fn see_tcp(frame: &TcpFrame, id: Option<ConnectionId>, state: &mut State, journal: &mut Journal) {
     state.now = frame.sighting.time;
     let event = state.streams.see(frame);
     let side = frame.client.or_else(|| state.connection(id?).client);
@@ -115,7 +115,7 @@ fn learn(
 }
 
 /// Reads a segment with TLS records. Returns whether more of the connection could tell something.
-pub fn see_tls(tls: &TlsSegment, state: &mut State, journal: &mut Journal) -> bool {
+pub(crate) fn see_tls(tls: &TlsSegment, state: &mut State, journal: &mut Journal) -> bool {
     let connection = state.connection_mut(tls.connection);
     let news = connection.tls.read(&tls.segment, tls.sender, connection.expected, connection.client.is_some());
     news.into_iter().for_each(|news| tell_of_tls(news, tls.connection, tls.sighting, state, journal));
@@ -144,7 +144,7 @@ fn tell_of_tls(
 }
 
 /// A server answers with the PDU `id` in another protocol.
-pub fn see_foreign(protocol: ForeignProtocol, id: PduId, pdu: &Pdu, state: &State, journal: &mut Journal) {
+pub(crate) fn see_foreign(protocol: ForeignProtocol, id: PduId, pdu: &Pdu, state: &State, journal: &mut Journal) {
     let (ends, event) = (state.connection(pdu.connection).ends, ConnectionEvent::Answers(protocol));
     look(&case(&event, pdu.sighting, (ends, pdu.sender.other()), Some(pdu.connection), state), Site::Pdu(id), journal);
 }

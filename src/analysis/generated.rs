@@ -12,7 +12,7 @@ use crate::schema::{self, Direction, header};
 impl Summary {
     /// The header fields of a request that are also shown in its response, with their values.
     #[inline]
-    pub fn api_of_request(&self) -> Option<[(FieldId, i16); 2]> {
+    pub(crate) fn api_of_request(&self) -> Option<[(FieldId, i16); 2]> {
         let (key, version) = self.api.filter(|_| self.direction == Direction::Response)?;
         Some([(header::API_KEY, key), (header::API_VERSION, version)])
     }
@@ -21,7 +21,7 @@ impl Summary {
 impl Analysis {
     /// For a response: the field of its request that names a broker, and the broker id.
     #[inline]
-    pub fn broker_of_request(&self, response: &Summary) -> Option<(FieldId, i32)> {
+    pub(crate) fn broker_of_request(&self, response: &Summary) -> Option<(FieldId, i32)> {
         let (key, _) = response.api.filter(|_| response.direction == Direction::Response)?;
         let NamedBroker::Id(broker) = self.state.pdus.named_broker(response.id?)? else { return None };
         let request = schema::api(key)?.request;
@@ -30,13 +30,13 @@ impl Analysis {
 
     /// For a response: the client id of its request.
     #[inline]
-    pub fn client_of_request(&self, response: &Summary, connection: ConnectionId) -> Option<Name> {
+    pub(crate) fn client_of_request(&self, response: &Summary, connection: ConnectionId) -> Option<Name> {
         let request = response.request?;
         self.state.connection(connection).client_id(request)
     }
 
     /// Reads the name of a topic id, if it is known. The state shares the name, so it is only lent.
-    pub fn read_topic_name<T>(&self, id: [u8; 16], read: impl FnOnce(&[u8]) -> T) -> Option<T> {
+    pub(crate) fn read_topic_name<T>(&self, id: [u8; 16], read: impl FnOnce(&[u8]) -> T) -> Option<T> {
         match self.state.names.topic(id) {
             Some((name, _)) => Some(read(&self.state.names.bytes(name))),
             None => (id == METADATA_TOPIC_ID).then(|| read(METADATA_TOPIC)),
@@ -44,7 +44,7 @@ impl Analysis {
     }
 
     /// The frame that has the name of a topic id.
-    pub fn frame_of_topic_name(&self, id: [u8; 16]) -> Option<u32> {
+    pub(crate) fn frame_of_topic_name(&self, id: [u8; 16]) -> Option<u32> {
         self.state.pdus.frame(self.state.names.topic(id)?.1)
     }
 }

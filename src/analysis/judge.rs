@@ -34,7 +34,14 @@ use crate::state::{State, replication};
 const LARGE: u32 = 10_000;
 
 /// Judges the message in a PDU and the one inside it. A request then waits for its response.
-pub fn judge(summary: &Summary, placed: &Placed, pdu: &Pdu, tape: &Tape, state: &mut State, journal: &mut Journal) {
+pub(crate) fn judge(
+    summary: &Summary,
+    placed: &Placed,
+    pdu: &Pdu,
+    tape: &Tape,
+    state: &mut State,
+    journal: &mut Journal,
+) {
     let side = if summary.direction == Direction::Request { pdu.sender } else { pdu.sender.other() };
     let mut pending = Pending { is_whole: summary.body.is_some() && tape.stop().is_none(), ..Pending::default() };
     let mut is_awaited = true;

@@ -27,7 +27,7 @@ use crate::rules::symptoms::calls::owed;
 use crate::state::State;
 
 pub use events::TlsSegment;
-pub use owner::{Arrival, Owner, may_be_opening};
+pub(crate) use owner::{Arrival, Owner, may_be_opening};
 pub use pdu::{Pass, Pdu, Summary};
 
 /// Everything that is known of a capture. The first pass fills it.
@@ -38,7 +38,7 @@ pub struct Analysis {
     /// What was found.
     pub journal: Journal,
     /// Whether the user does not have messages put together from segments.
-    pub is_reassembly_off: bool,
+    pub(crate) is_reassembly_off: bool,
 }
 
 impl Analysis {
@@ -75,7 +75,7 @@ impl Analysis {
     }
 
     /// Reads a DNS message.
-    pub fn see_dns(&mut self, message: &[u8]) {
+    pub(crate) fn see_dns(&mut self, message: &[u8]) {
         if let Some(name) = unknown_name(message) {
             self.state.advertised.record_unknown(&name);
         }
@@ -88,7 +88,7 @@ impl Analysis {
 
     /// Forgets what only a later pass would need. A host without one calls this now and then, between two frames, and says which streams
     /// and connections it still follows.
-    pub fn forget_past(&mut self, stream_goes_on: impl Fn(u32) -> bool, goes_on: impl Fn(ConnectionId) -> bool) {
+    pub(crate) fn forget_past(&mut self, stream_goes_on: impl Fn(u32) -> bool, goes_on: impl Fn(ConnectionId) -> bool) {
         let Analysis { state, journal, .. } = self;
         state.streams.retain(stream_goes_on);
         state.forget_connections(goes_on);

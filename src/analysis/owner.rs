@@ -11,7 +11,7 @@ use crate::net::route::Route;
 
 /// Whose data a segment is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Owner {
+pub(crate) enum Owner {
     /// It is split into PDUs.
     Kafka,
     /// It is split into records of TLS, like all that follows on its connection.
@@ -22,30 +22,30 @@ pub enum Owner {
 
 /// A segment of a connection that is taken for Kafka's.
 #[derive(Clone, Copy, Debug)]
-pub struct Arrival<'a> {
+pub(crate) struct Arrival<'a> {
     /// Its bytes.
-    pub segment: Segment<'a>,
+    pub(crate) segment: Segment<'a>,
     /// Its connection.
-    pub connection: ConnectionId,
+    pub(crate) connection: ConnectionId,
     /// The side that has sent it.
-    pub sender: Side,
+    pub(crate) sender: Side,
     /// Its frame.
-    pub frame: u32,
+    pub(crate) frame: u32,
     /// Whether it is seen for the first time.
-    pub is_new: bool,
+    pub(crate) is_new: bool,
     /// The port, if nothing else speaks for Kafka.
-    pub found_by_port: Option<u16>,
+    pub(crate) found_by_port: Option<u16>,
 }
 
 /// Whether a segment is worth asking [`Analysis::opens`] about. Nearly none of another protocol is.
 #[inline]
-pub fn may_be_opening(captured: &[u8]) -> bool {
+pub(crate) fn may_be_opening(captured: &[u8]) -> bool {
     may_open(&captured[proxy::header_length(captured) as usize..])
 }
 
 impl Analysis {
     /// Adds a connection.
-    pub fn connect(&mut self, route: &Route) -> ConnectionId {
+    pub(crate) fn connect(&mut self, route: &Route) -> ConnectionId {
         let id = self.state.connect(route.ends());
         self.state.connection_mut(id).expected = route.client(&self.state.ports);
         id
@@ -53,7 +53,7 @@ impl Analysis {
 
     /// Whether a connection that nobody owns uses Kafka from this segment on. The sender is then its [client](Analysis::client_speaks).
     /// Some responses look like requests, so data from the server never counts.
-    pub fn opens(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
+    pub(crate) fn opens(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
         let (state, opener, receiver) = (&self.state, route.opener(), route.sender.other() as usize);
         let Some(rest) = segment.from(proxy::header_length(segment.captured)) else { return false };
         if !may_open(rest.captured) || opener.is_some_and(|opener| opener != route.sender) {
@@ -71,23 +71,23 @@ impl Analysis {
     }
 
     /// A side has [opened](Analysis::opens) a connection with a request.
-    pub fn client_speaks(&mut self, connection: ConnectionId, sender: Side) {
+    pub(crate) fn client_speaks(&mut self, connection: ConnectionId, sender: Side) {
         self.state.connection_mut(connection).client = Some(sender);
     }
 
     /// Whether requests were read on a connection without TLS. From then on, it belongs to Kafka whatever its port is.
-    pub fn is_settled(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn is_settled(&self, connection: ConnectionId) -> bool {
         self.state.connection(connection).speaks_plain()
     }
 
     /// Whether a PDU starts at the start of a segment that is Kafka's. Only for the first pass; later ones have the recorded PDUs.
-    pub fn begins_pdu(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> bool {
+    pub(crate) fn begins_pdu(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> bool {
         self.state.connection_mut(connection).begins_pdu(sender, segment)
     }
 
     /// Returns the length of the PROXY header that a segment starts with, and whose the data behind it is.
     #[inline]
-    pub fn owner(&mut self, arrival: &Arrival) -> (u32, Owner) {
+    pub(crate) fn owner(&mut self, arrival: &Arrival) -> (u32, Owner) {
         let Arrival { segment, connection, sender, frame, is_new, found_by_port } = *arrival;
         let connection = self.state.connection_mut(connection);
         let header = proxy::header_length(segment.captured);

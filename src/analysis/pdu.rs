@@ -85,7 +85,7 @@ impl Summary {
 
     /// Whether bytes that cannot be decoded may be secret: those of an unknown API, of no known message, and of a message that
     /// has secrets in its known versions.
-    pub fn may_hide_secrets(&self) -> bool {
+    pub(crate) fn may_hide_secrets(&self) -> bool {
         let api = self.api.filter(|_| self.nature == PduKind::Message).and_then(|(key, _)| schema::api(key));
         api.is_none_or(|api| api.message(self.direction).secret)
     }

@@ -15,17 +15,17 @@ use crate::state::connection::{Connection, Pending, is_service};
 
 /// What only the first look knows of a PDU.
 #[derive(Debug)]
-pub struct Placed {
+pub(crate) struct Placed {
     /// Its id.
-    pub id: PduId,
+    pub(crate) id: PduId,
     /// The correlation id, if it is a request.
-    pub correlation_id: Option<i32>,
+    pub(crate) correlation_id: Option<i32>,
     /// The call that it answers.
-    pub call: Option<Call<Pending>>,
+    pub(crate) call: Option<Call<Pending>>,
 }
 
 /// Returns the id, direction, API and partner of a PDU. The first look records it.
-pub fn place(pdu: &Pdu, look: Pass, state: &mut State) -> (Summary, Option<Placed>) {
+pub(crate) fn place(pdu: &Pdu, look: Pass, state: &mut State) -> (Summary, Option<Placed>) {
     let known = match look {
         Pass::First => None,
         Pass::Again(id) => id.filter(|id| state.pdus.frame(*id) == Some(pdu.sighting.frame)),

@@ -14,7 +14,7 @@ use crate::state::State;
 use crate::state::connection::{Pending, is_service, is_work};
 
 /// A server has answered a call, with whatever result.
-pub fn answered(call: &Call<Pending>, response: PduId, pdu: &Pdu, state: &State, journal: &mut Journal) {
+pub(crate) fn answered(call: &Call<Pending>, response: PduId, pdu: &Pdu, state: &State, journal: &mut Journal) {
     let connection = state.connection(pdu.connection);
     let (client, server) =
         (connection.client_key(pdu.sender.other(), call.request), connection.ends[pdu.sender as usize]);
@@ -45,7 +45,7 @@ pub fn answered(call: &Call<Pending>, response: PduId, pdu: &Pdu, state: &State,
 
 /// The rules have seen a response. Its request has succeeded unless they or its error say otherwise, and so have its topics and
 /// partitions without errors.
-pub fn succeeded(facts: &Facts, occasion: &Occasion, is_refused: bool, state: &State, journal: &mut Journal) {
+pub(crate) fn succeeded(facts: &Facts, occasion: &Occasion, is_refused: bool, state: &State, journal: &mut Journal) {
     let Occasion { subject, at, aim, .. } = *occasion;
     let (party, api) = (subject.who.party(), facts.kind.key);
     if !journal.awaits(party) {

@@ -14,7 +14,14 @@ use crate::schema::{self, Api, Direction, Message, header, values};
 use crate::state::State;
 
 /// Decodes the bytes of a PDU onto the tape. Updates the summary with the messages that were found.
-pub fn read(summary: &mut Summary, pdu: &Pdu, look: Pass, is_reassembly_off: bool, state: &mut State, tape: &mut Tape) {
+pub(crate) fn read(
+    summary: &mut Summary,
+    pdu: &Pdu,
+    look: Pass,
+    is_reassembly_off: bool,
+    state: &mut State,
+    tape: &mut Tape,
+) {
     let mut reader = Reader::new(pdu.captured, pdu.length);
     let secret = summary.may_hide_secrets();
     if summary.nature == PduKind::Stray {

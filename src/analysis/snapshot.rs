@@ -11,7 +11,7 @@ use crate::state::State;
 
 /// The chunk in a response: its snapshot, its position there, and its position in the response. Kafka requests only one
 /// partition at a time.
-pub fn sent(view: &View, connection: ConnectionId) -> Option<(snapshots::Fetch, i64, Place)> {
+pub(crate) fn sent(view: &View, connection: ConnectionId) -> Option<(snapshots::Fetch, i64, Place)> {
     const TOPICS: u16 = SNAPSHOT.ord("Topics");
     const PARTITIONS: u16 = SNAPSHOT.ord("Topics.Topic.Partitions");
     const INDEX: u16 = SNAPSHOT.ord("Topics.Topic.Partitions.Partition.Index");
@@ -34,7 +34,7 @@ pub fn sent(view: &View, connection: ConnectionId) -> Option<(snapshots::Fetch, 
 }
 
 /// What is at the start of a chunk. The first look stores the bytes that the next chunk needs.
-pub fn beginning(
+pub(crate) fn beginning(
     (fetch, position, place): (snapshots::Fetch, i64, Place),
     id: Option<PduId>,
     pdu: &Pdu,

@@ -22,17 +22,17 @@ impl<K: Eq + Hash, V, const MOST: usize> Default for BoundedMap<K, V, MOST> {
 
 impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     /// The value of a key.
-    pub fn get(&self, key: &K) -> Option<&V> {
+    pub(crate) fn get(&self, key: &K) -> Option<&V> {
         self.entries.get(key)
     }
 
     /// The value of a key, to change it.
-    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.entries.to_back(key)
     }
 
     /// The same, but `new` makes the value if there is none.
-    pub fn get_or(&mut self, key: K, new: impl FnOnce() -> V) -> &mut V {
+    pub(crate) fn get_or(&mut self, key: K, new: impl FnOnce() -> V) -> &mut V {
         self.make_room(&key);
         match self.entries.raw_entry_mut().from_key(&key) {
             RawEntryMut::Occupied(mut known) => {
@@ -52,7 +52,7 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     }
 
     /// Sets the value of a key. Returns the entry that had to make room, if one did.
-    pub fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
+    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
         let idlest = self.make_room(&key);
         self.entries.insert(key, value);
         idlest
@@ -67,7 +67,7 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     }
 
     /// Removes a key.
-    pub fn remove(&mut self, key: &K) -> Option<V> {
+    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         self.entries.remove(key)
     }
 
@@ -77,27 +77,27 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     }
 
     /// All values, in the same order.
-    pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
+    pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
         self.entries.values()
     }
 
     /// The entry, if there is exactly one.
-    pub fn only(&self) -> Option<(K, &V)> {
+    pub(crate) fn only(&self) -> Option<(K, &V)> {
         self.iter().next().filter(|_| self.len() == 1)
     }
 
     /// Gives each entry another key.
-    pub fn rekey(&mut self, new: impl Fn(K) -> K) {
+    pub(crate) fn rekey(&mut self, new: impl Fn(K) -> K) {
         self.entries = self.entries.drain().map(|(key, value)| (new(key), value)).collect();
     }
 
     /// The number of entries.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }
 
     /// Whether there are none.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 

@@ -5,11 +5,11 @@ use std::cell::Cell;
 /// Remembers where the last search ended. Wireshark reads frames in order, so the next search nearly always ends at the same place
 /// or at the next one. A binary search would read memory all over the list.
 #[derive(Debug, Default)]
-pub struct Cursor(Cell<usize>);
+pub(crate) struct Cursor(Cell<usize>);
 
 impl Cursor {
     /// The same as [`partition_point`](slice::partition_point): the number of entries at the start for which `is_before` is true.
-    pub fn partition_point<T>(&self, list: &[T], is_before: impl Fn(&T) -> bool) -> usize {
+    pub(crate) fn partition_point<T>(&self, list: &[T], is_before: impl Fn(&T) -> bool) -> usize {
         let ends_at = |place: &usize| {
             let goes_on = list.get(*place).is_some_and(&is_before);
             !goes_on && place.checked_sub(1).is_none_or(|last| list.get(last).is_some_and(&is_before))

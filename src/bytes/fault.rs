@@ -182,7 +182,7 @@ pub static RULES: [ExpertInfo; 26] = [
 
 impl Fault {
     /// The index of this fault's rule in [`RULES`].
-    pub const fn index(self) -> usize {
+    pub(crate) const fn index(self) -> usize {
         match self {
             Fault::Truncated { .. } => 0,
             Fault::CountTooLarge { .. } => 1,

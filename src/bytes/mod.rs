@@ -1,12 +1,12 @@
 //! Reading bytes: a cursor for Kafka's primitive types, and the flat list of events that decoding produces. Nothing here
 //! depends on a particular message.
 
-pub mod bounded;
-pub mod cursor;
+pub(crate) mod bounded;
+pub(crate) mod cursor;
 pub mod expert;
 pub mod fault;
 pub mod name;
-pub mod numbered;
+pub(crate) mod numbered;
 pub mod pdu;
 pub mod reader;
 pub mod tape;

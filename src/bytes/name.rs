@@ -56,7 +56,7 @@ pub struct Name(NonZeroU32);
 
 impl Name {
     /// The lowest in the order of names.
-    pub const FIRST: Name = Name(NonZeroU32::MIN);
+    pub(crate) const FIRST: Name = Name(NonZeroU32::MIN);
 
     const fn new(kind: NameKind, number: usize) -> Name {
         Name(NonZeroU32::MIN.saturating_add((kind as u32) << 24 | number as u32))
@@ -67,7 +67,7 @@ impl Name {
     }
 
     /// Its kind.
-    pub const fn kind(self) -> NameKind {
+    pub(crate) const fn kind(self) -> NameKind {
         NameKind::ALL[self.0.get() as usize >> 24]
     }
 
@@ -81,28 +81,28 @@ impl Name {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Machine {
     /// Its host name or IP address.
-    pub host: Name,
+    pub(crate) host: Name,
     /// The port of its listener; 0 if only the host matters.
-    pub port: u16,
+    pub(crate) port: u16,
 }
 
 impl Machine {
     /// A machine whose address was not captured.
-    pub const UNKNOWN: Machine = Machine::at(Name::new(NameKind::Host, MAX_NAMES));
+    pub(crate) const UNKNOWN: Machine = Machine::at(Name::new(NameKind::Host, MAX_NAMES));
 
     /// A host, whatever its ports are.
-    pub const fn at(host: Name) -> Machine {
+    pub(crate) const fn at(host: Name) -> Machine {
         Machine { host, port: 0 }
     }
 
     /// Whether its address is known.
-    pub const fn is_known(self) -> bool {
+    pub(crate) const fn is_known(self) -> bool {
         self.host.is_known()
     }
 }
 
 /// Whether a host is reachable only from the same machine.
-pub fn is_loopback(host: &[u8]) -> bool {
+pub(crate) fn is_loopback(host: &[u8]) -> bool {
     matches!(host, b"localhost" | b"::1") || host.starts_with(b"127.")
 }
 
@@ -160,7 +160,7 @@ impl Dictionary {
     }
 
     /// The same, if it was asked for before.
-    pub fn known_host(&self, address: IpAddr) -> Option<Name> {
+    pub(crate) fn known_host(&self, address: IpAddr) -> Option<Name> {
         self.addresses.borrow().get(&address).copied()
     }
 
@@ -175,7 +175,7 @@ impl Dictionary {
     }
 
     /// Whether a name is these bytes.
-    pub fn is(&self, name: Name, bytes: &[u8]) -> bool {
+    pub(crate) fn is(&self, name: Name, bytes: &[u8]) -> bool {
         self.read(name, |known| known.is_some_and(|known| **known == *bytes))
     }
 
@@ -189,24 +189,24 @@ impl Dictionary {
     }
 
     /// Whether the name of any topic id is known.
-    pub fn has_topics(&self) -> bool {
+    pub(crate) fn has_topics(&self) -> bool {
         !self.topics.is_empty()
     }
 
     /// Records the name of a topic id. The zero id is ignored.
-    pub fn name_topic(&mut self, id: [u8; 16], name: Name, seen: PduId) {
+    pub(crate) fn name_topic(&mut self, id: [u8; 16], name: Name, seen: PduId) {
         if id != [0; 16] && name.is_known() {
             self.topics.get_or(u128::from_be_bytes(id), || (name, seen));
         }
     }
 
     /// How often there was no room for a name.
-    pub fn forgotten(&self) -> u64 {
+    pub(crate) fn forgotten(&self) -> u64 {
         self.shelves.borrow().iter().map(|shelf| shelf.refused).sum::<u64>() + self.topics.forgotten()
     }
 
     /// Writes a name for people.
-    pub fn write(&self, name: Name, out: &mut impl Page) {
+    pub(crate) fn write(&self, name: Name, out: &mut impl Page) {
         let most = if name.kind() == NameKind::Client { SHOWN_OF_CLIENT } else { MAX_LENGTH };
         self.read(name, |bytes| match bytes {
             Some(bytes) => out.name(name.kind(), |text| {
@@ -218,7 +218,7 @@ impl Dictionary {
     }
 
     /// Writes the address of a machine.
-    pub fn write_machine(&self, machine: Machine, out: &mut impl Page) {
+    pub(crate) fn write_machine(&self, machine: Machine, out: &mut impl Page) {
         let Machine { host, port } = machine;
         if !machine.is_known() {
             return out.text().push_str("an unknown address");
@@ -263,12 +263,12 @@ pub struct Prose {
     /// The text.
     pub text: String,
     /// The bytes of each name in it, from left to right. JSON does not keep them.
-    pub names: Vec<(Range<usize>, NameKind)>,
+    pub(crate) names: Vec<(Range<usize>, NameKind)>,
 }
 
 impl Prose {
     /// Adds another text.
-    pub fn push(&mut self, other: &Prose) {
+    pub(crate) fn push(&mut self, other: &Prose) {
         let start = self.text.len();
         self.text.push_str(&other.text);
         self.names.extend(other.names.iter().map(|(bytes, kind)| (start + bytes.start..start + bytes.end, *kind)));

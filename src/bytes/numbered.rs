@@ -3,7 +3,7 @@
 /// Values that are numbered in the order in which they were added. Wireshark keeps all of them, because the user may look at any packet
 /// again. A reader of files [keeps](Numbered::retain) only those that it still needs; their numbers stay the same.
 #[derive(Debug)]
-pub struct Numbered<T> {
+pub(crate) struct Numbered<T> {
     /// Those that were retained, in the order of their numbers.
     older: Vec<(u32, T)>,
     /// The number of the first one in `newer`.
@@ -19,25 +19,25 @@ impl<T> Default for Numbered<T> {
 
 impl<T> Numbered<T> {
     /// The number that the next value will get.
-    pub fn next(&self) -> u32 {
+    pub(crate) fn next(&self) -> u32 {
         self.first + self.newer.len() as u32
     }
 
     /// Adds a value, and returns its number.
-    pub fn push(&mut self, value: T) -> u32 {
+    pub(crate) fn push(&mut self, value: T) -> u32 {
         self.newer.push(value);
         self.next() - 1
     }
 
     /// The value with a number, unless it is forgotten.
     #[inline]
-    pub fn get(&self, number: u32) -> Option<&T> {
+    pub(crate) fn get(&self, number: u32) -> Option<&T> {
         self.newer.get(number.wrapping_sub(self.first) as usize).or_else(|| Some(&self.older[self.place(number)?].1))
     }
 
     /// The same, to change it.
     #[inline]
-    pub fn get_mut(&mut self, number: u32) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, number: u32) -> Option<&mut T> {
         match number.checked_sub(self.first) {
             Some(place) => self.newer.get_mut(place as usize),
             None => self.place(number).map(|place| &mut self.older[place].1),
@@ -50,12 +50,12 @@ impl<T> Numbered<T> {
     }
 
     /// All values, in the order of their numbers.
-    pub fn values(&self) -> impl Iterator<Item = &T> {
+    pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
         self.older.iter().map(|(_, value)| value).chain(&self.newer)
     }
 
     /// Forgets the values for which `keep` returns false.
-    pub fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
+    pub(crate) fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
         let (first, next) = (self.first, self.next());
         self.older.retain_mut(|(number, value)| keep(*number, value));
         let newer = (first..).zip(self.newer.drain(..));

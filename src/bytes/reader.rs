@@ -10,13 +10,13 @@ use super::fault::{Fault, StopReason};
 
 /// An unsigned varint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Varint {
+pub(crate) struct Varint {
     /// The value, truncated to 32 bits as in Kafka.
-    pub value: u32,
+    pub(crate) value: u32,
     /// Its encoded length, 1 to 5 bytes.
-    pub len: u8,
+    pub(crate) len: u8,
     /// Unnecessary padding, or more than 32 bits.
-    pub oddity: Option<Fault>,
+    pub(crate) oddity: Option<Fault>,
 }
 
 /// A cursor over the captured bytes of one PDU. A failed read does not move it.
@@ -30,7 +30,7 @@ pub struct Reader<'a> {
 }
 
 /// A decoder that owns a reader.
-pub trait HasReader<'a> {
+pub(crate) trait HasReader<'a> {
     /// Its reader.
     fn reader(&mut self) -> &mut Reader<'a>;
 
@@ -73,30 +73,30 @@ impl<'a> Reader<'a> {
 
     /// Bytes left that were captured.
     #[inline]
-    pub fn captured_left(&self) -> u32 {
+    pub(crate) fn captured_left(&self) -> u32 {
         self.rest.len() as u32
     }
 
     /// The captured bytes up to the end.
     #[inline]
-    pub fn rest(&self) -> &'a [u8] {
+    pub(crate) fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
     /// All captured bytes, which offsets refer to.
-    pub fn captured(&self) -> &'a [u8] {
+    pub(crate) fn captured(&self) -> &'a [u8] {
         self.captured
     }
 
     /// Goes back to an earlier offset.
-    pub fn rewind(&mut self, pos: u32) {
+    pub(crate) fn rewind(&mut self, pos: u32) {
         debug_assert!(pos <= self.pos);
         (self.pos, self.rest) = (pos, self.between(pos, self.end));
     }
 
     /// A reader for the next `size` bytes, which cannot leave them. The caller must have checked that so many are left.
     #[inline]
-    pub fn part(&self, size: u32) -> Reader<'a> {
+    pub(crate) fn part(&self, size: u32) -> Reader<'a> {
         debug_assert!(size <= self.left());
         Reader { rest: self.rest.get(..size as usize).unwrap_or(self.rest), end: self.pos + size, ..*self }
     }
@@ -141,7 +141,7 @@ impl<'a> Reader<'a> {
 
     /// Skips the next byte if it equals `byte`.
     #[inline(always)]
-    pub fn next_is(&mut self, byte: u8) -> bool {
+    pub(crate) fn next_is(&mut self, byte: u8) -> bool {
         let is_it = self.rest.first() == Some(&byte);
         if is_it {
             self.rest = &self.rest[1..];
@@ -152,7 +152,7 @@ impl<'a> Reader<'a> {
 
     /// Reads an unsigned varint (Kafka's `ByteUtils.readUnsignedVarint`) of one byte, the most common length.
     #[inline(always)]
-    pub fn short_varint(&mut self) -> Option<u32> {
+    pub(crate) fn short_varint(&mut self) -> Option<u32> {
         match self.rest {
             [byte @ ..0x80, rest @ ..] => {
                 self.rest = rest;
@@ -166,7 +166,7 @@ impl<'a> Reader<'a> {
     /// Reads bytes after a length of one byte: an unsigned varint of the length plus 1, as in compact strings. `None` if the
     /// length is null or longer, or if bytes are missing.
     #[inline(always)]
-    pub fn short_text(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn short_text(&mut self) -> Option<&'a [u8]> {
         let [length @ 1..0x80, rest @ ..] = self.rest else { return None };
         let (text, rest) = rest.split_at_checked(usize::from(*length) - 1)?;
         self.rest = rest;
@@ -178,7 +178,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`StopReason`] if it is incomplete or too long.
-    pub fn varint(&mut self) -> Result<Varint, StopReason> {
+    pub(crate) fn varint(&mut self) -> Result<Varint, StopReason> {
         if let [low @ 0x80..=0xff, high @ 1..0x80, rest @ ..] = self.rest {
             self.rest = rest;
             self.pos += 2;
@@ -209,7 +209,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// [`StopReason`] if it is incomplete or too long.
     #[inline(always)]
-    pub fn varlong(&mut self) -> Result<i64, StopReason> {
+    pub(crate) fn varlong(&mut self) -> Result<i64, StopReason> {
         match self.short_varint() {
             Some(folded) => Ok(i64::from(zigzag_decode(folded))),
             None => self.long_varlong(),
@@ -235,7 +235,7 @@ impl<'a> Reader<'a> {
 
     /// The reason why `needs` bytes cannot be read from here.
     #[cold]
-    pub fn halt(&self, needs: u64) -> StopReason {
+    pub(crate) fn halt(&self, needs: u64) -> StopReason {
         if needs > u64::from(self.left()) {
             StopReason::Fault(Fault::Truncated { needs, left: self.left() })
         } else {
@@ -246,7 +246,7 @@ impl<'a> Reader<'a> {
 
 /// Converts the value of a varint from zigzag encoding.
 #[inline(always)]
-pub fn zigzag_decode(folded: u32) -> i32 {
+pub(crate) fn zigzag_decode(folded: u32) -> i32 {
     (folded >> 1) as i32 ^ -((folded & 1) as i32)
 }
 

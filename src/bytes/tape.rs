@@ -45,7 +45,7 @@ pub enum Value {
 
 impl Value {
     /// Bytes that were not decoded. If they may be secret, only their number may be shown.
-    pub fn raw(prefix: u8, may_be_secret: bool) -> Value {
+    pub(crate) fn raw(prefix: u8, may_be_secret: bool) -> Value {
         if may_be_secret { Value::Hidden { prefix } } else { Value::Bytes { prefix } }
     }
 
@@ -164,7 +164,7 @@ impl Default for Tape {
 
 /// Refers to an open event, so that it can be closed.
 #[derive(Debug)]
-pub struct Mark(usize);
+pub(crate) struct Mark(usize);
 
 impl Tape {
     /// An empty tape.
@@ -195,12 +195,12 @@ impl Tape {
     }
 
     /// Returns an empty buffer for decompressed bytes. Pass it to [`keep`](Tape::keep) afterwards.
-    pub fn lend(&mut self) -> Vec<u8> {
+    pub(crate) fn lend(&mut self) -> Vec<u8> {
         self.buffers.get_mut(self.filled).map(std::mem::take).unwrap_or_default()
     }
 
     /// Stores a buffer and returns its number.
-    pub fn keep(&mut self, buffer: Vec<u8>) -> u32 {
+    pub(crate) fn keep(&mut self, buffer: Vec<u8>) -> u32 {
         match self.buffers.get_mut(self.filled) {
             Some(place) => *place = buffer,
             None => self.buffers.push(buffer),
@@ -215,12 +215,12 @@ impl Tape {
     }
 
     /// The number of gzip members, frames and blocks that were decompressed. It is limited, because even empty ones cost time.
-    pub fn parts_read(&self) -> usize {
+    pub(crate) fn parts_read(&self) -> usize {
         self.parts
     }
 
     /// Adds to [`parts_read`](Tape::parts_read).
-    pub fn read_parts(&mut self, count: usize) {
+    pub(crate) fn read_parts(&mut self, count: usize) {
         self.parts += count;
     }
 
@@ -230,19 +230,19 @@ impl Tape {
     }
 
     /// Takes a buffer out, so that it can be read while the tape is written to. Return it with [`put_back`](Tape::put_back).
-    pub fn take_buffer(&mut self, number: u32) -> Vec<u8> {
+    pub(crate) fn take_buffer(&mut self, number: u32) -> Vec<u8> {
         self.buffers.get_mut(number as usize).map(std::mem::take).unwrap_or_default()
     }
 
     /// Returns a buffer from [`take_buffer`](Tape::take_buffer).
-    pub fn put_back(&mut self, number: u32, buffer: Vec<u8>) {
+    pub(crate) fn put_back(&mut self, number: u32, buffer: Vec<u8>) {
         if let Some(place) = self.buffers.get_mut(number as usize) {
             *place = buffer;
         }
     }
 
     /// Appends an [`Event::Buffer`].
-    pub fn enter(&mut self, number: u32, len: u32) {
+    pub(crate) fn enter(&mut self, number: u32, len: u32) {
         self.events.push(Event::Buffer { number, len });
     }
 
@@ -252,12 +252,12 @@ impl Tape {
     }
 
     /// Marks the start of the body of a message: what was appended before is its size prefix and its header.
-    pub fn begin_body(&mut self) {
+    pub(crate) fn begin_body(&mut self) {
         self.body = self.events.len();
     }
 
     /// The events of the body, and all events after it.
-    pub fn body(&self) -> &[Event] {
+    pub(crate) fn body(&self) -> &[Event] {
         self.events.get(self.body..).unwrap_or_default()
     }
 
@@ -274,14 +274,14 @@ impl Tape {
 
     /// Appends the start of a node whose end is not known yet.
     #[inline]
-    pub fn open(&mut self, field: FieldId, at: u32, prefix: u8, count: u32) -> Mark {
+    pub(crate) fn open(&mut self, field: FieldId, at: u32, prefix: u8, count: u32) -> Mark {
         self.events.push(Event::Open { field, at, len: u32::from(prefix), prefix, count, events: 1 });
         Mark(self.events.len() - 1)
     }
 
     /// Appends the end of the node `mark`, at offset `end`.
     #[inline]
-    pub fn close(&mut self, mark: Mark, end: u32) {
+    pub(crate) fn close(&mut self, mark: Mark, end: u32) {
         self.events.push(Event::Close);
         let behind = self.events.len();
         if let Some(Event::Open { at, len, events, .. }) = self.events.get_mut(mark.0) {
@@ -291,7 +291,7 @@ impl Tape {
     }
 
     /// The same for a message, with the number of values that refuse something.
-    pub fn close_message(&mut self, mark: Mark, end: u32, refusals: u32) {
+    pub(crate) fn close_message(&mut self, mark: Mark, end: u32, refusals: u32) {
         let message = self.events.get_mut(mark.0).filter(|_| refusals > 0);
         if let Some(Event::Open { count, .. }) = message {
             *count = refusals;
@@ -301,19 +301,19 @@ impl Tape {
 
     /// Appends a node without content that takes `prefix` bytes.
     #[inline]
-    pub fn empty(&mut self, field: FieldId, at: u32, prefix: u8) {
+    pub(crate) fn empty(&mut self, field: FieldId, at: u32, prefix: u8) {
         self.events.push(Event::Open { field, at, len: u32::from(prefix), prefix, count: 0, events: 2 });
         self.events.push(Event::Close);
     }
 
     /// Appends a value.
     #[inline]
-    pub fn leaf(&mut self, field: FieldId, at: u32, len: u32, value: Value) {
+    pub(crate) fn leaf(&mut self, field: FieldId, at: u32, len: u32, value: Value) {
         self.events.push(Event::Leaf { field, at, len, value });
     }
 
     /// Hides the text or bytes of the event at this position.
-    pub fn hide(&mut self, position: usize) {
+    pub(crate) fn hide(&mut self, position: usize) {
         if let Some(Event::Leaf { value: value @ (Value::Text { .. } | Value::Bytes { .. }), .. }) =
             self.events.get_mut(position)
         {
@@ -323,7 +323,7 @@ impl Tape {
 
     /// Appends a fault. Their number is limited, with a higher limit for warnings and errors. The reason why decoding stopped
     /// is always added.
-    pub fn note(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
+    pub(crate) fn note(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
         let most = if fault.rule().severity > Severity::Note { MAX_ERRORS } else { MAX_NOTES };
         if self.notes < most || self.stop.is_some() {
             self.notes += 1;
@@ -339,18 +339,18 @@ impl Tape {
     /// Makes room for as many events as bytes of the message were read. Kafka's own messages have fewer, however large the cluster
     /// is. Only messages that are made to take much memory have more.
     #[inline]
-    pub fn allow(&mut self, read: u32) {
+    pub(crate) fn allow(&mut self, read: u32) {
         self.room = self.room.max((read as usize).min(MOST_EVENTS));
     }
 
     /// Whether the message may not have more events.
     #[inline]
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.events.len() >= self.room
     }
 
     /// The fault of a message for which the tape has no room.
-    pub fn too_many(&self) -> Fault {
+    pub(crate) fn too_many(&self) -> Fault {
         Fault::TooManyValues { limit: self.room as u32 }
     }
 
@@ -360,19 +360,19 @@ impl Tape {
     }
 
     /// Removes all events after the first `len`, and the reason why decoding stopped.
-    pub fn rewind(&mut self, len: usize) {
+    pub(crate) fn rewind(&mut self, len: usize) {
         self.events.truncate(len);
         self.stop = None;
     }
 
     /// Restores the stop that was set before a nested message was read.
-    pub fn set_stop(&mut self, stop: Option<Stop>) {
+    pub(crate) fn set_stop(&mut self, stop: Option<Stop>) {
         self.stop = stop;
     }
 
     /// Records where decoding stopped. Only the first call has an effect.
     #[cold]
-    pub fn stopped(&mut self, at: u32, why: StopReason) {
+    pub(crate) fn stopped(&mut self, at: u32, why: StopReason) {
         self.stop.get_or_insert(Stop { at, why });
     }
 }
@@ -388,14 +388,14 @@ pub struct View<'a> {
 
 /// An index of the fields of a message, so that a view does not have to search for them.
 #[derive(Debug)]
-pub struct Firsts([u32; Firsts::FIELDS]);
+pub(crate) struct Firsts([u32; Firsts::FIELDS]);
 
 impl Firsts {
     /// The number of fields in the index. Fields with a higher `ord` are searched for.
     const FIELDS: usize = 64;
 
     /// Builds the index.
-    pub fn of(view: &View) -> Firsts {
+    pub(crate) fn of(view: &View) -> Firsts {
         let mut firsts = [u32::MAX; Firsts::FIELDS];
         for (at, ord) in view.members() {
             if let Some(first) = firsts.get_mut(usize::from(ord)) {
@@ -463,11 +463,11 @@ impl<'a> Iterator for Elements<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct Found<'a> {
     /// Offset of its first byte.
-    pub at: u32,
+    pub(crate) at: u32,
     /// Its bytes, including the length prefix.
     bytes: &'a [u8],
     /// The value.
-    pub value: Value,
+    pub(crate) value: Value,
 }
 
 impl<'a> View<'a> {
@@ -477,14 +477,14 @@ impl<'a> View<'a> {
     }
 
     /// The same for a message that is nested in another one.
-    pub fn inside(events: &'a [Event], pdu: &'a [u8], message: u16) -> Option<View<'a>> {
+    pub(crate) fn inside(events: &'a [Event], pdu: &'a [u8], message: u16) -> Option<View<'a>> {
         let id = FieldId { message, ord: 0 };
         let at = events.iter().position(|event| matches!(event, Event::Open { field, .. } if *field == id))?;
         Some(View { events: node(&events[at..]), pdu, message, firsts: None })
     }
 
     /// The same view with an index of its fields. Useful if many fields are read.
-    pub fn indexed(self, firsts: &'a Firsts) -> View<'a> {
+    pub(crate) fn indexed(self, firsts: &'a Firsts) -> View<'a> {
         View { firsts: Some(firsts), ..self }
     }
 
@@ -518,29 +518,29 @@ impl<'a> View<'a> {
 
     /// Whether it is a message with an error code other than 0, or one that tells the client to pause. Most messages refuse nothing, so
     /// nobody has to search for the reason.
-    pub fn refuses(&self) -> bool {
+    pub(crate) fn refuses(&self) -> bool {
         matches!(self.events.first(), Some(Event::Open { field: FieldId { ord: 0, .. }, count: 1.., .. }))
     }
 
     /// Its events.
-    pub fn events(&self) -> &'a [Event] {
+    pub(crate) fn events(&self) -> &'a [Event] {
         self.events
     }
 
     /// The bytes that the offsets refer to.
-    pub fn pdu(&self) -> &'a [u8] {
+    pub(crate) fn pdu(&self) -> &'a [u8] {
         self.pdu
     }
 
     /// The direct values in wire order, each with its `ord`. Values in nested arrays and structs are not included.
-    pub fn leaves(&self) -> impl Iterator<Item = (u16, Found<'a>)> + use<'a> {
+    pub(crate) fn leaves(&self) -> impl Iterator<Item = (u16, Found<'a>)> + use<'a> {
         let view = View { firsts: None, ..*self };
         self.members().filter_map(move |(at, ord)| Some((ord, view.found(view.events.get(at)?)?)))
     }
 
     /// The value of a field.
     #[inline(always)]
-    pub fn find(&self, ord: u16) -> Option<Found<'a>> {
+    pub(crate) fn find(&self, ord: u16) -> Option<Found<'a>> {
         self.found(self.from(ord)?.first()?)
     }
 
@@ -562,7 +562,7 @@ impl<'a> View<'a> {
 
     /// All values in the array `ord`, including those in its structs, in wire order. Each has its `ord`.
     #[inline]
-    pub fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, Found<'a>)> + use<'a> {
+    pub(crate) fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, Found<'a>)> + use<'a> {
         let (view, events) = (*self, self.from(ord).map(node).unwrap_or_default());
         events.iter().filter_map(move |event| match event {
             Event::Leaf { field, .. } => Some((field.ord, view.found(event)?)),
@@ -571,25 +571,25 @@ impl<'a> View<'a> {
     }
 
     /// The elements of the array `ord`, if they are plain values.
-    pub fn values(&self, ord: u16) -> impl Iterator<Item = Found<'a>> + Clone + use<'a> {
+    pub(crate) fn values(&self, ord: u16) -> impl Iterator<Item = Found<'a>> + Clone + use<'a> {
         let view = *self;
         self.elements(ord).filter_map(move |element| view.found(element.first()?))
     }
 
     /// The elements of the array `ord`, if they are structs.
-    pub fn structs(&self, ord: u16) -> impl Iterator<Item = View<'a>> + Clone + use<'a> {
+    pub(crate) fn structs(&self, ord: u16) -> impl Iterator<Item = View<'a>> + Clone + use<'a> {
         let view = View { firsts: None, ..*self };
         self.elements(ord).map(move |events| View { events, ..view })
     }
 
     /// The struct `ord`; `None` if it is null or missing.
-    pub fn part(&self, ord: u16) -> Option<View<'a>> {
+    pub(crate) fn part(&self, ord: u16) -> Option<View<'a>> {
         let events = node(self.from(ord)?);
         matches!(events.first()?, Event::Open { .. }).then_some(View { events, firsts: None, ..*self })
     }
 
     /// The direct arrays in wire order: the `ord` and the declared number of elements.
-    pub fn arrays(&self) -> impl Iterator<Item = (u16, u32)> + use<'a> {
+    pub(crate) fn arrays(&self) -> impl Iterator<Item = (u16, u32)> + use<'a> {
         let events = self.events;
         self.members().filter_map(move |(at, ord)| match events.get(at)? {
             // A struct has no count before it.
@@ -599,7 +599,7 @@ impl<'a> View<'a> {
     }
 
     /// The declared number of elements of the array `ord`, and the place of the count.
-    pub fn count(&self, ord: u16) -> Option<(u32, Place)> {
+    pub(crate) fn count(&self, ord: u16) -> Option<(u32, Place)> {
         match *self.from(ord)?.first()? {
             Event::Open { at, len, count, .. } => Some((count, Place { at, len })),
             _ => None,
@@ -607,7 +607,7 @@ impl<'a> View<'a> {
     }
 
     /// The length of a bytes field without its length prefix, even if it was not captured completely; 0 for null.
-    pub fn length(&self, ord: u16) -> u32 {
+    pub(crate) fn length(&self, ord: u16) -> u32 {
         match self.from(ord).and_then(|events| events.first()) {
             Some(Event::Open { len, prefix, .. }) => len.saturating_sub(u32::from(*prefix)),
             Some(Event::Leaf { len, value, .. }) if *value != Value::Null => len.saturating_sub(value.prefix().into()),
@@ -616,7 +616,7 @@ impl<'a> View<'a> {
     }
 
     /// The captured bytes of a bytes field without its length prefix, whether its content was decoded or not.
-    pub fn content(&self, ord: u16) -> &'a [u8] {
+    pub(crate) fn content(&self, ord: u16) -> &'a [u8] {
         let (at, len, prefix) = match self.from(ord).and_then(|events| events.first()) {
             Some(Event::Open { at, len, prefix, .. }) => (*at, *len, *prefix),
             Some(Event::Leaf { at, len, value, .. }) if *value != Value::Null => (*at, *len, value.prefix()),
@@ -627,7 +627,7 @@ impl<'a> View<'a> {
     }
 
     /// The bytes that the view covers.
-    pub fn place(&self) -> Place {
+    pub(crate) fn place(&self) -> Place {
         match self.events.first() {
             Some(&Event::Open { at, len, .. }) => Place { at, len },
             _ => Place::WHOLE,
@@ -636,7 +636,7 @@ impl<'a> View<'a> {
 
     /// An integer.
     #[inline(always)]
-    pub fn int(&self, ord: u16) -> Option<i64> {
+    pub(crate) fn int(&self, ord: u16) -> Option<i64> {
         match self.from(ord)?.first()? {
             Event::Leaf { value: Value::Int(value), .. } => Some(*value),
             _ => None,
@@ -644,7 +644,7 @@ impl<'a> View<'a> {
     }
 
     /// A boolean.
-    pub fn boolean(&self, ord: u16) -> Option<bool> {
+    pub(crate) fn boolean(&self, ord: u16) -> Option<bool> {
         match self.from(ord)?.first()? {
             Event::Leaf { value: Value::Bool(byte), .. } => Some(*byte != 0),
             _ => None,
@@ -653,7 +653,7 @@ impl<'a> View<'a> {
 
     /// The bytes of a string, without its length prefix.
     #[inline(always)]
-    pub fn text(&self, ord: u16) -> Option<&'a [u8]> {
+    pub(crate) fn text(&self, ord: u16) -> Option<&'a [u8]> {
         match *self.from(ord)?.first()? {
             Event::Leaf { at, len, value: Value::Text { prefix }, .. } => {
                 self.pdu.get((at + u32::from(prefix)) as usize..(at + len) as usize)
@@ -663,24 +663,24 @@ impl<'a> View<'a> {
     }
 
     /// A UUID.
-    pub fn uuid(&self, ord: u16) -> Option<[u8; 16]> {
+    pub(crate) fn uuid(&self, ord: u16) -> Option<[u8; 16]> {
         self.find(ord)?.uuid()
     }
 }
 
 impl<'a> Found<'a> {
     /// The bytes that the value covers.
-    pub fn place(&self) -> Place {
+    pub(crate) fn place(&self) -> Place {
         Place { at: self.at, len: self.bytes.len() as u32 }
     }
 
     /// An integer.
-    pub fn int(&self) -> Option<i64> {
+    pub(crate) fn int(&self) -> Option<i64> {
         if let Value::Int(value) = self.value { Some(value) } else { None }
     }
 
     /// The bytes of a string, without its length prefix.
-    pub fn text(&self) -> Option<&'a [u8]> {
+    pub(crate) fn text(&self) -> Option<&'a [u8]> {
         match self.value {
             Value::Text { prefix } => self.bytes.get(usize::from(prefix)..),
             _ => None,
@@ -688,22 +688,22 @@ impl<'a> Found<'a> {
     }
 
     /// The bytes after the length prefix; none if they are hidden.
-    pub fn payload(&self) -> &'a [u8] {
+    pub(crate) fn payload(&self) -> &'a [u8] {
         if let Value::Hidden { .. } = self.value { &[] } else { self.bytes_even_if_hidden() }
     }
 
     /// The same, even if they are hidden. Only for code that knows which part of a secret may be shown.
-    pub fn bytes_even_if_hidden(&self) -> &'a [u8] {
+    pub(crate) fn bytes_even_if_hidden(&self) -> &'a [u8] {
         self.bytes.get(usize::from(self.value.prefix())..).unwrap_or_default()
     }
 
     /// The number of bytes after the length prefix.
-    pub fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.bytes_even_if_hidden().len()
     }
 
     /// A UUID.
-    pub fn uuid(&self) -> Option<[u8; 16]> {
+    pub(crate) fn uuid(&self) -> Option<[u8; 16]> {
         matches!(self.value, Value::Uuid).then(|| self.bytes.first_chunk().copied()).flatten()
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::ops::Deref;
 
 /// Compares two names at compile time.
-pub const fn same(a: &[u8], b: &[u8]) -> bool {
+pub(crate) const fn same(a: &[u8], b: &[u8]) -> bool {
     if a.len() != b.len() {
         return false;
     }
@@ -20,7 +20,7 @@ pub const fn same(a: &[u8], b: &[u8]) -> bool {
 
 /// Writes text from the wire for people. Control characters become their visible pictures (U+2400 and following), because a
 /// terminal would execute them. Invalid UTF-8, and characters that break a line or change its direction, become U+FFFD.
-pub fn write_text(bytes: &[u8], out: &mut String) {
+pub(crate) fn write_text(bytes: &[u8], out: &mut String) {
     match std::str::from_utf8(bytes).ok().filter(|text| is_printable_ascii(text)) {
         Some(text) => out.push_str(text),
         None => write_odd_text(bytes, out),
@@ -28,7 +28,7 @@ pub fn write_text(bytes: &[u8], out: &mut String) {
 }
 
 /// Whether [`write_text`] leaves a text as it is.
-pub fn is_harmless(text: &str) -> bool {
+pub(crate) fn is_harmless(text: &str) -> bool {
     is_printable_ascii(text) || text.chars().all(|c| visible(c) == c)
 }
 
@@ -38,12 +38,12 @@ fn is_printable_ascii(text: &str) -> bool {
 }
 
 /// Whether bytes can be the name of a client. In a damaged request, it may reach into the bytes behind it, and these may be secret.
-pub fn is_name(bytes: &[u8]) -> bool {
+pub(crate) fn is_name(bytes: &[u8]) -> bool {
     !bytes.iter().any(u8::is_ascii_control)
 }
 
 /// The start of a text, without cutting a character.
-pub fn beginning(text: &[u8], most: usize) -> &[u8] {
+pub(crate) fn beginning(text: &[u8], most: usize) -> &[u8] {
     let end = (0..=most.min(text.len())).rev().find(|end| text.get(*end).is_none_or(|byte| byte & 0xc0 != 0x80));
     &text[..end.unwrap_or(0)]
 }
@@ -58,7 +58,7 @@ fn write_odd_text(bytes: &[u8], out: &mut String) {
 }
 
 /// Writes a number.
-pub fn write_number(number: impl itoa::Integer, out: &mut String) {
+pub(crate) fn write_number(number: impl itoa::Integer, out: &mut String) {
     out.push_str(itoa::Buffer::new().format(number));
 }
 

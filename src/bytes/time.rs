@@ -17,7 +17,7 @@ pub struct Span(pub i64);
 
 impl Timestamp {
     /// Before everything.
-    pub const MIN: Timestamp = Timestamp(i64::MIN);
+    pub(crate) const MIN: Timestamp = Timestamp(i64::MIN);
 
     /// A moment as Kafka writes it: milliseconds since 1970.
     pub const fn from_millis(millis: i64) -> Timestamp {
@@ -30,16 +30,16 @@ impl Timestamp {
     }
 
     /// The date and the time of day, in UTC.
-    pub fn date_time(self) -> time::OffsetDateTime {
+    pub(crate) fn date_time(self) -> time::OffsetDateTime {
         time::OffsetDateTime::UNIX_EPOCH + time::Duration::nanoseconds(self.0)
     }
 }
 
 impl Span {
     /// No time.
-    pub const ZERO: Span = Span(0);
+    pub(crate) const ZERO: Span = Span(0);
     /// Longer than everything.
-    pub const MAX: Span = Span(i64::MAX);
+    pub(crate) const MAX: Span = Span(i64::MAX);
 
     /// So many seconds.
     pub const fn secs(secs: i64) -> Span {
@@ -52,7 +52,7 @@ impl Span {
     }
 
     /// Its length in milliseconds, rounded.
-    pub fn whole_millis(self) -> i32 {
+    pub(crate) fn whole_millis(self) -> i32 {
         (self.0 as f64 / NANOS_PER_MILLI as f64).round() as i32
     }
 

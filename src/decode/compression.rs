@@ -57,7 +57,7 @@ impl Limit {
 
     /// The limit for a batch that nobody may ever look at. Its cost is proportional to its size, so that the cost of a connection
     /// is proportional to the bytes on it, whatever they contain.
-    pub fn unseen(input: usize) -> Limit {
+    pub(crate) fn unseen(input: usize) -> Limit {
         Limit { size: 16 << 20, ratio: 8, free: 1 << 10, parts: 2 + input / 1024 }
     }
 

@@ -6,7 +6,7 @@ pub fn castagnoli(bytes: &[u8]) -> u32 {
 }
 
 /// CRC-32 (IEEE). The checksum of a message with magic 0 or 1 covers all bytes from the magic on.
-pub fn ieee(bytes: &[u8]) -> u32 {
+pub(crate) fn ieee(bytes: &[u8]) -> u32 {
     crc32fast::hash(bytes)
 }
 

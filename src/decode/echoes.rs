@@ -30,7 +30,7 @@ type Secrets = Option<Vec<Box<[u8]>>>;
 
 /// The secrets that servers may repeat, and the places where they did.
 #[derive(Debug, Default)]
-pub struct Echoes {
+pub(crate) struct Echoes {
     /// The requests with secrets that have no response yet.
     waiting: BTreeMap<PduId, Secrets>,
     /// Their size in bytes.
@@ -43,7 +43,14 @@ pub struct Echoes {
 
 impl Echoes {
     /// Remembers the hidden values of a request. `token` is the field with a SASL token.
-    pub fn remember(&mut self, request: PduId, tape: &Tape, pdu: &[u8], is_captured: bool, token: Option<FieldId>) {
+    pub(crate) fn remember(
+        &mut self,
+        request: PduId,
+        tape: &Tape,
+        pdu: &[u8],
+        is_captured: bool,
+        token: Option<FieldId>,
+    ) {
         let secrets = tape.events().iter().filter_map(|event| match *event {
             Event::Leaf { field, at, len, value: value @ Value::Hidden { .. } } => {
                 let bytes = payload(pdu, at, len, value);
@@ -66,7 +73,7 @@ impl Echoes {
     }
 
     /// Finds the values of a response that repeat a secret of its request, and forgets the secrets. Only for the first pass.
-    pub fn search(&mut self, request: PduId, response: PduId, tape: &Tape, pdu: &[u8]) {
+    pub(crate) fn search(&mut self, request: PduId, response: PduId, tape: &Tape, pdu: &[u8]) {
         let secrets = match self.waiting.remove(&request) {
             Some(secrets) => {
                 self.kept -= size(&secrets);
@@ -85,12 +92,12 @@ impl Echoes {
     }
 
     /// Forgets what only later looks at a response need.
-    pub fn forget_responses(&mut self) {
+    pub(crate) fn forget_responses(&mut self) {
         self.hidden.clear();
     }
 
     /// Hides what [`search`](Echoes::search) has found in a response.
-    pub fn hide(&self, response: PduId, tape: &mut Tape) {
+    pub(crate) fn hide(&self, response: PduId, tape: &mut Tape) {
         for position in 0..tape.len() {
             if matches!(tape.events()[position], Event::Leaf { at, .. } if self.hidden.binary_search(&(response, at)).is_ok())
             {

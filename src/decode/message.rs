@@ -8,7 +8,6 @@ use super::plan::{Length, Read, Step, plan};
 use super::{connect, secrets};
 use crate::bytes::fault::{Fault, Part, StopReason};
 use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
-pub use crate::bytes::tape::MAX_EVENTS;
 use crate::bytes::tape::{FieldId, Tape, Value};
 use crate::schema::{Holds, Message, header};
 
@@ -97,7 +96,7 @@ pub struct Inner {
     /// API key and version.
     pub api: (i16, i16),
     /// The message itself.
-    pub message: &'static Message,
+    pub(crate) message: &'static Message,
 }
 
 /// Decodes `message` in `version` from the position of `reader`, without a context.
@@ -636,7 +635,7 @@ fn is_ascii(text: &[u8]) -> bool {
 
 /// Shows the remaining captured bytes undecoded, or only their number if they may be secret. They may be records, so they are searched
 /// for secrets if somebody looks at records.
-pub fn undecoded(reader: &mut Reader, tape: &mut Tape, may_be_secret: bool, records: fn() -> Wanted) {
+pub(crate) fn undecoded(reader: &mut Reader, tape: &mut Tape, may_be_secret: bool, records: fn() -> Wanted) {
     let (at, captured, rest) = (reader.pos(), reader.captured_left(), reader.rest());
     if captured > 0 && reader.bytes(u64::from(captured)).is_ok() {
         let may_be_secret = may_be_secret || records() == Wanted::All && connect::may_be_in(rest);

@@ -3,7 +3,7 @@
 pub mod compression;
 mod connect;
 pub mod crc;
-pub mod echoes;
+pub(crate) mod echoes;
 pub mod message;
 mod nested;
 mod plan;

@@ -98,34 +98,32 @@ fields! { CONTROL_RECORDS:
 
 const CONTROL_KEY_VERSION: FieldId = VERSIONED.id_of("Version");
 
-/// The array of records in a batch.
-pub const RECORDS_OF_BATCH: FieldId = RECORDS;
 /// A batch.
 pub const RECORD_BATCH: FieldId = BATCH;
 /// The key of a record.
-pub const RECORD_KEY: FieldId = KEY;
+pub(crate) const RECORD_KEY: FieldId = KEY;
 /// The value of a record.
-pub const RECORD_VALUE: FieldId = VALUE;
+pub(crate) const RECORD_VALUE: FieldId = VALUE;
 /// The value of a record header.
-pub const RECORD_HEADER_VALUE: FieldId = HEADER_VALUE;
+pub(crate) const RECORD_HEADER_VALUE: FieldId = HEADER_VALUE;
 /// The key of a message of magic 0 or 1.
-pub const SET_KEY: FieldId = KEY_OF_SET;
+pub(crate) const SET_KEY: FieldId = KEY_OF_SET;
 /// The value of a message of magic 0 or 1.
 pub const SET_VALUE: FieldId = VALUE_OF_SET;
 /// Records that could not be decompressed.
 pub(super) const COMPRESSED_RECORDS: FieldId = COMPRESSED;
 /// A metadata record.
-pub const METADATA_RECORD: FieldId = METADATA;
+pub(crate) const METADATA_RECORD: FieldId = METADATA;
 /// The epoch of the leader that wrote the batch.
-pub const LEADER_EPOCH: FieldId = EPOCH;
+pub(crate) const LEADER_EPOCH: FieldId = EPOCH;
 /// The offset of a record.
-pub const OFFSET: FieldId = RECORD_OFFSET;
+pub(crate) const OFFSET: FieldId = RECORD_OFFSET;
 /// What a record contains of its time and its offset. The value itself follows each of them.
-pub const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
+pub(crate) const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
 /// The timestamp of a record, in milliseconds since the epoch.
-pub const WRITTEN: FieldId = TIMESTAMP;
+pub(crate) const WRITTEN: FieldId = TIMESTAMP;
 /// A control record, with its type and version.
-pub const CONTROL_RECORD: FieldId = CONTROL;
+pub(crate) const CONTROL_RECORD: FieldId = CONTROL;
 
 /// The metadata records that rules read.
 const READ_BY_RULES: [u16; 8] = [
@@ -213,14 +211,14 @@ impl Walk<'_, '_> {
 }
 
 /// The size of the batch at the start of `bytes`, including its offset and length; `None` if it is impossible.
-pub fn batch_size(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn batch_size(bytes: &[u8]) -> Option<usize> {
     let length = i32::from_be_bytes(*bytes.get(8..12)?.first_chunk()?);
     (length >= LEAST_BATCH).then(|| TO_LENGTH as usize + length as usize)
 }
 
 /// The number of records in these batches, according to their headers. A batch that was not captured as far as that does not count, and a
 /// message of the formats before version 2 counts as one record, even if it contains others in compressed form.
-pub fn count_records(bytes: &[u8]) -> u32 {
+pub(crate) fn count_records(bytes: &[u8]) -> u32 {
     /// Where the header of a batch has the number of its records.
     const TO_COUNT: usize = 57;
     let (mut rest, mut count) = (bytes, 0_u32);
@@ -243,7 +241,7 @@ fn whole_batches(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// The offset after the last complete batch; `None` if there is none.
-pub fn next_offset(bytes: &[u8]) -> Option<i64> {
+pub(crate) fn next_offset(bytes: &[u8]) -> Option<i64> {
     /// Where the header of a batch has the offset of its last record, relative to the first one.
     const TO_LAST: usize = 23;
     let batch = whole_batches(bytes).last()?;
@@ -256,7 +254,7 @@ pub fn next_offset(bytes: &[u8]) -> Option<i64> {
 
 /// The checksums of the complete batches. They do not cover the offset, so a consumer gets the one that the producer has sent, unless the
 /// broker compresses the batch anew or sets its time.
-pub fn checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+pub(crate) fn checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
     whole_batches(bytes).filter_map(checksum)
 }
 

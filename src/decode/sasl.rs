@@ -19,7 +19,7 @@ pub enum TokenClaims<'a> {
 
 impl<'a> TokenClaims<'a> {
     /// The generated field that shows it, and its text.
-    pub fn field(self) -> (FieldId, &'a [u8]) {
+    pub(crate) fn field(self) -> (FieldId, &'a [u8]) {
         match self {
             TokenClaims::User(name) => (const { TOLD.id_of("User") }, name),
             TokenClaims::Error(error) => (const { TOLD.id_of("Error") }, error),
@@ -38,7 +38,7 @@ pub fn token_claims(token: &[u8]) -> Option<TokenClaims<'_>> {
 }
 
 /// The part of a client's token that nobody may see. The name of the user is not secret, and servers often repeat it.
-pub fn secret(token: &[u8]) -> &[u8] {
+pub(crate) fn secret(token: &[u8]) -> &[u8] {
     match (scram(token), plain(token)) {
         (Some(TokenClaims::User(_)), _) => &[],
         (_, Some(_)) => token.rsplit(|byte| *byte == 0).next().unwrap_or(token),
@@ -79,7 +79,7 @@ fn bearer(token: &[u8]) -> Option<&[u8]> {
 }
 
 /// When a token of OAUTHBEARER expires, in seconds since the epoch (RFC 7628 and RFC 7519). Nothing else of it is read.
-pub fn expires_s(token: &[u8]) -> Option<i64> {
+pub(crate) fn expires_s(token: &[u8]) -> Option<i64> {
     const MAX_TOKEN: usize = 64 * 1024;
     let bearer = bearer(token.get(..MAX_TOKEN).unwrap_or(token))?;
     let claims = BASE64URL_NOPAD.decode(bearer.split(|byte| *byte == b'.').nth(1)?).ok()?;

@@ -11,7 +11,7 @@ use super::sys;
 
 /// A field of Wireshark's own dissector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum KafkaField {
+pub(crate) enum KafkaField {
     /// In requests and responses.
     ApiKey,
     /// In requests.
@@ -72,9 +72,9 @@ const _: () = {
 };
 
 /// The fields of Wireshark's own dissector that this Wireshark has.
-pub struct Kafka {
+pub(crate) struct Kafka {
     /// The protocol itself.
-    pub protocol: Hf,
+    pub(crate) protocol: Hf,
     /// In the order of [`NAMES`].
     fields: [Option<Hf>; NAMES.len()],
 }
@@ -87,7 +87,7 @@ unsafe impl Sync for KafkaCell {}
 static KAFKA: KafkaCell = KafkaCell(OnceLock::new());
 
 /// The fields; `None` if there is no such dissector.
-pub fn kafka() -> Option<&'static Kafka> {
+pub(crate) fn kafka() -> Option<&'static Kafka> {
     KAFKA.0.get()?.as_ref()
 }
 
@@ -95,7 +95,7 @@ pub fn kafka() -> Option<&'static Kafka> {
 ///
 /// # Safety
 /// Call this only when all dissectors have registered their fields.
-pub unsafe fn find_fields() {
+pub(crate) unsafe fn find_fields() {
     KAFKA.0.get_or_init(|| {
         // SAFETY: as the caller promises.
         let protocol = unsafe { Hf::by_name(c"kafka", sys::FT_PROTOCOL) }?;
@@ -107,12 +107,12 @@ pub unsafe fn find_fields() {
 
 impl Kafka {
     /// Whether tshark prints one of the fields, but does not mark it as needed.
-    pub fn is_printed(&self) -> bool {
+    pub(crate) fn is_printed(&self) -> bool {
         self.fields.iter().flatten().any(|hf| hf.is_printed())
     }
 
     /// The field and its type, if somebody asks for it.
-    pub fn asked_for(&self, name: KafkaField) -> Option<(Hf, sys::ftenum)> {
+    pub(crate) fn asked_for(&self, name: KafkaField) -> Option<(Hf, sys::ftenum)> {
         let place = name as usize;
         Some((self.fields[place].filter(|hf| hf.is_asked_for())?, NAMES[place].2))
     }

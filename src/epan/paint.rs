@@ -96,7 +96,7 @@ const _: () = assert!(!std::mem::needs_drop::<Painter>());
 /// # Safety
 /// The pointers in `packet` must come from epan and belong to the current packet. Call this only inside the exception guard of
 /// `shim.c`.
-pub unsafe fn paint(
+pub(crate) unsafe fn paint(
     packet: &sys::kraft_pdu,
     pdu: &Pdu,
     summary: Option<&Summary>,
@@ -186,7 +186,7 @@ pub unsafe fn paint(
 ///
 /// # Safety
 /// As for [`paint`].
-pub unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, text: &mut String) {
+pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, text: &mut String) {
     let Some(registered) = registered() else { return };
     for finding in analysis.journal.findings_in(packet.frame) {
         let Some(expert) = registered.expert(finding.rule) else { continue };
@@ -228,7 +228,7 @@ pub unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, tex
 ///
 /// # Safety
 /// As for [`paint`].
-pub unsafe fn paint_failure(packet: &sys::kraft_pdu) {
+pub(crate) unsafe fn paint_failure(packet: &sys::kraft_pdu) {
     const LABEL: &str = "Apache Kafka (KRaft), message on which the plugin failed\0";
     let Some(registered) = registered() else { return };
     let Some(expert) = registered.expert(&INTERNAL_ERROR).map(Expert::field) else { return };

@@ -57,12 +57,12 @@ extern "C" fn plugin_describe() -> u32 {
 
 /// A registered field.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Hf(*const sys::header_field_info);
+pub(crate) struct Hf(*const sys::header_field_info);
 
 impl Hf {
     /// epan's id of the field.
     #[inline]
-    pub fn id(self) -> c_int {
+    pub(crate) fn id(self) -> c_int {
         // SAFETY: registered fields are never freed, and epan has set the id.
         unsafe { (*self.0).id }
     }
@@ -70,20 +70,20 @@ impl Hf {
     /// Whether a filter, column or output option needs this field. If so, its item is needed even if nobody views the whole
     /// tree. Corresponds to `proto_field_is_referenced` in epan's proto.h.
     #[inline]
-    pub fn is_referenced(self) -> bool {
+    pub(crate) fn is_referenced(self) -> bool {
         // SAFETY: as above. epan updates the value before it dissects a packet.
         unsafe { (*self.0).ref_type != sys::HF_REF_TYPE_NONE }
     }
 
     /// Whether tshark prints this field, but does not mark it as needed. It then makes the whole tree visible.
     #[inline]
-    pub fn is_printed(self) -> bool {
+    pub(crate) fn is_printed(self) -> bool {
         !MARKS_WHAT_IT_PRINTS && PRINTED.contains(&self.id())
     }
 
     /// Whether one of these two is the case.
     #[inline]
-    pub fn is_asked_for(self) -> bool {
+    pub(crate) fn is_asked_for(self) -> bool {
         self.is_referenced() || self.is_printed()
     }
 
@@ -91,7 +91,7 @@ impl Hf {
     ///
     /// # Safety
     /// Call this only when that dissector has registered its fields.
-    pub unsafe fn by_name(name: &CStr, kind: sys::ftenum) -> Option<Hf> {
+    pub(crate) unsafe fn by_name(name: &CStr, kind: sys::ftenum) -> Option<Hf> {
         // SAFETY: as the caller promises. Registered fields are never freed.
         let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).cast_const().as_ref() }?;
         (info.type_ == kind).then_some(Hf(info))
@@ -113,7 +113,7 @@ static PRINTED: LazyLock<Vec<c_int>> = LazyLock::new(|| {
 });
 
 /// Everything that was registered.
-pub struct Registered {
+pub(crate) struct Registered {
     /// The fields, in the order of [`FILTERS`].
     filters: &'static [sys::hf_register_info],
     /// Those of them that need decoded records.
@@ -126,66 +126,66 @@ pub struct Registered {
     /// The subtrees of the fields, in the same order.
     subtrees: &'static [c_int],
     /// Marks a null value.
-    pub null: Hf,
+    pub(crate) null: Hf,
     /// Replaces the value of a secret.
-    pub secret: Hf,
+    pub(crate) secret: Hf,
     /// Kafka's text form of a UUID.
-    pub uuid: Hf,
+    pub(crate) uuid: Hf,
     /// The frame of the response.
-    pub response_in: Hf,
+    pub(crate) response_in: Hf,
     /// The frame of the request.
-    pub response_to: Hf,
+    pub(crate) response_to: Hf,
     /// Time from request to response.
-    pub time: Hf,
+    pub(crate) time: Hf,
     /// The same in milliseconds, for columns.
-    pub time_ms: Hf,
+    pub(crate) time_ms: Hf,
     /// An error code, in whatever field it is.
-    pub error: Hf,
+    pub(crate) error: Hf,
     /// How far a reader is behind in a partition.
-    pub lag: Hf,
+    pub(crate) lag: Hf,
     /// The name of a topic, a partition and a group. In many messages, other fields contain them.
-    pub topic_name: Hf,
+    pub(crate) topic_name: Hf,
     /// See `topic_name`.
-    pub partition_id: Hf,
+    pub(crate) partition_id: Hf,
     /// See `topic_name`.
-    pub group_id: Hf,
+    pub(crate) group_id: Hf,
     /// The client id.
-    pub client_id: Hf,
+    pub(crate) client_id: Hf,
     /// The previous attempt to register.
-    pub retry_of: Hf,
+    pub(crate) retry_of: Hf,
     /// The last accepted registration with the same broker id.
-    pub previous_registration: Hf,
+    pub(crate) previous_registration: Hf,
     /// The frame that proves a finding.
-    pub evidence: Hf,
+    pub(crate) evidence: Hf,
     /// How often the same was found.
-    pub occurrences: Hf,
+    pub(crate) occurrences: Hf,
     /// The last frame in which the same was found.
-    pub last_occurrence: Hf,
+    pub(crate) last_occurrence: Hf,
     /// The subtree of the protocol.
-    pub ett: c_int,
+    pub(crate) ett: c_int,
     /// The expert items by the names of their rules.
     experts: HashMap<&'static str, Expert>,
 }
 
 /// A registered expert item. epan and the user's preferences may change its settings.
 #[derive(Clone, Copy)]
-pub struct Expert(*mut sys::ei_register_info);
+pub(crate) struct Expert(*mut sys::ei_register_info);
 
 impl Expert {
     /// The identifier that epan's functions need.
-    pub fn field(self) -> *mut sys::expert_field {
+    pub(crate) fn field(self) -> *mut sys::expert_field {
         // SAFETY: registered items are never freed, and epan only writes to them during registration.
         unsafe { (*self.0).ids }
     }
 
     /// The filter field of the expert item.
-    pub fn hf(self) -> Hf {
+    pub(crate) fn hf(self) -> Hf {
         // SAFETY: as above. epan has registered this field.
         Hf(unsafe { &raw const (*self.0).eiinfo.hf_info.hfinfo })
     }
 
     /// The severity (`PI_CHAT` to `PI_ERROR`). Users can change it.
-    pub fn severity(self) -> c_int {
+    pub(crate) fn severity(self) -> c_int {
         // SAFETY: as above. Preferences only change between dissections.
         unsafe { (*self.0).eiinfo.severity }
     }
@@ -214,46 +214,46 @@ unsafe impl Sync for RegisteredCell {}
 static REGISTERED: RegisteredCell = RegisteredCell(OnceLock::new());
 
 /// All registered items; `None` before registration.
-pub fn registered() -> Option<&'static Registered> {
+pub(crate) fn registered() -> Option<&'static Registered> {
     REGISTERED.0.get()
 }
 
 impl Registered {
     /// The registered field; `None` for a message itself.
     #[inline]
-    pub fn hf(&self, field: &Field) -> Option<Hf> {
+    pub(crate) fn hf(&self, field: &Field) -> Option<Hf> {
         Some(Hf(&raw const self.filters.get(usize::from(field.filter?))?.hfinfo))
     }
 
     /// The subtree below a field.
     #[inline]
-    pub fn subtree(&self, field: &Field) -> c_int {
+    pub(crate) fn subtree(&self, field: &Field) -> c_int {
         field.filter.and_then(|place| self.subtrees.get(usize::from(place))).copied().unwrap_or(self.ett)
     }
 
     /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
-    pub fn is_asked_for(&self, id: FieldId, field: &Field) -> bool {
+    pub(crate) fn is_asked_for(&self, id: FieldId, field: &Field) -> bool {
         are_asked_for(self.asked.get(inside(id, field)).unwrap_or_default())
     }
 
     /// The same for a value, which has nothing inside it.
     #[inline]
-    pub fn is_value_asked_for(&self, id: FieldId) -> bool {
+    pub(crate) fn is_value_asked_for(&self, id: FieldId) -> bool {
         are_asked_for(self.asked.get(place_of(id)..=place_of(id)).unwrap_or_default())
     }
 
     /// The same for fields that can occur anywhere, such as `kraft.null`.
-    pub fn is_any_asked_for_anywhere(&self) -> bool {
+    pub(crate) fn is_any_asked_for_anywhere(&self) -> bool {
         are_asked_for(&self.anywhere)
     }
 
     /// Whether a filter, column or output option needs a field that can occur in records.
-    pub fn shows_records(&self) -> bool {
+    pub(crate) fn shows_records(&self) -> bool {
         self.of_records.iter().any(|hf| hf.is_referenced()) || self.is_any_asked_for_anywhere()
     }
 
     /// The expert item of a rule.
-    pub fn expert(&self, rule: &ExpertInfo) -> Option<Expert> {
+    pub(crate) fn expert(&self, rule: &ExpertInfo) -> Option<Expert> {
         self.experts.get(rule.name).copied()
     }
 }
@@ -568,7 +568,7 @@ fn value_strings(names: Names) -> *const c_void {
 }
 
 /// For a panic in this plugin.
-pub static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
+pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
     "internal_error",
     Severity::Error,
     Group::Undecoded,

@@ -18,7 +18,7 @@ use crate::report::selection::CountedPdu;
 use crate::report::text::Style;
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
-pub fn register() {
+pub(crate) fn register() {
     let tables = (0..=STORY).map(|number| described(Listener::new(number))).collect::<Vec<_>>().leak();
     // SAFETY: everything in the tables is leaked.
     unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };

@@ -22,7 +22,7 @@ const _: () = assert!(align_of::<Tally>() <= align_of::<sys::kraft_tally>() && !
 
 /// The state of each statistics tree.
 #[derive(Default)]
-pub struct Trees(Vec<(Tree, Unanswered)>);
+pub(crate) struct Trees(Vec<(Tree, Unanswered)>);
 
 impl Trees {
     fn of(&mut self, tree: *mut sys::stats_tree) -> &mut (Tree, Unanswered) {

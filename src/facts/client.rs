@@ -16,32 +16,32 @@ pub struct ClientKey {
 }
 
 /// A client id. A damaged one names nobody.
-pub fn client_id(bytes: &[u8], names: &Dictionary) -> Option<Name> {
+pub(crate) fn client_id(bytes: &[u8], names: &Dictionary) -> Option<Name> {
     is_name(bytes).then(|| names.of(NameKind::Client, bytes)).filter(|name| name.is_known())
 }
 
 /// Whether a client id is that of a broker that copies partitions: `broker-2-fetcher-0` (`ReplicaFetcherManager`).
-pub fn is_follower(name: &[u8]) -> bool {
+pub(crate) fn is_follower(name: &[u8]) -> bool {
     name.starts_with(b"broker-") && name.rsplit(|byte| *byte == b'-').nth(1) == Some(b"fetcher")
 }
 
 /// The node with this client id. Kafka's nodes call themselves after their id when they ask the controllers.
-pub fn raft_node(name: &[u8]) -> Option<i32> {
+pub(crate) fn raft_node(name: &[u8]) -> Option<i32> {
     std::str::from_utf8(name.strip_prefix(b"raft-client-")?).ok()?.parse().ok()
 }
 
 /// The sender of a request that a broker forwards to the controller, in an Envelope.
 #[derive(Clone, Copy, Debug)]
-pub struct Forwarded {
+pub(crate) struct Forwarded {
     /// Its client id.
-    pub client_id: Option<Name>,
+    pub(crate) client_id: Option<Name>,
     /// Its user.
-    pub user: Option<Name>,
+    pub(crate) user: Option<Name>,
 }
 
 impl Forwarded {
     /// Reads an Envelope request.
-    pub fn read(envelope: &View, names: &Dictionary) -> Forwarded {
+    pub(crate) fn read(envelope: &View, names: &Dictionary) -> Forwarded {
         let text = |message, ord| View::inside(envelope.events(), envelope.pdu(), message)?.text(ord);
         let user =
             text(PRINCIPAL.id, const { PRINCIPAL.ord("Name") }).filter(|user| is_name(user) && *user != b"ANONYMOUS");

@@ -12,23 +12,23 @@ use crate::schema::{self, Message};
 
 /// An error in a response.
 #[derive(Clone, Copy, Debug)]
-pub struct Refusal<'a> {
+pub(crate) struct Refusal<'a> {
     /// The error code.
-    pub code: i64,
+    pub(crate) code: i64,
     /// The place of the error code.
-    pub place: Place,
+    pub(crate) place: Place,
     /// The topic that it is about: its name, or its id if the capture does not have the name.
-    pub topic: Option<Name>,
+    pub(crate) topic: Option<Name>,
     /// The number of the partition.
-    pub partition: Option<i32>,
+    pub(crate) partition: Option<i32>,
     /// The group.
-    pub group: Option<&'a [u8]>,
+    pub(crate) group: Option<&'a [u8]>,
     /// The name of what it is about, whatever that is.
-    pub name: Option<&'a [u8]>,
+    pub(crate) name: Option<&'a [u8]>,
     /// What kind of config resource it is about: `TOPIC`.
-    pub resource: Option<&'static str>,
+    pub(crate) resource: Option<&'static str>,
     /// What the server says about it.
-    pub message: Option<&'a [u8]>,
+    pub(crate) message: Option<&'a [u8]>,
 }
 
 impl<'a> Refusal<'a> {
@@ -54,18 +54,18 @@ impl<'a> Refusal<'a> {
     }
 
     /// The partition that it is about, or else the topic.
-    pub fn target(&self) -> Option<Target> {
+    pub(crate) fn target(&self) -> Option<Target> {
         Some(Target { topic: self.topic?, partition: self.partition })
     }
 }
 
 /// What a response refuses. Usually nothing.
 #[derive(Clone, Debug, Default)]
-pub struct Refusals<'a> {
+pub(crate) struct Refusals<'a> {
     /// Its errors.
-    pub errors: Vec<Refusal<'a>>,
+    pub(crate) errors: Vec<Refusal<'a>>,
     /// For how many milliseconds the client must be silent, and the place of this number.
-    pub throttled: Option<(i64, Place)>,
+    pub(crate) throttled: Option<(i64, Place)>,
 }
 
 fn partition_number(value: Value) -> Option<i32> {
@@ -76,24 +76,24 @@ fn partition_number(value: Value) -> Option<i32> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Target {
     /// The name of the topic.
-    pub topic: Name,
+    pub(crate) topic: Name,
     /// The number of the partition.
-    pub partition: Option<i32>,
+    pub(crate) partition: Option<i32>,
 }
 
 impl Target {
     /// The lowest in the order of targets.
-    pub const FIRST: Target = Target::topic(Name::FIRST);
+    pub(crate) const FIRST: Target = Target::topic(Name::FIRST);
 
     /// A topic as a whole.
-    pub const fn topic(topic: Name) -> Target {
+    pub(crate) const fn topic(topic: Name) -> Target {
         Target { topic, partition: None }
     }
 }
 
 impl<'a> Refusals<'a> {
     /// Reads a response.
-    pub fn read(message: &'static Message, view: &View<'a>, names: &Dictionary) -> Refusals<'a> {
+    pub(crate) fn read(message: &'static Message, view: &View<'a>, names: &Dictionary) -> Refusals<'a> {
         if !view.refuses() {
             return Refusals::default();
         }
@@ -105,17 +105,17 @@ impl<'a> Refusals<'a> {
     }
 
     /// Whether the response refuses nothing.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.errors.is_empty() && self.throttled.is_none()
     }
 
     /// The errors with one of these codes.
-    pub fn with_code(&self, codes: &'static [i64]) -> impl Iterator<Item = &Refusal<'a>> {
+    pub(crate) fn with_code(&self, codes: &'static [i64]) -> impl Iterator<Item = &Refusal<'a>> {
         self.errors.iter().filter(|refusal| codes.contains(&refusal.code))
     }
 
     /// The topics and partitions that the response names without an error. A topic is served if all its partitions are.
-    pub fn served(&self, message: &Message, response: &View, names: &Dictionary) -> Vec<Target> {
+    pub(crate) fn served(&self, message: &Message, response: &View, names: &Dictionary) -> Vec<Target> {
         let Some(refused) = self.errors.iter().map(Refusal::target).collect::<Option<HashSet<Target>>>() else {
             return Vec::new();
         };

@@ -6,7 +6,8 @@ use crate::bytes::time::Span;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, PRODUCE_REQUEST, SHARE_FETCH_REQUEST};
 
 /// Where a Fetch response has the high watermark of a partition.
-pub const HIGH_WATERMARK: FieldId = FETCH_RESPONSE.id_of("Responses.Response.Partitions.Partition.HighWatermark");
+pub(crate) const HIGH_WATERMARK: FieldId =
+    FETCH_RESPONSE.id_of("Responses.Response.Partitions.Partition.HighWatermark");
 
 /// The `ord`s of the fields that name a partition, and of the offset that matters.
 struct OffsetFields {
@@ -37,21 +38,21 @@ const ANSWERED: OffsetFields = OffsetFields {
 
 /// A partition in a Fetch message.
 #[derive(Clone, Copy, Debug)]
-pub struct PartitionOffset<'a> {
+pub(crate) struct PartitionOffset<'a> {
     /// The id of its topic, or in old versions the name.
-    pub topic: Found<'a>,
+    pub(crate) topic: Found<'a>,
     /// Its number.
-    pub number: i64,
+    pub(crate) number: i64,
     /// In a request, the offset that is asked for. In a response, the high watermark.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The place of that.
-    pub place: Place,
+    pub(crate) place: Place,
     /// All its fields.
-    pub view: View<'a>,
+    pub(crate) view: View<'a>,
 }
 
 /// The partitions in a Fetch request or response.
-pub fn offsets<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item = PartitionOffset<'a>> + use<'a> {
+pub(crate) fn offsets<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item = PartitionOffset<'a>> + use<'a> {
     let fields = if message == FETCH_REQUEST.id { &ASKED } else { &ANSWERED };
     let topics =
         view.structs(fields.topics).filter_map(|of| Some((of.find(fields.id).or_else(|| of.find(fields.name))?, of)));
@@ -65,7 +66,7 @@ pub fn offsets<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item = Partit
 
 impl PartitionOffset<'_> {
     /// The name of its topic, if that is known.
-    pub fn topic_name(&self, names: &Dictionary) -> Option<Name> {
+    pub(crate) fn topic_name(&self, names: &Dictionary) -> Option<Name> {
         match self.topic.text() {
             Some(name) => Some(names.of(NameKind::Topic, name)),
             None => Some(names.topic(self.topic.uuid()?)?.0),
@@ -73,7 +74,7 @@ impl PartitionOffset<'_> {
     }
 
     /// The offset after the records that a response brings.
-    pub fn next_offset(&self) -> Option<i64> {
+    pub(crate) fn next_offset(&self) -> Option<i64> {
         crate::decode::records::next_offset(
             self.view.content(const { FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records") }),
         )
@@ -82,28 +83,28 @@ impl PartitionOffset<'_> {
 
 /// How far a member of a group is behind in a partition.
 #[derive(Clone, Copy, Debug)]
-pub struct Lag {
+pub(crate) struct Lag {
     /// Its group.
-    pub group: Name,
+    pub(crate) group: Name,
     /// The topic and the number of the partition.
-    pub partition: (Name, i64),
+    pub(crate) partition: (Name, i64),
     /// The next offset that it reads.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The number of records from there to the end.
-    pub lag: i64,
+    pub(crate) lag: i64,
     /// The place of the high watermark.
-    pub place: Place,
+    pub(crate) place: Place,
 }
 
 /// How long a request lets the server wait for new records.
-pub fn wait(message: u16, view: &View) -> Option<Span> {
+pub(crate) fn wait(message: u16, view: &View) -> Option<Span> {
     const WAITS: [FieldId; 2] = [FETCH_REQUEST.id_of("MaxWaitMs"), SHARE_FETCH_REQUEST.id_of("MaxWaitMs")];
     let wait = WAITS.iter().find(|wait| wait.message == message)?;
     view.int(wait.ord).map(|ms| Span::millis(ms.max(0)))
 }
 
 /// The size of the largest batch in a Produce request. A response that refuses it does not repeat its size.
-pub fn largest_batch(view: &View) -> u32 {
+pub(crate) fn largest_batch(view: &View) -> u32 {
     const PARTITIONS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData");
     const RECORDS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
     let topics = view.structs(const { PRODUCE_REQUEST.ord("TopicData") });

@@ -13,7 +13,7 @@ use crate::schema::values::{self, status};
 use crate::schema::{self, Message};
 
 /// The requests of members.
-pub const REQUESTS: &[u16] = &[
+pub(crate) const REQUESTS: &[u16] = &[
     JOIN_GROUP_REQUEST.id,
     SYNC_GROUP_REQUEST.id,
     HEARTBEAT_REQUEST.id,
@@ -24,7 +24,7 @@ pub const REQUESTS: &[u16] = &[
     SHARE_GROUP_HEARTBEAT_REQUEST.id,
 ];
 /// The responses to them.
-pub const RESPONSES: &[u16] = &[
+pub(crate) const RESPONSES: &[u16] = &[
     JOIN_GROUP_RESPONSE.id,
     SYNC_GROUP_RESPONSE.id,
     HEARTBEAT_RESPONSE.id,
@@ -36,7 +36,7 @@ pub const RESPONSES: &[u16] = &[
 ];
 
 /// Whether the requests of an API are those of members.
-pub fn is_of_member(key: i16) -> bool {
+pub(crate) fn is_of_member(key: i16) -> bool {
     schema::api(key).is_some_and(|api| REQUESTS.contains(&api.request.id))
 }
 
@@ -45,7 +45,7 @@ const MOST_MEMBERS: usize = 10_000;
 
 /// What a member wants of its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberRequest {
+pub(crate) enum MemberRequest {
     /// To join it, or to join it again because partitions are distributed anew.
     Join,
     /// To stay.
@@ -56,33 +56,33 @@ pub enum MemberRequest {
 
 /// A request of a member.
 #[derive(Clone, Copy, Debug)]
-pub struct Request<'a> {
+pub(crate) struct Request<'a> {
     /// The name of the group.
-    pub group: &'a [u8],
+    pub(crate) group: &'a [u8],
     /// The id of the member; empty if it has none yet.
-    pub member: &'a [u8],
+    pub(crate) member: &'a [u8],
     /// Its `group.instance.id`.
-    pub instance: Option<&'a [u8]>,
+    pub(crate) instance: Option<&'a [u8]>,
     /// What it wants.
-    pub wish: MemberRequest,
+    pub(crate) wish: MemberRequest,
     /// Its limits, if it joins.
-    pub limits: Limits,
+    pub(crate) limits: Limits,
     message: u16,
     view: View<'a>,
 }
 
 /// A member that leaves.
 #[derive(Clone, Copy, Debug)]
-pub struct Leaving<'a> {
+pub(crate) struct Leaving<'a> {
     /// Its id.
-    pub member: &'a [u8],
+    pub(crate) member: &'a [u8],
     /// Why it leaves, and the place of this text.
-    pub reason: Option<(&'a [u8], Place)>,
+    pub(crate) reason: Option<(&'a [u8], Place)>,
 }
 
 impl<'a> Request<'a> {
     /// Reads a request. A consumer without a group has none.
-    pub fn read(message: &Message, view: &View<'a>) -> Option<Request<'a>> {
+    pub(crate) fn read(message: &Message, view: &View<'a>) -> Option<Request<'a>> {
         let text = |name| view.text(message.top_level(name)?).filter(|text| !text.is_empty());
         let limit = |name| view.int(message.top_level(name)?).filter(|ms| *ms >= 0).map(Span::millis);
         // In the new protocol (KIP-848), the epoch says it.
@@ -112,7 +112,7 @@ impl<'a> Request<'a> {
     }
 
     /// The members that leave. An administrator may remove several at once.
-    pub fn leaving(&self) -> impl Iterator<Item = Leaving<'a>> {
+    pub(crate) fn leaving(&self) -> impl Iterator<Item = Leaving<'a>> {
         const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
         const ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.MemberId");
         const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
@@ -126,7 +126,7 @@ impl<'a> Request<'a> {
     }
 
     /// The assignors that the member supports, if it joins: `range, cooperative-sticky`.
-    pub fn assignors(&self) -> Vec<u8> {
+    pub(crate) fn assignors(&self) -> Vec<u8> {
         const PROTOCOLS: u16 = JOIN_GROUP_REQUEST.ord("Protocols");
         const NAME: u16 = JOIN_GROUP_REQUEST.ord("Protocols.Protocol.Name");
         const MOST: usize = 3;
@@ -138,7 +138,7 @@ impl<'a> Request<'a> {
 
 impl Leaving<'_> {
     /// Whether it leaves because `poll()` was not called in time. These are the words of Kafka's own consumer.
-    pub fn is_late(&self) -> Option<Place> {
+    pub(crate) fn is_late(&self) -> Option<Place> {
         const WORDS: &[u8] = b"poll timeout";
         let (reason, place) = self.reason?;
         reason.windows(WORDS.len()).any(|words| words == WORDS).then_some(place)
@@ -147,19 +147,19 @@ impl Leaving<'_> {
 
 /// The response to a member.
 #[derive(Clone, Copy, Debug)]
-pub struct Response<'a> {
+pub(crate) struct Response<'a> {
     /// The error code and its place.
-    pub error: (i64, Place),
+    pub(crate) error: (i64, Place),
     /// The id of the member, if the response says it.
-    pub member: &'a [u8],
+    pub(crate) member: &'a [u8],
     /// The generation of the group, or the epoch of the member.
-    pub generation: Option<i64>,
+    pub(crate) generation: Option<i64>,
     view: View<'a>,
 }
 
 impl<'a> Response<'a> {
     /// Reads a response; `None` if it has no error code.
-    pub fn read(message: &Message, view: &View<'a>) -> Option<Response<'a>> {
+    pub(crate) fn read(message: &Message, view: &View<'a>) -> Option<Response<'a>> {
         const TOPICS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics");
         const PARTITIONS: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions");
         const ERROR: u16 = OFFSET_COMMIT_RESPONSE.ord("Topics.Topic.Partitions.Partition.ErrorCode");
@@ -178,7 +178,7 @@ impl<'a> Response<'a> {
     }
 
     /// The ids of all members. Only the leader of a group gets this list.
-    pub fn listed(&self, message: &Message) -> HashSet<MemberId> {
+    pub(crate) fn listed(&self, message: &Message) -> HashSet<MemberId> {
         const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
         const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
         let view = Some(self.view).filter(|_| message.id == JOIN_GROUP_RESPONSE.id);
@@ -187,7 +187,7 @@ impl<'a> Response<'a> {
     }
 
     /// The server's words about source topics that a streams application lacks, and their place.
-    pub fn missing_topics(&self, message: &Message) -> Option<(&'a [u8], Place)> {
+    pub(crate) fn missing_topics(&self, message: &Message) -> Option<(&'a [u8], Place)> {
         const STATUS: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status");
         const CODE: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusCode");
         const DETAIL: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusDetail");
@@ -200,61 +200,61 @@ impl<'a> Response<'a> {
 }
 
 /// The group distributes its partitions anew, and the member has to join again.
-pub const REBALANCES: i64 = values::code("REBALANCE_IN_PROGRESS");
+pub(crate) const REBALANCES: i64 = values::code("REBALANCE_IN_PROGRESS");
 /// The group does not know the member, or no longer.
-pub const UNKNOWN: [i64; 2] = [values::code("UNKNOWN_MEMBER_ID"), values::code("FENCED_MEMBER_EPOCH")];
+pub(crate) const UNKNOWN: [i64; 2] = [values::code("UNKNOWN_MEMBER_ID"), values::code("FENCED_MEMBER_EPOCH")];
 /// Another member has the same `group.instance.id`.
-pub const TWICE: [i64; 2] = [values::code("FENCED_INSTANCE_ID"), values::code("UNRELEASED_INSTANCE_ID")];
+pub(crate) const TWICE: [i64; 2] = [values::code("FENCED_INSTANCE_ID"), values::code("UNRELEASED_INSTANCE_ID")];
 
 /// The id of a member, as a hash: ids are long and random, and nobody needs to read them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct MemberId(u64);
+pub(crate) struct MemberId(u64);
 
 /// How long a member may be silent, as far as its messages say so.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Limits {
+pub(crate) struct Limits {
     /// Without heartbeats.
-    pub session: Option<Span>,
+    pub(crate) session: Option<Span>,
     /// Between two calls of `poll()`.
-    pub poll: Option<Span>,
+    pub(crate) poll: Option<Span>,
 }
 
 impl MemberId {
     /// The id of a member; `None` if it has none yet.
-    pub fn of(member: &[u8]) -> Option<MemberId> {
+    pub(crate) fn of(member: &[u8]) -> Option<MemberId> {
         (!member.is_empty()).then(|| MemberId(FixedState::default().hash_one(member)))
     }
 }
 
 /// What is kept of a request of a member until its response.
 #[derive(Clone, Copy, Debug)]
-pub struct MemberAsks {
+pub(crate) struct MemberAsks {
     /// The group.
-    pub group: Name,
+    pub(crate) group: Name,
     /// The member, if it has an id already.
-    pub member: Option<MemberId>,
+    pub(crate) member: Option<MemberId>,
     /// Its `group.instance.id`.
-    pub instance: Option<Name>,
+    pub(crate) instance: Option<Name>,
     /// The assignors that it supports, if it joins.
-    pub assignors: Option<Name>,
+    pub(crate) assignors: Option<Name>,
     /// Its limits, if it joins.
-    pub limits: Limits,
+    pub(crate) limits: Limits,
     /// Whether it joins.
-    pub joins: bool,
+    pub(crate) joins: bool,
     /// Whether it was silent for too long before.
-    pub was_silent: bool,
+    pub(crate) was_silent: bool,
     /// The time of the request.
-    pub time: Timestamp,
+    pub(crate) time: Timestamp,
 }
 
 impl Limits {
     /// The time without heartbeats, or else Kafka's default of `session.timeout.ms` and `group.consumer.session.timeout.ms`.
-    pub fn session(&self) -> Span {
+    pub(crate) fn session(&self) -> Span {
         self.session.unwrap_or(Span::secs(45))
     }
 
     /// The time between two calls of `poll()`, or else Kafka's default of `max.poll.interval.ms`.
-    pub fn poll(&self) -> Span {
+    pub(crate) fn poll(&self) -> Span {
         self.poll.unwrap_or(Span::secs(300))
     }
 }

@@ -17,7 +17,7 @@ use crate::schema::values::{self, Names};
 
 /// The content of a record.
 #[derive(Clone, Debug, PartialEq)]
-pub enum LogRecord {
+pub(crate) enum LogRecord {
     /// A broker was registered.
     Registered {
         /// The broker.
@@ -84,27 +84,27 @@ pub enum LogRecord {
 }
 
 /// The ids of voters.
-pub type Voters = SmallVec<[i32; 8]>;
+pub(crate) type Voters = SmallVec<[i32; 8]>;
 
 /// A record and its position.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Entry {
+pub(crate) struct Entry {
     /// The content.
-    pub told: LogRecord,
+    pub(crate) told: LogRecord,
     /// Its offset in the log.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The epoch of the controller that wrote it.
-    pub epoch: i64,
+    pub(crate) epoch: i64,
     /// When the controller wrote it, in milliseconds since the epoch; -1 if that is unknown.
-    pub time_ms: i64,
+    pub(crate) time_ms: i64,
     /// Whether it is in a snapshot.
-    pub in_snapshot: bool,
+    pub(crate) in_snapshot: bool,
 }
 
 impl Entry {
     /// Returns when the record was written. Replicas may read it much later, at `seen_at`. The clock of the
     /// controller is ignored if it contradicts the capture: the record was written after `after`, and before it was seen.
-    pub fn written_at(&self, after: Timestamp, seen_at: Timestamp) -> Timestamp {
+    pub(crate) fn written_at(&self, after: Timestamp, seen_at: Timestamp) -> Timestamp {
         let written = Timestamp::from_millis(self.time_ms);
         if (after..=seen_at).contains(&written) { written } else { seen_at }
     }
@@ -117,7 +117,7 @@ const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partit
 const MAX_ENTRIES: usize = 100_000;
 
 /// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
-pub fn entries(tape: &Tape, captured: &[u8], names: &Dictionary) -> Vec<Entry> {
+pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &Dictionary) -> Vec<Entry> {
     let mut found = Vec::new();
     if !tape.body().iter().any(|event| matches!(event, Event::Open { field, .. } if may_tell(*field))) {
         return found;

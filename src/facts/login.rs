@@ -19,7 +19,7 @@ const CHALLENGES: [&[u8]; 2] = [b"r=", b"{\""];
 
 /// A message of a login.
 #[derive(Clone, Copy, Debug)]
-pub enum LoginStep {
+pub(crate) enum LoginStep {
     /// The client requests a mechanism.
     Mechanism(Option<Name>),
     /// The client sends a token.
@@ -40,13 +40,13 @@ pub enum LoginStep {
 
 impl LoginStep {
     /// For how long the token in a request has been expired, and its place. Tokens count in seconds.
-    pub fn expired(self, now: Timestamp) -> Option<(Span, Place)> {
+    pub(crate) fn expired(self, now: Timestamp) -> Option<(Span, Place)> {
         let LoginStep::Token { expires: Some((expires, place)), .. } = self else { return None };
         (now - expires >= Span::secs(1)).then_some((now - expires, place))
     }
 
     /// Reads a message.
-    pub fn read(message: u16, view: &View, names: &Dictionary) -> Option<LoginStep> {
+    pub(crate) fn read(message: u16, view: &View, names: &Dictionary) -> Option<LoginStep> {
         let name = |kind, bytes| names.of(kind, beginning(bytes, MAX_NAME));
         match message {
             id if id == HANDSHAKE.id => {

@@ -17,7 +17,7 @@ use crate::schema::{Direction, Message};
 
 /// What a message says, if both rules and the state need it.
 #[derive(Clone, Debug)]
-pub enum Content<'a> {
+pub(crate) enum Content<'a> {
     /// Nothing of that kind.
     Other,
     /// A broker wants to be registered.
@@ -40,7 +40,7 @@ pub enum Content<'a> {
 
 /// What a request asks for, as far as its response does not repeat it.
 #[derive(Clone, Debug, Default)]
-pub enum Asked {
+pub(crate) enum Asked {
     /// Nothing that is needed later.
     #[default]
     Other,
@@ -58,79 +58,79 @@ pub enum Asked {
 
 impl Asked {
     /// Whether a node of the cluster asks a controller.
-    pub const fn is_of_node(&self) -> bool {
+    pub(crate) const fn is_of_node(&self) -> bool {
         matches!(self, Asked::Registration(_) | Asked::Beat(_) | Asked::Quorum(_))
     }
 
     /// The request to the quorum, if it is one.
-    pub const fn question(&self) -> Option<&Question> {
+    pub(crate) const fn question(&self) -> Option<&Question> {
         if let Asked::Quorum(question) = self { Some(question) } else { None }
     }
 
     /// The size of the largest batch, if it is a large Produce request.
-    pub const fn largest_batch(&self) -> Option<u32> {
+    pub(crate) const fn largest_batch(&self) -> Option<u32> {
         if let Asked::Produce(size) = self { Some(*size) } else { None }
     }
 }
 
 /// A message and its position.
 #[derive(Debug)]
-pub struct Facts<'a> {
+pub(crate) struct Facts<'a> {
     /// The type of the message.
-    pub kind: &'static Message,
+    pub(crate) kind: &'static Message,
     /// Its fields.
-    pub message: View<'a>,
+    pub(crate) message: View<'a>,
     /// Whether it is a request or a response.
-    pub direction: Direction,
+    pub(crate) direction: Direction,
     /// Its version.
-    pub version: i16,
+    pub(crate) version: i16,
     /// The PDU.
-    pub id: PduId,
+    pub(crate) id: PduId,
     /// The time at which it was complete.
-    pub now: Timestamp,
+    pub(crate) now: Timestamp,
     /// Its connection.
-    pub connection: ConnectionId,
+    pub(crate) connection: ConnectionId,
     /// Who sends the request. Inside an Envelope, the id is that of the client for which a broker forwards it.
-    pub client: ClientKey,
+    pub(crate) client: ClientKey,
     /// The SASL user of that client, if it is known.
-    pub user: Option<Name>,
+    pub(crate) user: Option<Name>,
     /// The server.
-    pub server: Machine,
+    pub(crate) server: Machine,
     /// Whether client and server are on the same machine.
-    pub is_local: bool,
+    pub(crate) is_local: bool,
     /// Whether the message was decoded completely. If not, a missing field means nothing.
-    pub is_whole: bool,
+    pub(crate) is_whole: bool,
     /// The request of a response.
-    pub request: Option<PduId>,
+    pub(crate) request: Option<PduId>,
     /// What that has asked for.
-    pub asked: &'a Asked,
+    pub(crate) asked: &'a Asked,
     /// The error code of a response and its place. 0 means that there was no error.
-    pub error: Option<(i64, Place)>,
+    pub(crate) error: Option<(i64, Place)>,
     /// What a response refuses to a client of brokers.
-    pub refusals: &'a Refusals<'a>,
+    pub(crate) refusals: &'a Refusals<'a>,
     /// The correlation id of a request.
-    pub correlation_id: Option<i32>,
+    pub(crate) correlation_id: Option<i32>,
     /// What it says.
-    pub content: &'a Content<'a>,
+    pub(crate) content: &'a Content<'a>,
     /// The metadata records in it.
-    pub log: &'a [Entry],
+    pub(crate) log: &'a [Entry],
     /// What it says about the quorum, and the cluster of the quorum.
-    pub quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,
+    pub(crate) quorum_message: Option<(&'a QuorumMessage<'a>, Name)>,
 }
 
 impl Facts<'_> {
     /// The error code of a response.
-    pub fn code(&self) -> Option<i64> {
+    pub(crate) fn code(&self) -> Option<i64> {
         self.error.map(|(code, _)| code)
     }
 
     /// The place of the error code.
-    pub fn place_of_error(&self) -> Place {
+    pub(crate) fn place_of_error(&self) -> Place {
         self.error.map_or(Place::WHOLE, |(_, place)| place)
     }
 
     /// The cluster and the id of the broker that registers or sends a heartbeat.
-    pub fn broker(&self) -> Option<(Name, i32)> {
+    pub(crate) fn broker(&self) -> Option<(Name, i32)> {
         match (self.content, self.asked) {
             (Content::Registration(asked), _) => Some((asked.cluster, asked.broker)),
             (_, Asked::Registration(asked)) => Some((asked.cluster, asked.broker)),

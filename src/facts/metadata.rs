@@ -36,12 +36,15 @@ const TELLERS: [(u16, u16, u16, u16); 4] = [
 ];
 
 /// Whether a message has both names and ids of topics.
-pub fn names_topics(message: u16) -> bool {
+pub(crate) fn names_topics(message: u16) -> bool {
     TELLERS.iter().any(|(teller, ..)| *teller == message)
 }
 
 /// The topics in such a message: the name, and the id if this version has it.
-pub fn topics<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
+pub(crate) fn topics<'a>(
+    message: u16,
+    view: &View<'a>,
+) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
     let (view, teller) = (*view, TELLERS.into_iter().find(|(teller, ..)| *teller == message));
     teller.into_iter().flat_map(move |(_, topics, name, id)| {
         view.structs(topics).filter_map(move |topic| Some((topic.text(name)?, topic.uuid(id))))
@@ -49,7 +52,7 @@ pub fn topics<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item = (&'a [u
 }
 
 /// The brokers in a Metadata response: id, host and port.
-pub fn brokers<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
+pub(crate) fn brokers<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
     const ID: u16 = METADATA_RESPONSE.ord("Brokers.Broker.NodeId");
     const HOST: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Host");
     const PORT: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Port");
@@ -60,7 +63,7 @@ pub fn brokers<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, &'a [u8], u16)
 
 /// What a request looks for before the work of a client begins: its only topic, its group or its transactional id. Responses do not
 /// repeat it.
-pub fn sought(message: u16, view: &View, names: &Dictionary) -> Option<Name> {
+pub(crate) fn sought(message: u16, view: &View, names: &Dictionary) -> Option<Name> {
     /// The type of key in FindCoordinator (`FindCoordinatorRequest.CoordinatorType`).
     const GROUP: i64 = 0;
     let (kind, name) = if message == METADATA_REQUEST.id {

@@ -1,14 +1,14 @@
 //! What a message says, as values with named fields.
 
 pub mod client;
-pub mod errors;
-pub mod fetch;
-pub mod group;
-pub mod log;
-pub mod login;
-pub mod message;
-pub mod metadata;
-pub mod quorum;
-pub mod registration;
-pub mod traffic;
-pub mod versions;
+pub(crate) mod errors;
+pub(crate) mod fetch;
+pub(crate) mod group;
+pub(crate) mod log;
+pub(crate) mod login;
+pub(crate) mod message;
+pub(crate) mod metadata;
+pub(crate) mod quorum;
+pub(crate) mod registration;
+pub(crate) mod traffic;
+pub(crate) mod versions;

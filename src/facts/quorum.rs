@@ -15,7 +15,7 @@ use crate::schema::messages::{
 use crate::schema::{Message, values};
 
 /// All messages about the quorum.
-pub const MESSAGES: &[u16] = &[
+pub(crate) const MESSAGES: &[u16] = &[
     VOTE.id,
     VOTED.id,
     BEGIN.id,
@@ -39,19 +39,19 @@ pub const MESSAGES: &[u16] = &[
 
 /// The content of a message.
 #[derive(Clone, Copy, Debug)]
-pub struct QuorumMessage<'a> {
+pub(crate) struct QuorumMessage<'a> {
     /// The type of message.
-    pub what: QuorumContent,
+    pub(crate) what: QuorumContent,
     /// The cluster id in a request.
-    pub cluster: Option<&'a [u8]>,
+    pub(crate) cluster: Option<&'a [u8]>,
     /// The leader according to the message.
-    pub claim: Option<LeaderOfEpoch>,
+    pub(crate) claim: Option<LeaderOfEpoch>,
     /// The error code of the partition, or else of the whole response.
-    pub error: i64,
+    pub(crate) error: i64,
     /// The bytes of that error code.
-    pub place: Place,
+    pub(crate) place: Place,
     /// What a response does not repeat of its request.
-    pub details: Details,
+    pub(crate) details: Details,
 }
 
 /// Errors after which a node tries again: the leader changes, or the node has to read something else.
@@ -69,32 +69,32 @@ const RETRIED: [i64; 9] = [
 
 impl QuorumMessage<'_> {
     /// Whether a response refuses a node, and not only its request.
-    pub fn refuses_node(&self) -> bool {
+    pub(crate) fn refuses_node(&self) -> bool {
         !RETRIED.contains(&self.error)
     }
 }
 
 /// Details of a request that explain an error in its response.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Details {
+pub(crate) struct Details {
     /// The epoch that the sender knows.
-    pub epoch: Option<i64>,
+    pub(crate) epoch: Option<i64>,
     /// The log directory of the voter that the request is for or that it changes.
-    pub directory: Option<[u8; 16]>,
+    pub(crate) directory: Option<[u8; 16]>,
 }
 
 /// The leader of an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaderOfEpoch {
+pub(crate) struct LeaderOfEpoch {
     /// The node; `None` if the sender knows no leader.
-    pub node: Option<i32>,
+    pub(crate) node: Option<i32>,
     /// The epoch.
-    pub epoch: i32,
+    pub(crate) epoch: i32,
 }
 
 /// The type of message, with its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum QuorumContent {
+pub(crate) enum QuorumContent {
     /// A candidate requests a vote.
     Asks(Vote),
     /// A vote is granted or refused.
@@ -163,7 +163,7 @@ pub enum QuorumContent {
 
 impl QuorumContent {
     /// The node that sent a request, if the request names it. `claim` is the leader in the request.
-    pub fn sender(self, claim: Option<LeaderOfEpoch>) -> Option<i32> {
+    pub(crate) fn sender(self, claim: Option<LeaderOfEpoch>) -> Option<i32> {
         match self {
             QuorumContent::Asks(vote) => Some(vote.candidate),
             QuorumContent::Begins { .. } | QuorumContent::Ends => claim?.node,
@@ -176,7 +176,7 @@ impl QuorumContent {
     }
 
     /// The voter that a request is for or that it changes.
-    pub fn voter(self) -> Option<i32> {
+    pub(crate) fn voter(self) -> Option<i32> {
         match self {
             QuorumContent::Asks(vote) => vote.voter,
             QuorumContent::Begins { voter } => voter,
@@ -188,7 +188,7 @@ impl QuorumContent {
 
 /// Reads a message about the quorum of the metadata log. `answers_quorum` tells whether a response answers a request about it:
 /// after an error, the response may not name the metadata log.
-pub fn read<'a>(message: u16, view: &View<'a>, answers_quorum: bool) -> Option<QuorumMessage<'a>> {
+pub(crate) fn read<'a>(message: u16, view: &View<'a>, answers_quorum: bool) -> Option<QuorumMessage<'a>> {
     match message {
         id if id == FETCH.id => fetch(view),
         id if id == FETCHED.id => answer(view, &FETCHED_LAYOUT, answers_quorum, fetched),
@@ -410,7 +410,7 @@ fn fetch<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
 }
 
 /// Whether a topic is the metadata log. Depending on the version, a message contains its name or its id.
-pub fn is_metadata(topic: &View, name: u16, id: u16) -> bool {
+pub(crate) fn is_metadata(topic: &View, name: u16, id: u16) -> bool {
     topic.text(name) == Some(METADATA_TOPIC) || topic.uuid(id) == Some(METADATA_TOPIC_ID)
 }
 
@@ -475,7 +475,7 @@ fn end<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
 }
 
 /// The preferred successors in an EndQuorumEpoch request, best first.
-pub fn successors<'a>(view: &View<'a>) -> impl Iterator<Item = i64> + use<'a> {
+pub(crate) fn successors<'a>(view: &View<'a>) -> impl Iterator<Item = i64> + use<'a> {
     const PARTS: TopicFields =
         (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
     const SUCCESSORS: u16 = END.ord("Topics.Topic.Partitions.Partition.PreferredSuccessors");
@@ -516,7 +516,7 @@ fn described(partition: &View) -> Option<QuorumContent> {
 }
 
 /// The nodes in a description of the quorum: id, end of the log, and whether it is a voter.
-pub fn replicas<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, i64, bool)> + use<'a> {
+pub(crate) fn replicas<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, i64, bool)> + use<'a> {
     const VOTERS: u16 = DESCRIBED.ord("Topics.Topic.Partitions.Partition.CurrentVoters");
     const VOTER: [u16; 2] = [
         DESCRIBED.ord("Topics.Topic.Partitions.Partition.CurrentVoters.CurrentVoter.ReplicaId"),
@@ -548,40 +548,40 @@ pub enum VoterChange {
 
 /// A request for a vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Vote {
+pub(crate) struct Vote {
     /// The candidate.
-    pub candidate: i32,
+    pub(crate) candidate: i32,
     /// The epoch. For a pre-vote, this is the current epoch, otherwise the new one.
-    pub epoch: i32,
+    pub(crate) epoch: i32,
     /// The voter that is asked (from v1 on).
-    pub voter: Option<i32>,
+    pub(crate) voter: Option<i32>,
     /// The end of the candidate's log.
-    pub end: i64,
+    pub(crate) end: i64,
     /// Whether this is a pre-vote.
-    pub pre_vote: bool,
+    pub(crate) pre_vote: bool,
 }
 
 /// Kafka's error for an exception in the server.
-pub const UNKNOWN_SERVER_ERROR: i64 = values::code("UNKNOWN_SERVER_ERROR");
+pub(crate) const UNKNOWN_SERVER_ERROR: i64 = values::code("UNKNOWN_SERVER_ERROR");
 
 /// What is kept of a request to the quorum until its response.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Question {
+pub(crate) struct Question {
     /// What it asks for.
-    pub what: Option<QuorumContent>,
+    pub(crate) what: Option<QuorumContent>,
     /// The node that sent it.
-    pub node: Option<i32>,
+    pub(crate) node: Option<i32>,
     /// The cluster id in the request.
-    pub cluster: Option<Name>,
+    pub(crate) cluster: Option<Name>,
     /// The epoch that the node knows.
-    pub epoch: Option<i64>,
+    pub(crate) epoch: Option<i64>,
     /// The voter that the request is for or that it changes, and its log directory.
-    pub voter: Option<(i32, Option<[u8; 16]>)>,
+    pub(crate) voter: Option<(i32, Option<[u8; 16]>)>,
 }
 
 impl QuorumMessage<'_> {
     /// What is kept of a request.
-    pub fn question(&self, names: &Dictionary) -> Question {
+    pub(crate) fn question(&self, names: &Dictionary) -> Question {
         Question {
             what: Some(self.what),
             node: self.what.sender(self.claim).filter(|id| *id >= 0),

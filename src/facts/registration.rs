@@ -10,25 +10,25 @@ use crate::schema::messages::{
 };
 
 /// The maximum number of log directories that are stored per registration or heartbeat.
-pub const MAX_DIRECTORIES: usize = 64;
+pub(crate) const MAX_DIRECTORIES: usize = 64;
 
 /// The log directories of a registration. Up to four need no extra allocation.
-pub type Directories = SmallVec<[[u8; 16]; 4]>;
+pub(crate) type Directories = SmallVec<[[u8; 16]; 4]>;
 
 /// The maximum length of a host name in a text.
 const MAX_HOST: usize = 64;
 
 /// Where a registration came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Origin {
+pub(crate) struct Origin {
     /// The first listener of the broker.
-    pub listener: Machine,
+    pub(crate) listener: Machine,
     /// The host that sent it; unknown if the registration is only known from the metadata log.
-    pub sender: Machine,
+    pub(crate) sender: Machine,
 }
 
 /// The first listener of a broker, which other brokers use. Takes the `ord`s of the listeners, their hosts and their ports.
-pub fn first_listener(message: &View, [listeners, host, port]: [u16; 3], names: &Dictionary) -> Machine {
+pub(crate) fn first_listener(message: &View, [listeners, host, port]: [u16; 3], names: &Dictionary) -> Machine {
     let read = || {
         let first = message.structs(listeners).next()?;
         let host = first.text(host).filter(|host| !host.is_empty())?;
@@ -40,26 +40,26 @@ pub fn first_listener(message: &View, [listeners, host, port]: [u16; 3], names: 
 
 /// A request of a broker to be registered.
 #[derive(Clone, Debug)]
-pub struct Registration {
+pub(crate) struct Registration {
     /// Its cluster id.
-    pub cluster: Name,
+    pub(crate) cluster: Name,
     /// The broker.
-    pub broker: i32,
+    pub(crate) broker: i32,
     /// Its incarnation id.
-    pub incarnation: [u8; 16],
+    pub(crate) incarnation: [u8; 16],
     /// Where it comes from.
-    pub origin: Origin,
+    pub(crate) origin: Origin,
     /// Whether it has a rack.
-    pub rack: bool,
+    pub(crate) rack: bool,
     /// Its log directories.
-    pub directories: Directories,
+    pub(crate) directories: Directories,
     /// Whether the request was decoded completely.
-    pub is_whole: bool,
+    pub(crate) is_whole: bool,
 }
 
 impl Registration {
     /// Reads the request of a host; `None` if it ends before it says who the broker is.
-    pub fn read(view: &View, sender: Name, is_whole: bool, names: &Dictionary) -> Option<Registration> {
+    pub(crate) fn read(view: &View, sender: Name, is_whole: bool, names: &Dictionary) -> Option<Registration> {
         const LISTENER: [u16; 3] = [
             REGISTER.ord("Listeners"),
             REGISTER.ord("Listeners.Listener.Host"),
@@ -82,24 +82,24 @@ impl Registration {
 
 /// A heartbeat of a broker.
 #[derive(Clone, Copy, Debug)]
-pub struct Beat {
+pub(crate) struct Beat {
     /// The cluster of the broker, or the placeholder for it. The message itself does not say it.
-    pub cluster: Name,
+    pub(crate) cluster: Name,
     /// The broker.
-    pub broker: i32,
+    pub(crate) broker: i32,
     /// Its epoch.
-    pub epoch: i64,
+    pub(crate) epoch: i64,
     /// The offset up to which it has read the metadata log.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// Whether it asks to be (or stay) fenced.
-    pub wants_fence: bool,
+    pub(crate) wants_fence: bool,
     /// Whether it asks to shut down.
-    pub wants_shutdown: bool,
+    pub(crate) wants_shutdown: bool,
 }
 
 impl Beat {
     /// Reads the request; `None` if it ends before the epoch.
-    pub fn read(view: &View, cluster: Name) -> Option<Beat> {
+    pub(crate) fn read(view: &View, cluster: Name) -> Option<Beat> {
         Some(Beat {
             cluster,
             broker: view.int(const { BEAT.ord("BrokerId") })?.try_into().ok()?,
@@ -112,25 +112,25 @@ impl Beat {
 }
 
 /// The log directories that a heartbeat calls failed, each with its place.
-pub fn failed_directories<'a>(view: &View<'a>) -> impl Iterator<Item = ([u8; 16], Place)> + use<'a> {
+pub(crate) fn failed_directories<'a>(view: &View<'a>) -> impl Iterator<Item = ([u8; 16], Place)> + use<'a> {
     let all = view.values(const { BEAT.ord("OfflineLogDirs") }).take(MAX_DIRECTORIES);
     all.filter_map(|found| Some((found.uuid()?, found.place())))
 }
 
 /// The answer to a heartbeat. After an error, its fields have no meaning.
 #[derive(Clone, Copy, Debug)]
-pub struct BeatAnswer {
+pub(crate) struct BeatAnswer {
     /// Whether the broker has caught up with the metadata log.
-    pub is_caught_up: bool,
+    pub(crate) is_caught_up: bool,
     /// Whether it is fenced, and the place of that.
-    pub is_fenced: Option<(bool, Place)>,
+    pub(crate) is_fenced: Option<(bool, Place)>,
     /// Whether it may shut down, and the place of that.
-    pub may_shut_down: Option<(bool, Place)>,
+    pub(crate) may_shut_down: Option<(bool, Place)>,
 }
 
 impl BeatAnswer {
     /// Reads the response.
-    pub fn read(view: &View) -> BeatAnswer {
+    pub(crate) fn read(view: &View) -> BeatAnswer {
         let flag = |ord| Some((view.boolean(ord)?, view.find(ord)?.place()));
         BeatAnswer {
             is_caught_up: view.boolean(const { BEAT_ANSWER.ord("IsCaughtUp") }) == Some(true),

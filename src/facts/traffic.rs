@@ -13,7 +13,7 @@ use crate::schema::values::is_ordinary;
 
 /// Whether a client writes a topic or reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TopicUse {
+pub(crate) enum TopicUse {
     /// It writes.
     Write,
     /// It reads.
@@ -22,30 +22,30 @@ pub enum TopicUse {
 
 /// What a message carries for a topic.
 #[derive(Clone, Debug)]
-pub struct TopicData {
+pub(crate) struct TopicData {
     /// The name of the topic, if it is known.
-    pub topic: Option<Name>,
+    pub(crate) topic: Option<Name>,
     /// What the client does with it.
-    pub does: TopicUse,
+    pub(crate) does: TopicUse,
     /// The number of records.
-    pub records: u32,
+    pub(crate) records: u32,
     /// Their size in bytes, as it is sent.
-    pub bytes: u32,
+    pub(crate) bytes: u32,
     /// The number of partitions with an error.
-    pub errors: u32,
+    pub(crate) errors: u32,
     /// The checksums of its batches.
-    pub batches: SmallVec<[u32; 4]>,
+    pub(crate) batches: SmallVec<[u32; 4]>,
 }
 
 /// What the tables count of a message.
 #[derive(Clone, Debug, Default)]
-pub struct Cargo {
+pub(crate) struct Cargo {
     /// The group of the client, if the message names it.
-    pub group: Option<Name>,
+    pub(crate) group: Option<Name>,
     /// The topics with records or errors.
-    pub topics: SmallVec<[TopicData; 1]>,
+    pub(crate) topics: SmallVec<[TopicData; 1]>,
     /// Whether a response has an error at any depth. Those that belong to the normal course do not count.
-    pub has_error: bool,
+    pub(crate) has_error: bool,
 }
 
 /// Where a message has its topics.
@@ -105,7 +105,7 @@ const LAYOUTS: [CargoFields; 4] = [
 
 impl Cargo {
     /// Reads a message.
-    pub fn of(message: &'static Message, view: &View, names: &Dictionary) -> Cargo {
+    pub(crate) fn of(message: &'static Message, view: &View, names: &Dictionary) -> Cargo {
         let layout = LAYOUTS.iter().find(|layout| layout.message == message.id);
         Cargo {
             group: Request::read(message, view).map(|request| names.of(NameKind::Group, request.group)),

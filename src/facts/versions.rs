@@ -8,33 +8,33 @@ use crate::schema::messages::{API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESP
 /// The maximum number of APIs that are read. Kafka has about ninety.
 const MOST_APIS: usize = 200;
 /// The maximum number of finalized features per cluster. Each registration is compared with all of them. Kafka has seven.
-pub const MAX_FEATURES: usize = 64;
+pub(crate) const MAX_FEATURES: usize = 64;
 
 /// The APIs that a server supports.
 #[derive(Clone, Copy, Debug)]
-pub struct SupportedApis {
+pub(crate) struct SupportedApis {
     /// The ApiVersions response.
-    pub seen: PduId,
+    pub(crate) seen: PduId,
     /// The API keys, as bits.
-    pub keys: u128,
+    pub(crate) keys: u128,
     /// Whether old versions are missing that Kafka 4 has dropped.
-    pub is_kafka_4: bool,
+    pub(crate) is_kafka_4: bool,
 }
 
 impl SupportedApis {
     /// Whether the server supports an API.
-    pub fn has(&self, key: i16) -> bool {
+    pub(crate) fn has(&self, key: i16) -> bool {
         u32::try_from(key).ok().and_then(|key| self.keys.checked_shr(key)).is_some_and(|keys| keys & 1 == 1)
     }
 }
 
 /// A release of Kafka: `3.7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Release(pub u8, pub u8);
+pub(crate) struct Release(pub(crate) u8, pub(crate) u8);
 
 impl Release {
     /// The release in a version such as `3.7.1` or `3.7-IV4`.
-    pub fn of(version: &[u8]) -> Option<Release> {
+    pub(crate) fn of(version: &[u8]) -> Option<Release> {
         let mut numbers =
             version.split(|byte| !byte.is_ascii_digit()).map(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
         Some(Release(numbers.next()??, numbers.next()??))
@@ -43,7 +43,7 @@ impl Release {
 
 impl SupportedApis {
     /// Reads the response `seen`.
-    pub fn read(view: &View, seen: PduId) -> SupportedApis {
+    pub(crate) fn read(view: &View, seen: PduId) -> SupportedApis {
         const APIS: u16 = RESPONSE.ord("ApiKeys");
         const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
         const MIN: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
@@ -59,7 +59,7 @@ impl SupportedApis {
 }
 
 /// The finalized features in a response, with their levels. `None` if the controller has not read the metadata log yet.
-pub fn finalized(view: &View, names: &Dictionary) -> Option<Vec<(Name, i16)>> {
+pub(crate) fn finalized(view: &View, names: &Dictionary) -> Option<Vec<(Name, i16)>> {
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
     const LEVEL: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
     view.int(const { RESPONSE.ord("FinalizedFeaturesEpoch") }).filter(|epoch| *epoch >= 0)?;
@@ -70,7 +70,7 @@ pub fn finalized(view: &View, names: &Dictionary) -> Option<Vec<(Name, i16)>> {
 }
 
 /// The software of a client and its version: `librdkafka 2.6.0`. If that is Kafka's own client, also the release.
-pub fn software(view: &View, names: &Dictionary) -> Option<(Name, Option<Release>)> {
+pub(crate) fn software(view: &View, names: &Dictionary) -> Option<(Name, Option<Release>)> {
     let name = view.text(const { REQUEST.ord("ClientSoftwareName") })?;
     let version = view.text(const { REQUEST.ord("ClientSoftwareVersion") })?;
     let release = Release::of(version).filter(|_| name == b"apache-kafka-java");

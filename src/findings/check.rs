@@ -27,33 +27,33 @@ use crate::state::server::Server;
 
 /// A message and what was known before it: the input of a rule.
 #[derive(Clone, Copy, Debug)]
-pub struct Case<'a> {
+pub(crate) struct Case<'a> {
     /// The message.
-    pub facts: &'a Facts<'a>,
+    pub(crate) facts: &'a Facts<'a>,
     /// What was known before it.
-    pub state: &'a State,
+    pub(crate) state: &'a State,
     /// What both sides of its connection have said of themselves.
-    pub session: &'a Session,
+    pub(crate) session: &'a Session,
     /// The cluster and the broker that it is about.
-    pub subject: Option<(Name, i32)>,
+    pub(crate) subject: Option<(Name, i32)>,
     /// What was known about the broker.
-    pub broker: Option<&'a Broker>,
+    pub(crate) broker: Option<&'a Broker>,
 }
 
 impl<'a> Case<'a> {
     /// Combines a message with what was known about its subject.
-    pub fn new(facts: &'a Facts<'a>, state: &'a State) -> Case<'a> {
+    pub(crate) fn new(facts: &'a Facts<'a>, state: &'a State) -> Case<'a> {
         let (subject, session) = (facts.broker(), &state.connection(facts.connection).session);
         Case { facts, state, session, subject, broker: subject.and_then(|(cluster, id)| state.broker(cluster, id)) }
     }
 
     /// A name in the message.
-    pub fn name(&self, kind: NameKind, bytes: &[u8]) -> Name {
+    pub(crate) fn name(&self, kind: NameKind, bytes: &[u8]) -> Name {
         self.state.names.of(kind, bytes)
     }
 
     /// The group or the transactional id that the request of a response is for.
-    pub fn aim(&self) -> Option<Name> {
+    pub(crate) fn aim(&self) -> Option<Name> {
         match self.asked {
             Asked::Member(member) => Some(member.group),
             _ if self.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.known_client()?.transaction,
@@ -62,7 +62,7 @@ impl<'a> Case<'a> {
     }
 
     /// What is known of the client.
-    pub fn known_client(&self) -> Option<&'a Client> {
+    pub(crate) fn known_client(&self) -> Option<&'a Client> {
         self.state.clients.get(self.client)
     }
 }
@@ -94,18 +94,18 @@ enum Concerns {
 
 impl Check {
     /// A rule for all messages. `look` checks a message, and reports what it finds.
-    pub const fn new(rule: Rule, look: fn(&Case, &mut Reporter)) -> Check {
+    pub(crate) const fn new(rule: Rule, look: fn(&Case, &mut Reporter)) -> Check {
         Check { rule, concerns: Concerns::All, look }
     }
 
     /// Checks only responses with this error code.
-    pub const fn of_error(mut self, code: i64) -> Check {
+    pub(crate) const fn of_error(mut self, code: i64) -> Check {
         self.concerns = Concerns::Error(code);
         self
     }
 
     /// Checks only responses with an error that no other rule in the same list is for.
-    pub const fn of_other_errors(mut self) -> Check {
+    pub(crate) const fn of_other_errors(mut self) -> Check {
         self.concerns = Concerns::OtherErrors;
         self
     }
@@ -115,51 +115,51 @@ impl Check {
 #[derive(Debug)]
 pub struct Rules {
     /// The ids of the messages.
-    pub messages: &'static [u16],
+    pub(crate) messages: &'static [u16],
     /// A quick test whether any rule can apply.
     gate: Option<fn(&Case) -> bool>,
     /// The rules.
     pub checks: &'static [Check],
     /// Whether they are only for responses that refuse something to a client.
-    pub of_refusals: bool,
+    pub(crate) of_refusals: bool,
 }
 
 impl Rules {
     /// Empty rules for one message.
-    pub const fn of(message: &'static Message) -> Rules {
+    pub(crate) const fn of(message: &'static Message) -> Rules {
         Rules::of_each(std::slice::from_ref(&message.id))
     }
 
     /// Empty rules for several messages.
-    pub const fn of_each(messages: &'static [u16]) -> Rules {
+    pub(crate) const fn of_each(messages: &'static [u16]) -> Rules {
         Rules { messages, gate: None, checks: &[], of_refusals: false }
     }
 
     /// Applies the rules only if a quick test says that one may.
-    pub const fn only_if(mut self, gate: fn(&Case) -> bool) -> Rules {
+    pub(crate) const fn only_if(mut self, gate: fn(&Case) -> bool) -> Rules {
         self.gate = Some(gate);
         self
     }
 
     /// Applies the rules only to responses with [refusals](Facts::refusals). Other responses cost nothing.
-    pub const fn if_refused(mut self) -> Rules {
+    pub(crate) const fn if_refused(mut self) -> Rules {
         self.of_refusals = true;
         self
     }
 
     /// Sets `checks`.
-    pub const fn checks(mut self, checks: &'static [Check]) -> Rules {
+    pub(crate) const fn checks(mut self, checks: &'static [Check]) -> Rules {
         self.checks = checks;
         self
     }
 
     /// Whether any of the rules may apply to a message.
-    pub fn may_apply(&self, case: &Case) -> bool {
+    pub(crate) fn may_apply(&self, case: &Case) -> bool {
         !(self.of_refusals && case.refusals.is_empty()) && self.gate.is_none_or(|gate| gate(case))
     }
 
     /// Checks the rules for a message.
-    pub fn look(&'static self, case: &Case, report: &mut Reporter) {
+    pub(crate) fn look(&'static self, case: &Case, report: &mut Reporter) {
         let has_own_rule = |code| self.checks.iter().any(|check| check.concerns == Concerns::Error(code));
         for check in self.checks {
             let applies = match check.concerns {
@@ -209,43 +209,43 @@ pub struct EventCase<'a> {
 
 impl<'a> EventCase<'a> {
     /// What TCP knows, if this is the event.
-    pub fn after(&self, event: TcpEvent) -> Option<&'a TcpFrame> {
+    pub(crate) fn after(&self, event: TcpEvent) -> Option<&'a TcpFrame> {
         self.tcp.filter(|_| *self.event == ConnectionEvent::Tcp(event))
     }
 
     /// What TCP knows, if the client has closed the connection.
-    pub fn closed_by_client(&self) -> Option<&'a TcpFrame> {
+    pub(crate) fn closed_by_client(&self) -> Option<&'a TcpFrame> {
         self.after(TcpEvent::Closed).filter(|tcp| tcp.sender == self.side)
     }
 
     /// The same for the server.
-    pub fn closed_by_server(&self) -> Option<&'a TcpFrame> {
+    pub(crate) fn closed_by_server(&self) -> Option<&'a TcpFrame> {
         self.after(TcpEvent::Closed).filter(|tcp| tcp.sender != self.side)
     }
 
     /// The call that the server has to answer next.
-    pub fn waiting(&self) -> Option<&'a Call<Pending>> {
+    pub(crate) fn waiting(&self) -> Option<&'a Call<Pending>> {
         self.connection?.calls.next()
     }
 
     /// Whether that is an ApiVersions request. Kafka answers it even before a login.
-    pub fn asks_versions(&self) -> bool {
+    pub(crate) fn asks_versions(&self) -> bool {
         self.waiting().is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
     }
 
     /// Who has to send the next message of an unfinished SASL login.
-    pub fn login(&self) -> Option<NextInLogin> {
+    pub(crate) fn login(&self) -> Option<NextInLogin> {
         self.connection?.session.login
     }
 
     /// Whether the client has sent something, and the server nothing. A FIN counts as one byte.
-    pub fn is_unanswered(&self) -> bool {
+    pub(crate) fn is_unanswered(&self) -> bool {
         let has_spoken = |side: Side| Some(self.tcp?.sent[side as usize]? > 1);
         has_spoken(self.side) == Some(true) && has_spoken(self.side.other()) == Some(false)
     }
 
     /// What was known of the server.
-    pub fn known_server(&self) -> Server {
+    pub(crate) fn known_server(&self) -> Server {
         self.state.servers.get(self.server)
     }
 }
@@ -256,7 +256,7 @@ pub struct EventCheck {
     /// The stages.
     pub rules: &'static [&'static Rule],
     /// Checks an event, and reports what it finds. It returns early with `None` if the event is not its own.
-    pub look: fn(&EventCase, &mut Reporter) -> Option<()>,
+    pub(crate) look: fn(&EventCase, &mut Reporter) -> Option<()>,
 }
 
 impl EventCheck {
@@ -274,17 +274,17 @@ impl EventCheck {
 
 /// What a rule finds at the end.
 #[derive(Clone, Debug)]
-pub struct Conclusion {
+pub(crate) struct Conclusion {
     /// Who has it.
-    pub who: Who,
+    pub(crate) who: Who,
     /// The first and the last PDU that show it.
-    pub pdus: [PduId; 2],
+    pub(crate) pdus: [PduId; 2],
     /// How often it has happened.
-    pub count: u32,
+    pub(crate) count: u32,
     /// The cause.
-    pub cause: Sentence,
+    pub(crate) cause: Sentence,
     /// What to do.
-    pub remedy: Sentence,
+    pub(crate) remedy: Sentence,
 }
 
 /// A rule for the end of the capture. It only reads, so it can be asked again when a live capture has grown. No packet has its findings.
@@ -293,12 +293,12 @@ pub struct EndCheck {
     /// The rule.
     pub rule: Rule,
     /// Checks the state, and returns what it finds.
-    pub look: fn(&State, &Journal) -> Vec<Conclusion>,
+    pub(crate) look: fn(&State, &Journal) -> Vec<Conclusion>,
 }
 
 impl EndCheck {
     /// The troubles that the rule finds, each with the last PDU that shows it.
-    pub fn troubles(&'static self, state: &State, journal: &Journal) -> impl Iterator<Item = (PduId, Trouble)> {
+    pub(crate) fn troubles(&'static self, state: &State, journal: &Journal) -> impl Iterator<Item = (PduId, Trouble)> {
         (self.look)(state, journal).into_iter().filter_map(|Conclusion { who, pdus, count, cause, remedy }| {
             let [first, last] = pdus.map(|pdu| state.pdus.sighting(pdu));
             let streak = Streak { first: first?, last: last?, count };

@@ -70,7 +70,7 @@ pub struct Journal {
 
 impl Journal {
     /// A trouble, unless it had to make room.
-    pub fn trouble(&self, id: TroubleId) -> Option<&Trouble> {
+    pub(crate) fn trouble(&self, id: TroubleId) -> Option<&Trouble> {
         Room::ALL.iter().find_map(|room| self.rooms[*room as usize].get(&id)).map(|trouble| &**trouble)
     }
 
@@ -83,7 +83,7 @@ impl Journal {
     }
 
     /// What a finding says, unless its trouble had to make room.
-    pub fn explanation(&self, finding: &Finding) -> Option<&Explanation> {
+    pub(crate) fn explanation(&self, finding: &Finding) -> Option<&Explanation> {
         self.trouble(finding.trouble)?.said_by(finding.rule)
     }
 
@@ -99,7 +99,7 @@ impl Journal {
     }
 
     /// Each PDU in which a trouble was found, with that trouble.
-    pub fn occurrences(&self) -> impl Iterator<Item = (PduId, TroubleId)> {
+    pub(crate) fn occurrences(&self) -> impl Iterator<Item = (PduId, TroubleId)> {
         let shown = self
             .in_pdus
             .iter()
@@ -114,24 +114,24 @@ impl Journal {
 
     /// The findings about the connection in a frame.
     #[inline]
-    pub fn findings_in(&self, frame: u32) -> &[Finding] {
+    pub(crate) fn findings_in(&self, frame: u32) -> &[Finding] {
         let start = self.in_frames.partition_point(|finding| matches!(finding.site, Site::Frame(of) if of < frame));
         let rest = &self.in_frames[start..];
         &rest[..rest.iter().take_while(|finding| finding.site == Site::Frame(frame)).count()]
     }
 
     /// The troubles that a PDU repeats without a finding of its own.
-    pub fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
+    pub(crate) fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
         of_pdu(pdu, &self.repeats, &self.places[1])
     }
 
     /// The troubles with a topic or partition that a PDU ends.
-    pub fn ended_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
+    pub(crate) fn ended_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
         of_pdu(pdu, &self.endings, &self.places[2])
     }
 
     /// Forgets what was found in all other PDUs than these, and where troubles were found that had to make room.
-    pub fn forget_pdus(&mut self, needed: &HashSet<PduId>) {
+    pub(crate) fn forget_pdus(&mut self, needed: &HashSet<PduId>) {
         self.in_pdus.retain(|finding| matches!(finding.site, Site::Pdu(pdu) if needed.contains(&pdu)));
         self.in_frames.retain(|finding| self.rooms.iter().any(|room| room.get(&finding.trouble).is_some()));
         self.repeats.clear();
@@ -139,7 +139,7 @@ impl Journal {
     }
 
     /// What had to make room for newer things, with the number of each.
-    pub fn forgotten(&self) -> [(&'static str, u64); 2] {
+    pub(crate) fn forgotten(&self) -> [(&'static str, u64); 2] {
         let [notes, open, over] =
             [Room::Notes, Room::Open, Room::Over].map(|room| self.rooms[room as usize].forgotten());
         [("troubles", open + over + self.awaited.forgotten()), ("notes", notes)]
@@ -264,12 +264,12 @@ impl Journal {
     }
 
     /// Whether any trouble of a party does.
-    pub fn awaits(&self, party: Party) -> bool {
+    pub(crate) fn awaits(&self, party: Party) -> bool {
         self.awaited.get(&party).is_some()
     }
 
     /// Whether a trouble of a party waits for a server, whatever that answers.
-    pub fn awaits_server(&self, party: Party) -> bool {
+    pub(crate) fn awaits_server(&self, party: Party) -> bool {
         let last = self.awaited.get(&party).and_then(|all| all.last_key_value());
         last.is_some_and(|(purpose, _)| {
             !matches!(purpose, Purpose::Succeeds(..) | Purpose::SucceedsFor(..) | Purpose::Uses(..))
@@ -277,13 +277,18 @@ impl Journal {
     }
 
     /// Whether a trouble of a party waits until an API succeeds for a topic or partition.
-    pub fn awaits_target(&self, party: Party, api: i16) -> bool {
+    pub(crate) fn awaits_target(&self, party: Party, api: i16) -> bool {
         let next = self.awaited.get(&party).and_then(|all| all.range(Purpose::Uses(api, Target::FIRST)..).next());
         matches!(next, Some((Purpose::Uses(of, _), _)) if *of == api)
     }
 
     /// A party has reached a purpose. The troubles that wait for it are over, unless they have another scope.
-    pub fn reach(&mut self, (party, scope): (Party, Option<Name>), purpose: Purpose, at: (Sighting, Option<PduId>)) {
+    pub(crate) fn reach(
+        &mut self,
+        (party, scope): (Party, Option<Name>),
+        purpose: Purpose,
+        at: (Sighting, Option<PduId>),
+    ) {
         let Some(all) = self.awaited.get_mut(&party) else { return };
         let Some(waiting) = all.remove(&purpose) else { return };
         let (over, others): (SmallVec<_>, _) =

@@ -3,7 +3,7 @@
 //! same party reaches its purpose.
 
 pub mod check;
-pub mod journal;
+pub(crate) mod journal;
 pub mod reporter;
 pub mod rule;
 pub mod sentence;

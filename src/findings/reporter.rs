@@ -81,37 +81,37 @@ impl<'a> Reporter<'a> {
     }
 
     /// Whether a finding, or one that is repeated, says that the request was refused.
-    pub const fn is_refused(&self) -> bool {
+    pub(crate) const fn is_refused(&self) -> bool {
         self.is_refused
     }
 
     /// Says which topic or partition the next findings of the rule are about. Their trouble is over when that one works, whatever
     /// others do.
-    pub const fn about(&mut self, target: Option<Target>) -> &mut Self {
+    pub(crate) const fn about(&mut self, target: Option<Target>) -> &mut Self {
         self.subject.target = target;
         self
     }
 
     /// Says who has the next findings of the rule, if that is not the sender of the request.
-    pub const fn of(&mut self, who: Who) -> &mut Self {
+    pub(crate) const fn of(&mut self, who: Who) -> &mut Self {
         self.subject.who = who;
         self
     }
 
     /// Says that the next findings of the rule are about the rights of a user. What other users may do ends nothing.
-    pub fn of_user(&mut self, user: Option<Name>) -> &mut Self {
+    pub(crate) fn of_user(&mut self, user: Option<Name>) -> &mut Self {
         self.subject.scope = user.or(self.subject.scope);
         self
     }
 
     /// Says that the next findings of the rule are about a request for this voter. What other voters answer ends nothing.
-    pub const fn meant_for(&mut self, voter: Option<i32>) -> &mut Self {
+    pub(crate) const fn meant_for(&mut self, voter: Option<i32>) -> &mut Self {
         self.voter = voter;
         self
     }
 
     /// Adds a finding of the current rule: its place, its evidence, the cause, and what to do. It is shown each time.
-    pub fn find(
+    pub(crate) fn find(
         &mut self,
         place: Place,
         evidence: Option<PduId>,
@@ -130,7 +130,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// The same for a cause that is shown once and then counted. `key` tells it from other causes of the same rule and party.
-    pub fn find_once(
+    pub(crate) fn find_once(
         &mut self,
         key: impl Hash,
         place: Place,
@@ -145,7 +145,7 @@ impl<'a> Reporter<'a> {
 
     /// The first half of [`find_once`](Reporter::find_once), for a sentence that takes work: counts a cause, and returns
     /// whether the rule has to [`say`](Reporter::say) what it is.
-    pub fn is_new(&mut self, key: impl Hash) -> bool {
+    pub(crate) fn is_new(&mut self, key: impl Hash) -> bool {
         let (id, is_said) = self.count_key(self.key(key));
         if is_said {
             self.repeat(id);
@@ -154,7 +154,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// Says what the cause is that was counted last.
-    pub fn say(
+    pub(crate) fn say(
         &mut self,
         place: Place,
         evidence: Option<PduId>,
@@ -168,7 +168,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// What was said of a request by one of these rules, if any.
-    pub fn foretold(&self, request: PduId, rules: &[&Rule]) -> impl Iterator<Item = (&Finding, &Explanation)> {
+    pub(crate) fn foretold(&self, request: PduId, rules: &[&Rule]) -> impl Iterator<Item = (&Finding, &Explanation)> {
         let findings = self.journal.findings_of(request).iter().filter(move |finding| rules.contains(&finding.rule));
         findings.filter_map(|finding| Some((finding, self.journal.explanation(finding)?)))
     }
@@ -176,7 +176,7 @@ impl<'a> Reporter<'a> {
     /// Counts an event of a connection, together with earlier ones of the same rule, host, server and `key` for which `goes_on`
     /// holds. They are over when the party reaches one of the purposes. Nothing is said of them until the rule
     /// [raises](Reporter::raise) them.
-    pub fn count(&mut self, key: impl Hash, until: &[Purpose], goes_on: impl Fn(&Streak) -> bool) -> Streak {
+    pub(crate) fn count(&mut self, key: impl Hash, until: &[Purpose], goes_on: impl Fn(&Streak) -> bool) -> Streak {
         let key = self.key_of_path(self.rule, key);
         let (id, trouble) = self.journal.count(key, &self.subject, self.occasion.at, &goes_on);
         let (streak, who) = (trouble.streak, self.subject.who);
@@ -192,12 +192,12 @@ impl<'a> Reporter<'a> {
     }
 
     /// What [`count`](Reporter::count) has counted for a rule between this host and this server, unless it is over.
-    pub fn streak(&self, rule: &Rule, host: Name) -> Option<Streak> {
+    pub(crate) fn streak(&self, rule: &Rule, host: Name) -> Option<Streak> {
         Some(self.journal.current(self.journal.key((rule.name, Some(host), self.subject.server, ())))?.streak)
     }
 
     /// Says what the events are that were counted last, unless something as serious was said before.
-    pub fn raise(&mut self, rule: &'static Rule, cause: impl Into<Sentence>, remedy: impl Into<Sentence>) {
+    pub(crate) fn raise(&mut self, rule: &'static Rule, cause: impl Into<Sentence>, remedy: impl Into<Sentence>) {
         let Some((id, trouble)) = self.counted.and_then(|id| Some((id, self.journal.trouble(id)?))) else { return };
         if trouble.explanation().is_none_or(|said| said.rule.severity < rule.severity) {
             self.rule = rule;

@@ -22,7 +22,7 @@ pub enum Evidence {
 
 impl Evidence {
     /// The filter name of the link to its frame.
-    pub const fn filter_name(self) -> &'static str {
+    pub(crate) const fn filter_name(self) -> &'static str {
         match self {
             Evidence::Cause => generated::EVIDENCE,
             Evidence::RetryOf => generated::RETRY_OF,
@@ -33,7 +33,7 @@ impl Evidence {
 
 /// When a trouble is over.
 #[derive(Clone, Copy, Debug)]
-pub enum Until {
+pub(crate) enum Until {
     /// The same request of the same party has succeeded, for the same topic or partition if the finding is about one.
     Succeeds,
     /// The state shows it. The function gets the time at which the trouble was last found.
@@ -44,7 +44,7 @@ pub enum Until {
 
 /// Where the report has the findings of a rule.
 #[derive(Clone, Copy, Debug)]
-pub enum Tier {
+pub(crate) enum Tier {
     /// Nowhere: they are only expert items.
     Detail,
     /// Among the events.
@@ -65,21 +65,21 @@ pub struct Rule {
     /// What its evidence is.
     pub evidence: Evidence,
     /// Whether its texts only repeat the error of a response.
-    pub repeats_error: bool,
+    pub(crate) repeats_error: bool,
     /// When it is over.
-    pub until: Until,
+    pub(crate) until: Until,
     /// Where the report has it.
-    pub tier: Tier,
+    pub(crate) tier: Tier,
     /// How sure it is at best.
-    pub certainty: Certainty,
+    pub(crate) certainty: Certainty,
     /// The error code with which a registration is refused for this cause. The story tells both as one event.
-    pub leads_to: Option<i64>,
+    pub(crate) leads_to: Option<i64>,
     /// Whether it is a trouble of its own. The other troubles of a node follow from each other, and only the worst is named.
-    pub stands_alone: bool,
+    pub(crate) stands_alone: bool,
     /// Whether it is about a record of the metadata log, and not about the node that reads the record.
-    pub is_of_log: bool,
+    pub(crate) is_of_log: bool,
     /// What becomes of the connection, if it fails: `refused`.
-    pub outcome: Option<&'static str>,
+    pub(crate) outcome: Option<&'static str>,
 }
 
 impl Deref for Rule {
@@ -100,7 +100,7 @@ impl PartialEq for Rule {
 impl Rule {
     /// A rule whose evidence is a cause. A refused request is over when it succeeds, and anything else lasts. Warnings and
     /// errors are troubles.
-    pub const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> Rule {
+    pub(crate) const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> Rule {
         let tier = match severity {
             Severity::Chat => Tier::Detail,
             Severity::Note => Tier::Event,
@@ -122,55 +122,55 @@ impl Rule {
     }
 
     /// Sets when it is over.
-    pub const fn until(mut self, until: Until) -> Rule {
+    pub(crate) const fn until(mut self, until: Until) -> Rule {
         self.until = until;
         self
     }
 
     /// Sets where the report has it.
-    pub const fn tier(mut self, tier: Tier) -> Rule {
+    pub(crate) const fn tier(mut self, tier: Tier) -> Rule {
         self.tier = tier;
         self
     }
 
     /// Says that it only tells what can be seen, and knows no cause.
-    pub const fn symptom(mut self) -> Rule {
+    pub(crate) const fn symptom(mut self) -> Rule {
         self.certainty = Certainty::Symptom;
         self
     }
 
     /// Sets the error code with which a registration is refused for this cause.
-    pub const fn leads_to(mut self, error: i64) -> Rule {
+    pub(crate) const fn leads_to(mut self, error: i64) -> Rule {
         self.leads_to = Some(error);
         self
     }
 
     /// Sets what the evidence is.
-    pub const fn evidence(mut self, evidence: Evidence) -> Rule {
+    pub(crate) const fn evidence(mut self, evidence: Evidence) -> Rule {
         self.evidence = evidence;
         self
     }
 
     /// Says that the texts only repeat the error of a response, which the Info column shows anyway.
-    pub const fn repeats_error(mut self) -> Rule {
+    pub(crate) const fn repeats_error(mut self) -> Rule {
         (self.repeats_error, self.certainty) = (true, Certainty::Symptom);
         self
     }
 
     /// Says that it does not follow from other troubles of the same node.
-    pub const fn stands_alone(mut self) -> Rule {
+    pub(crate) const fn stands_alone(mut self) -> Rule {
         self.stands_alone = true;
         self
     }
 
     /// Says that it is about a record of the metadata log.
-    pub const fn of_log(mut self) -> Rule {
+    pub(crate) const fn of_log(mut self) -> Rule {
         self.is_of_log = true;
         self
     }
 
     /// Says that a connection fails, and what becomes of it.
-    pub const fn fails(mut self, outcome: &'static str) -> Rule {
+    pub(crate) const fn fails(mut self, outcome: &'static str) -> Rule {
         self.outcome = Some(outcome);
         self
     }

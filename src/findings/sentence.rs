@@ -45,7 +45,7 @@ pub enum Certainty {
 
 /// A value in a sentence.
 #[derive(Clone, Debug)]
-pub enum Value {
+pub(crate) enum Value {
     /// Words of the plugin or of Kafka's protocol.
     Term(&'static str),
     /// The id of a broker or a node.
@@ -83,12 +83,12 @@ const MOST_LISTED: usize = 5;
 
 impl Value {
     /// The ids of nodes. Only the first ones of a long list are shown.
-    pub fn nodes(ids: impl Iterator<Item = i32>) -> Value {
+    pub(crate) fn nodes(ids: impl Iterator<Item = i32>) -> Value {
         Value::Nodes(ids.take(MOST_LISTED + 1).collect())
     }
 
     /// Writes it for people.
-    pub fn write(&self, names: &Dictionary, out: &mut impl Page) {
+    pub(crate) fn write(&self, names: &Dictionary, out: &mut impl Page) {
         let _ = match self {
             Value::Name(name) | Value::Party(name) => return names.write(*name, out),
             Value::Machine(machine) => return names.write_machine(*machine, out),
@@ -162,16 +162,16 @@ values_from!(
 
 /// A text with `{name}` at the place of each value.
 #[derive(Debug)]
-pub struct Template {
+pub(crate) struct Template {
     /// The text.
-    pub text: &'static str,
+    pub(crate) text: &'static str,
     /// The names of its values.
-    pub names: &'static [&'static str],
+    pub(crate) names: &'static [&'static str],
 }
 
 /// A cause, a remedy or an event. Two that have the same hash say the same, whichever client they are about.
 #[derive(Clone, Debug)]
-pub struct Sentence {
+pub(crate) struct Sentence {
     template: &'static Template,
     values: SmallVec<[Value; 3]>,
     certainty: Certainty,
@@ -180,31 +180,31 @@ pub struct Sentence {
 impl Sentence {
     /// A sentence with the values of its template. Use `say!`.
     #[inline]
-    pub const fn new(template: &'static Template, values: SmallVec<[Value; 3]>) -> Sentence {
+    pub(crate) const fn new(template: &'static Template, values: SmallVec<[Value; 3]>) -> Sentence {
         Sentence { template, values, certainty: Certainty::Proven }
     }
 
     /// Says that this cause is only likely.
-    pub const fn likely(mut self) -> Sentence {
+    pub(crate) const fn likely(mut self) -> Sentence {
         self.certainty = Certainty::Likely;
         self
     }
 
     /// Says that this is no cause, only what can be seen.
-    pub const fn symptom(mut self) -> Sentence {
+    pub(crate) const fn symptom(mut self) -> Sentence {
         self.certainty = Certainty::Symptom;
         self
     }
 
     /// How sure it is: as sure as its weakest part.
-    pub fn certainty(&self) -> Certainty {
+    pub(crate) fn certainty(&self) -> Certainty {
         let parts =
             self.values.iter().filter_map(|value| if let Value::Part(part) = value { Some(part) } else { None });
         parts.map(|part| part.certainty()).fold(self.certainty, Ord::max)
     }
 
     /// Its values with their names, and those of its parts.
-    pub fn values(&self) -> Vec<(&'static str, &Value)> {
+    pub(crate) fn values(&self) -> Vec<(&'static str, &Value)> {
         let all = self.template.names.iter().zip(&self.values).flat_map(|(name, value)| match value {
             Value::Part(part) => part.values(),
             _ => vec![(*name, value)],
@@ -213,17 +213,17 @@ impl Sentence {
     }
 
     /// The value with this name.
-    pub fn value(&self, name: &str) -> Option<&Value> {
+    pub(crate) fn value(&self, name: &str) -> Option<&Value> {
         self.values.get(self.template.names.iter().position(|known| *known == name)?)
     }
 
     /// Whether it names a broker or node.
-    pub fn names_node(&self, node: i32) -> bool {
+    pub(crate) fn names_node(&self, node: i32) -> bool {
         self.values().iter().any(|(_, value)| matches!(value, Value::Node(id) if *id == node))
     }
 
     /// Writes it for people.
-    pub fn write(&self, names: &Dictionary, out: &mut impl Page) {
+    pub(crate) fn write(&self, names: &Dictionary, out: &mut impl Page) {
         let mut rest = self.template.text;
         while let Some((before, (name, behind))) =
             rest.split_once('{').and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
@@ -236,7 +236,7 @@ impl Sentence {
     }
 
     /// Writes it behind another sentence. One without words adds nothing.
-    pub fn write_next(&self, names: &Dictionary, out: &mut impl Page) {
+    pub(crate) fn write_next(&self, names: &Dictionary, out: &mut impl Page) {
         let (end, start) = (out.full_stop(), out.text().len());
         self.write(names, out);
         if out.text().len() == start {

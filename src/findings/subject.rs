@@ -20,7 +20,7 @@ pub enum Who {
 /// Who stays the same while the capture goes on. A broker and the node with its id are one process, and their cluster may get
 /// its name late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Party {
+pub(crate) enum Party {
     /// A broker or node.
     Node(i32),
     /// A quorum.
@@ -31,7 +31,7 @@ pub enum Party {
 
 impl Who {
     /// The id of the broker or node.
-    pub const fn id(self) -> Option<i32> {
+    pub(crate) const fn id(self) -> Option<i32> {
         match self {
             Who::Broker(_, id) | Who::Node(_, id) => Some(id),
             Who::Quorum(_) | Who::Client(_) => None,
@@ -39,7 +39,7 @@ impl Who {
     }
 
     /// Its cluster, or the placeholder for it.
-    pub const fn cluster(self) -> Option<Name> {
+    pub(crate) const fn cluster(self) -> Option<Name> {
         match self {
             Who::Broker(cluster, _) | Who::Node(cluster, _) | Who::Quorum(cluster) => Some(cluster),
             Who::Client(_) => None,
@@ -47,7 +47,7 @@ impl Who {
     }
 
     /// The party that it is.
-    pub const fn party(self) -> Party {
+    pub(crate) const fn party(self) -> Party {
         match self {
             Who::Broker(_, id) | Who::Node(_, id) => Party::Node(id),
             Who::Quorum(_) => Party::Quorum,
@@ -71,7 +71,7 @@ pub struct Subject {
 
 /// What a party wants to reach. When it does, its troubles that wait for this are over. Those of requests sort before those of servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Purpose {
+pub(crate) enum Purpose {
     /// A request of this API succeeds, at any server. A request for a vote is meant for one voter.
     Succeeds(i16, Option<i32>),
     /// A request of this API succeeds for a group or a transactional id, at any server.

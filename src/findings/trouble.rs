@@ -17,34 +17,34 @@ use crate::state::State;
 
 /// The number of a trouble, in the order in which they have opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TroubleId(pub u32);
+pub struct TroubleId(pub(crate) u32);
 
 /// What a rule says: why something goes wrong, and what to do.
 #[derive(Clone, Debug)]
-pub struct Explanation {
+pub(crate) struct Explanation {
     /// The rule.
-    pub rule: &'static Rule,
+    pub(crate) rule: &'static Rule,
     /// The cause.
-    pub cause: Sentence,
+    pub(crate) cause: Sentence,
     /// What to do. It may be empty.
-    pub remedy: Sentence,
+    pub(crate) remedy: Sentence,
     /// Where it was first said.
-    pub at: Sighting,
+    pub(crate) at: Sighting,
 }
 
 impl Explanation {
     /// How sure it is.
-    pub fn certainty(&self) -> Certainty {
+    pub(crate) fn certainty(&self) -> Certainty {
         self.rule.certainty.max(self.cause.certainty())
     }
 
     /// A number that is the same for the same cause, whichever rule has found it and whichever client it hits.
-    pub fn cause_key(&self) -> u64 {
+    pub(crate) fn cause_key(&self) -> u64 {
         FixedState::default().hash_one(&self.cause)
     }
 
     /// Writes the cause and the remedy.
-    pub fn write(&self, names: &Dictionary, out: &mut impl Page) {
+    pub(crate) fn write(&self, names: &Dictionary, out: &mut impl Page) {
         self.cause.write(names, out);
         self.remedy.write_next(names, out);
     }
@@ -54,7 +54,7 @@ impl Explanation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Streak {
     /// The first time.
-    pub first: Sighting,
+    pub(crate) first: Sighting,
     /// The last time.
     pub last: Sighting,
     /// The number of times.
@@ -63,7 +63,7 @@ pub struct Streak {
 
 impl Streak {
     /// The time from the first to the last.
-    pub fn lasts(&self) -> Span {
+    pub(crate) fn lasts(&self) -> Span {
         self.last.time - self.first.time
     }
 }
@@ -72,13 +72,13 @@ impl Streak {
 #[derive(Clone, Debug)]
 pub struct Trouble {
     /// What it is about.
-    pub subject: Subject,
+    pub(crate) subject: Subject,
     /// Other clients on the same host whose connections fail in the same way.
-    pub others: Vec<Who>,
+    pub(crate) others: Vec<Who>,
     /// How often it was found.
     pub streak: Streak,
     /// What rules have said of it, the most serious last. Something that happens once may not be worth a word yet.
-    pub said: SmallVec<[Explanation; 1]>,
+    pub(crate) said: SmallVec<[Explanation; 1]>,
     /// Where the party has reached its purpose, if it has: the frame, and the PDU if one shows it.
     pub ended: Option<(Sighting, Option<PduId>)>,
     /// The purposes that it waits for.
@@ -102,22 +102,22 @@ impl Trouble {
     }
 
     /// All who have it. One may come several times.
-    pub fn who(&self) -> impl Iterator<Item = Who> {
+    pub(crate) fn who(&self) -> impl Iterator<Item = Who> {
         std::iter::once(self.subject.who).chain(self.others.iter().copied())
     }
 
     /// The most serious thing that was said of it.
-    pub fn explanation(&self) -> Option<&Explanation> {
+    pub(crate) fn explanation(&self) -> Option<&Explanation> {
         self.said.last()
     }
 
     /// What a rule has said of it.
-    pub fn said_by(&self, rule: &Rule) -> Option<&Explanation> {
+    pub(crate) fn said_by(&self, rule: &Rule) -> Option<&Explanation> {
         self.said.iter().find(|said| said.rule == rule)
     }
 
     /// Whether it is over now.
-    pub fn is_over(&self, state: &State) -> bool {
+    pub(crate) fn is_over(&self, state: &State) -> bool {
         match self.explanation().map(|said| said.rule.until) {
             _ if self.ended.is_some() => true,
             Some(Until::Shown(is_over)) => is_over(&self.subject, self.streak.last.time, state),
@@ -141,7 +141,7 @@ pub struct Finding {
     /// The rule that found it.
     pub rule: &'static Rule,
     /// The trouble, which has the text.
-    pub trouble: TroubleId,
+    pub(crate) trouble: TroubleId,
     /// The PDU or the frame.
     pub site: Site,
     /// The bytes it is about.
@@ -149,13 +149,13 @@ pub struct Finding {
     /// The PDU that is evidence.
     pub evidence: Option<PduId>,
     /// Whether it stands for the repetitions of its trouble, too. Otherwise, each has its own finding.
-    pub counts_repetitions: bool,
+    pub(crate) counts_repetitions: bool,
 }
 
 impl Finding {
     /// Whether the finding explains the error of a response. A text that only repeats the error does not, and neither does a
     /// note without evidence.
-    pub fn is_reason(&self) -> bool {
+    pub(crate) fn is_reason(&self) -> bool {
         let counts = self.rule.severity > Severity::Note || self.evidence.is_some();
         self.rule.group == Group::Response && counts && !self.rule.repeats_error
     }

@@ -10,14 +10,14 @@ use crate::bytes::time::{Span, Timestamp};
 
 /// The first bytes of an incomplete correlation id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct IdBeginning {
+pub(crate) struct IdBeginning {
     bytes: [u8; 3],
     count: u8,
 }
 
 impl IdBeginning {
     /// Takes the bytes of an incomplete correlation id. The result is empty if the id is complete.
-    pub fn of(bytes: &[u8]) -> IdBeginning {
+    pub(crate) fn of(bytes: &[u8]) -> IdBeginning {
         let mut beginning = IdBeginning::default();
         if let Some(there) = beginning.bytes.get_mut(..bytes.len()) {
             there.copy_from_slice(bytes);
@@ -34,17 +34,17 @@ impl IdBeginning {
 
 /// A request that waits for its response.
 #[derive(Clone, Debug)]
-pub struct Call<F> {
+pub(crate) struct Call<F> {
     /// The request.
-    pub request: PduId,
+    pub(crate) request: PduId,
     /// API key and version.
-    pub api: (i16, i16),
+    pub(crate) api: (i16, i16),
     /// When it was sent.
-    pub asked_at: Timestamp,
+    pub(crate) asked_at: Timestamp,
     /// Its size in bytes.
-    pub length: u32,
+    pub(crate) length: u32,
     /// What it asks for, as far as the response does not repeat it.
-    pub fact: F,
+    pub(crate) fact: F,
 }
 
 /// The last call of a connection that was answered.
@@ -59,7 +59,7 @@ struct Answered {
 
 /// The calls of a connection.
 #[derive(Debug)]
-pub struct Calls<F> {
+pub(crate) struct Calls<F> {
     /// By correlation id, then in the order of the capture.
     waiting: BTreeMap<(i32, PduId), Call<F>>,
     answered: Option<Answered>,
@@ -73,7 +73,7 @@ impl<F> Default for Calls<F> {
 
 impl<F> Calls<F> {
     /// Adds a request.
-    pub fn ask(&mut self, correlation_id: i32, call: Call<F>) {
+    pub(crate) fn ask(&mut self, correlation_id: i32, call: Call<F>) {
         self.waiting.insert((correlation_id, call.request), call);
     }
 
@@ -83,12 +83,12 @@ impl<F> Calls<F> {
     }
 
     /// Whether a request with this correlation id waits.
-    pub fn awaits(&self, correlation_id: i32) -> bool {
+    pub(crate) fn awaits(&self, correlation_id: i32) -> bool {
         self.with_id(correlation_id, PduId(0)).next().is_some()
     }
 
     /// Removes the call that a response answers.
-    pub fn answer(&mut self, correlation_id: i32, response: PduId, time: Timestamp) -> Option<Call<F>> {
+    pub(crate) fn answer(&mut self, correlation_id: i32, response: PduId, time: Timestamp) -> Option<Call<F>> {
         let last = self.answered.map_or(PduId(0), |last| last.request);
         let is_next = |(id, request): &(i32, PduId)| *id == correlation_id && *request >= last;
         let call = match self.waiting.first_entry().filter(|first| is_next(first.key())) {
@@ -106,13 +106,13 @@ impl<F> Calls<F> {
 
     /// The request of a response that ends within its correlation id: the only one that waits, if its id starts with the same bytes.
     /// It keeps waiting, because the complete response may still follow.
-    pub fn answered_in_part(&self, beginning: IdBeginning) -> Option<PduId> {
+    pub(crate) fn answered_in_part(&self, beginning: IdBeginning) -> Option<PduId> {
         let ((id, request), _) = self.waiting.first_key_value().filter(|_| self.len() == 1)?;
         beginning.begins(*id).then_some(*request)
     }
 
     /// The call that the server has to answer next. Clients count their correlation ids upwards.
-    pub fn next(&self) -> Option<&Call<F>> {
+    pub(crate) fn next(&self) -> Option<&Call<F>> {
         let Some(last) = self.answered else { return self.waiting.values().next() };
         let later = self.waiting.range((last.correlation_id, PduId(u32::MAX))..).next();
         // A capture of several interfaces may have copies of requests that were answered.
@@ -121,32 +121,32 @@ impl<F> Calls<F> {
     }
 
     /// How long the connection was silent before a call; no time if nothing was answered before.
-    pub fn silence_before(&self, call: &Call<F>) -> Span {
+    pub(crate) fn silence_before(&self, call: &Call<F>) -> Span {
         self.answered.map_or(Span::ZERO, |last| (call.asked_at - last.time).max(Span::ZERO))
     }
 
     /// Whether any call was answered.
-    pub fn is_answered(&self) -> bool {
+    pub(crate) fn is_answered(&self) -> bool {
         self.answered.is_some()
     }
 
     /// The number of calls that wait.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.waiting.len()
     }
 
     /// Whether none waits.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
     /// The requests that wait.
-    pub fn requests(&self) -> impl Iterator<Item = PduId> {
+    pub(crate) fn requests(&self) -> impl Iterator<Item = PduId> {
         self.waiting.keys().map(|(_, request)| *request)
     }
 
     /// Keeps only the [next](Calls::next) call and the `most` newest ones. Returns the number of others that could still be answered.
-    pub fn keep_newest(&mut self, most: usize) -> usize {
+    pub(crate) fn keep_newest(&mut self, most: usize) -> usize {
         let Some(surplus) = self.len().checked_sub(most).filter(|surplus| *surplus > 0) else { return 0 };
         let mut requests: Vec<PduId> = self.requests().collect();
         let (older, oldest_kept, _) = requests.select_nth_unstable(surplus);
@@ -156,7 +156,7 @@ impl<F> Calls<F> {
     }
 
     /// Frees what an empty list keeps for the next call.
-    pub fn shrink(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         if self.is_empty() {
             self.waiting = BTreeMap::new();
         }

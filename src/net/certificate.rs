@@ -21,14 +21,14 @@ const MAX_NAMES: usize = 50;
 
 /// The tags of the structures that are read.
 mod tag {
-    pub const OCTETS: u8 = 0x04;
-    pub const OBJECT_ID: u8 = 0x06;
-    pub const UTC_TIME: u8 = 0x17;
-    pub const GENERALIZED_TIME: u8 = 0x18;
-    pub const SEQUENCE: u8 = 0x30;
-    pub const VERSION: u8 = 0xa0;
-    pub const EXTENSIONS: u8 = 0xa3;
-    pub const DNS_NAME: u8 = 0x82;
+    pub(crate) const OCTETS: u8 = 0x04;
+    pub(crate) const OBJECT_ID: u8 = 0x06;
+    pub(crate) const UTC_TIME: u8 = 0x17;
+    pub(crate) const GENERALIZED_TIME: u8 = 0x18;
+    pub(crate) const SEQUENCE: u8 = 0x30;
+    pub(crate) const VERSION: u8 = 0xa0;
+    pub(crate) const EXTENSIONS: u8 = 0xa3;
+    pub(crate) const DNS_NAME: u8 = 0x82;
 }
 
 /// The id of the extension *subject alternative name*, 2.5.29.17.
@@ -36,7 +36,7 @@ const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1d, 0x11];
 
 impl Certificate {
     /// Reads a certificate. `None` if it has no dates.
-    pub fn read(der: &[u8]) -> Option<Certificate> {
+    pub(crate) fn read(der: &[u8]) -> Option<Certificate> {
         let mut body = Values(der).inside(tag::SEQUENCE)?.inside(tag::SEQUENCE)?;
         if body.0.first() == Some(&tag::VERSION) {
             body.next();
@@ -50,7 +50,7 @@ impl Certificate {
     }
 
     /// Whether it is for this host. Names of certificates may begin with `*`, which stands for one label (RFC 6125).
-    pub fn is_for(&self, host: &str) -> bool {
+    pub(crate) fn is_for(&self, host: &str) -> bool {
         let is_one = |name: &str| match name.strip_prefix("*.") {
             Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
             None => name.eq_ignore_ascii_case(host),
@@ -70,7 +70,7 @@ fn alternative_names(extensions: &[u8]) -> Option<Vec<Box<str>>> {
 }
 
 /// A host name, if these bytes can be one. It goes into texts, so nothing else may be in it.
-pub fn host_name(bytes: &[u8]) -> Option<Box<str>> {
+pub(crate) fn host_name(bytes: &[u8]) -> Option<Box<str>> {
     const MAX_NAME: usize = 253;
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_*".contains(byte);
     let is_name = (1..=MAX_NAME).contains(&bytes.len()) && bytes.iter().all(is_allowed);

@@ -6,7 +6,7 @@ const HEADER: usize = 12;
 const NAME_ERROR: u8 = 3;
 
 /// The name in a response that says that this name does not exist, in lower case.
-pub fn unknown_name(message: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn unknown_name(message: &[u8]) -> Option<Vec<u8>> {
     let is_response = message.get(2)? & 0x80 != 0;
     if !is_response || message.get(3)? & 0x0f != NAME_ERROR {
         return None;

@@ -9,14 +9,14 @@
 use super::recognize::{HEADER_TO_CLIENT_ID, Likeness, client_id_likeness, request_likeness};
 
 /// Kafka's default of `socket.request.max.bytes`. A larger size prefix is not plausible, unless the user says so.
-pub const MAX_SIZE: u32 = 100 << 20;
+pub(crate) const MAX_SIZE: u32 = 100 << 20;
 
 /// The length of a correlation id, which is at the start of every response.
 const CORRELATION_ID: u32 = 4;
 
 /// The state of framing in one direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Framing {
+pub(crate) enum Framing {
     /// No bytes were captured yet.
     #[default]
     New,
@@ -30,7 +30,7 @@ pub enum Framing {
 /// that continues after the last segment. For that PDU, `open` has the sequence number of its first byte, and of the byte after
 /// its end if that is known.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Flow {
+pub(crate) struct Flow {
     framing: Framing,
     first_seq: Option<u32>,
     next_seq: Option<u32>,
@@ -52,7 +52,7 @@ pub struct Segment<'a> {
 
 /// What the first bytes of a PDU or of a TLS record say about its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
+pub(crate) enum Unit {
     /// It has this many bytes, with its header.
     Has(u32),
     /// The header continues in the next segment.
@@ -63,7 +63,7 @@ pub enum Unit {
 
 /// The length of the PDU that a segment starts with. If its size prefix is implausible, the rest of the segment counts as one PDU, so that
 /// nobody waits for more. The invalid size is then reported.
-pub fn pdu_length(segment: &Segment) -> Unit {
+pub(crate) fn pdu_length(segment: &Segment) -> Unit {
     match size_prefix(segment.captured) {
         Some(size) if size <= segment.max_size => Unit::Has(size.saturating_add(4)),
         Some(_) => Unit::Has(segment.length),
@@ -88,7 +88,7 @@ const MAX_KEY: i16 = 127;
 const MAX_VERSION: i16 = 63;
 
 /// Whether a segment may start with an API key and a version. This excludes nearly all traffic of other protocols at little cost.
-pub fn may_open(bytes: &[u8]) -> bool {
+pub(crate) fn may_open(bytes: &[u8]) -> bool {
     matches!(*bytes, [_, _, _, _, 0, key, 0, version, ..] if i16::from(key) <= MAX_KEY && i16::from(version) <= MAX_VERSION)
 }
 
@@ -114,7 +114,7 @@ const PAGES: [&[u8]; 2] = [b"html", b"!doctype"];
 
 /// Recognizes protocols that Kafka clients meet because of a wrong configuration. They cannot be confused with a plausible size
 /// prefix.
-pub fn foreign(bytes: &[u8]) -> Option<ForeignProtocol> {
+pub(crate) fn foreign(bytes: &[u8]) -> Option<ForeignProtocol> {
     match *bytes {
         // Content type 20 to 23, major version 3 (RFC 8446, 5.1).
         [20..=23, 3, ..] => Some(ForeignProtocol::Tls),
@@ -132,31 +132,36 @@ pub fn foreign(bytes: &[u8]) -> Option<ForeignProtocol> {
 
 impl Flow {
     /// Whether the first bytes of a direction cannot be Kafka.
-    pub fn opens_otherwise(&self, segment: &Segment, from_client: bool) -> bool {
+    pub(crate) fn opens_otherwise(&self, segment: &Segment, from_client: bool) -> bool {
         self.framing == Framing::New
             && (has_implausible_size(segment) || (from_client && !may_name_api(segment.captured)))
     }
 
     /// The size of the last PDU if it does not end, and how much of it has come. `sent` is the number of bytes since the first one.
-    pub fn unfinished(&self, sent: u32) -> Option<(u32, u32)> {
+    pub(crate) fn unfinished(&self, sent: u32) -> Option<(u32, u32)> {
         let (begin, end) = self.open?;
         Some((end?.wrapping_sub(begin), sent.saturating_sub(begin.wrapping_sub(self.first_seq?))))
     }
 
     /// Whether the last PDU has ended, and the next one can be found.
-    pub fn is_between_messages(&self) -> bool {
+    pub(crate) fn is_between_messages(&self) -> bool {
         self.open.is_none() && self.framing != Framing::Lost
     }
 
     /// Marks framing as lost.
-    pub fn lose(&mut self) {
+    pub(crate) fn lose(&mut self) {
         self.framing = Framing::Lost;
     }
 
     /// Whether a PDU starts at the start of the segment. Updates the state, so call it only in the first pass. `from_client`
     /// tells whether the client sent the segment, if known; `awaited` whether a request with this correlation id waits for its
     /// response.
-    pub fn advance(&mut self, segment: &Segment, from_client: Option<bool>, awaited: impl Fn(i32) -> bool) -> bool {
+    pub(crate) fn advance(
+        &mut self,
+        segment: &Segment,
+        from_client: Option<bool>,
+        awaited: impl Fn(i32) -> bool,
+    ) -> bool {
         // Retransmitted and reassembled segments start before the expected byte. After a gap, a segment starts behind it.
         let gap = match (self.next_seq, segment.sequence) {
             (Some(expected), Some((first, _))) => (first.wrapping_sub(expected) as i32) > 0,
@@ -201,12 +206,12 @@ impl Flow {
 
 impl<'a> Segment<'a> {
     /// Why its captured bytes are too few for a header.
-    pub fn without_header(&self) -> Unit {
+    pub(crate) fn without_header(&self) -> Unit {
         if self.captured.len() < self.length as usize { Unit::NotCaptured } else { Unit::NotYet }
     }
 
     /// The part of the segment from an offset on, if the byte there was captured or if it is the end.
-    pub fn from(&self, at: u32) -> Option<Segment<'a>> {
+    pub(crate) fn from(&self, at: u32) -> Option<Segment<'a>> {
         let captured = self.captured.get(at as usize..).filter(|rest| !rest.is_empty() || at == self.length)?;
         let sequence = self.sequence.map(|(first, next)| (first.wrapping_add(at), next));
         Some(Segment { captured, length: self.length - at, sequence, ..*self })

@@ -1,15 +1,15 @@
 //! What happens on connections: where PDUs start, which response belongs to which request, and what TCP, TLS and DNS reveal. Nothing
 //! here judges.
 
-pub mod call;
+pub(crate) mod call;
 pub mod certificate;
-pub mod dns;
+pub(crate) mod dns;
 pub mod framing;
 pub mod pdus;
-pub mod ports;
-pub mod proxy;
+pub(crate) mod ports;
+pub(crate) mod proxy;
 pub mod recognize;
-pub mod route;
-pub mod snapshots;
+pub(crate) mod route;
+pub(crate) mod snapshots;
 pub mod tcp;
 pub mod tls;

@@ -22,17 +22,17 @@ pub enum PduKind {
 
 /// What the header of a PDU contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Heading {
+pub(crate) struct Heading {
     /// Which way it goes.
-    pub direction: Direction,
+    pub(crate) direction: Direction,
     /// The correlation id; `None` if the PDU ends before it.
-    pub correlation_id: Option<i32>,
+    pub(crate) correlation_id: Option<i32>,
     /// API key and version. For a response, they come from its request.
-    pub api: Option<(i16, i16)>,
+    pub(crate) api: Option<(i16, i16)>,
     /// What kind of bytes they are.
-    pub nature: PduKind,
+    pub(crate) nature: PduKind,
     /// The first bytes of the correlation id, if a response ends within it.
-    pub id_beginning: IdBeginning,
+    pub(crate) id_beginning: IdBeginning,
 }
 
 /// The broker that a request names. Only a limited number of brokers is distinguished, so that the statistics stay small.
@@ -89,7 +89,7 @@ impl Pdus {
     }
 
     /// Starts a new frame in the first pass.
-    pub fn begin_frame(&mut self) {
+    pub(crate) fn begin_frame(&mut self) {
         let next = self.next_id();
         // A frame without the end of a PDU has none.
         if self.firsts.last() != Some(&next) {
@@ -99,7 +99,7 @@ impl Pdus {
 
     /// The first PDU of a frame. If several frames had this number, it is that of the last one: frames that do not match
     /// Wireshark's read filter pass their number on to the next frame.
-    pub fn first_of_frame(&self, frame: u32) -> Option<PduId> {
+    pub(crate) fn first_of_frame(&self, frame: u32) -> Option<PduId> {
         let frame_of = |first: &PduId| self.get(*first).map_or(u32::MAX, |record| record.frame);
         let behind = self.read.partition_point(&self.firsts, |first| frame_of(first) <= frame);
         self.firsts.get(behind.checked_sub(1)?).copied().filter(|first| frame_of(first) == frame)
@@ -107,7 +107,7 @@ impl Pdus {
 
     /// Records a PDU that could not be dissected, so that the PDUs after it in the same frame get the right ids. It does not
     /// count as stray, so decoding continues after it.
-    pub fn record_undissected(&mut self, id: PduId, sighting: Sighting) {
+    pub(crate) fn record_undissected(&mut self, id: PduId, sighting: Sighting) {
         if self.next_id() == id {
             let (direction, nature, id_beginning) = (Direction::Request, PduKind::Message, IdBeginning::default());
             self.record(sighting, &Heading { direction, correlation_id: None, api: None, nature, id_beginning }, None);
@@ -115,7 +115,12 @@ impl Pdus {
     }
 
     /// Records a PDU, with the request that it answers.
-    pub fn record(&mut self, Sighting { frame, time }: Sighting, heading: &Heading, request: Option<PduId>) -> PduId {
+    pub(crate) fn record(
+        &mut self,
+        Sighting { frame, time }: Sighting,
+        heading: &Heading,
+        request: Option<PduId>,
+    ) -> PduId {
         let (id, Heading { direction, nature, api, .. }) = (self.next_id(), *heading);
         let mut record =
             Record { time, frame, partner: NOBODY, api: api.unwrap_or((-1, -1)), broker: NO_BROKER, direction, nature };
@@ -135,23 +140,23 @@ impl Pdus {
     }
 
     /// Forgets all PDUs but these.
-    pub fn keep_only(&mut self, needed: &HashSet<PduId>) {
+    pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
         self.records.retain(|id, _| needed.contains(&PduId(id)));
         self.forwarded.retain(|id, _| needed.contains(id));
     }
 
     /// Records the API key and version inside an Envelope request.
-    pub fn forward(&mut self, envelope: PduId, api: (i16, i16)) {
+    pub(crate) fn forward(&mut self, envelope: PduId, api: (i16, i16)) {
         self.forwarded.insert(envelope, api);
     }
 
     /// The API key and version inside an Envelope request.
-    pub fn forwarded(&self, envelope: PduId) -> Option<(i16, i16)> {
+    pub(crate) fn forwarded(&self, envelope: PduId) -> Option<(i16, i16)> {
         self.forwarded.get(&envelope).copied()
     }
 
     /// Records the broker that a request names.
-    pub fn set_named_broker(&mut self, request: PduId, broker: i32) {
+    pub(crate) fn set_named_broker(&mut self, request: PduId, broker: i32) {
         let next = self.named.len();
         let place = self.named_places.get(&broker).copied().unwrap_or(next as u16);
         if usize::from(place) == next && next < MAX_NAMED {
@@ -178,17 +183,17 @@ impl Pdus {
     }
 
     /// That frame.
-    pub fn frame(&self, id: PduId) -> Option<u32> {
+    pub(crate) fn frame(&self, id: PduId) -> Option<u32> {
         Some(self.get(id)?.frame)
     }
 
     /// The direction of a PDU.
-    pub fn direction(&self, id: PduId) -> Option<Direction> {
+    pub(crate) fn direction(&self, id: PduId) -> Option<Direction> {
         Some(self.get(id)?.direction)
     }
 
     /// The kind of data in a PDU.
-    pub fn nature(&self, id: PduId) -> Option<PduKind> {
+    pub(crate) fn nature(&self, id: PduId) -> Option<PduKind> {
         Some(self.get(id)?.nature)
     }
 
@@ -199,7 +204,7 @@ impl Pdus {
     }
 
     /// API key and version of a request.
-    pub fn api(&self, request: PduId) -> Option<(i16, i16)> {
+    pub(crate) fn api(&self, request: PduId) -> Option<(i16, i16)> {
         Some(self.get(request)?.api)
     }
 }

@@ -4,11 +4,11 @@ use std::ops::RangeInclusive;
 
 /// The ports at which Kafka is expected. A port is a hint: a connection whose first bytes cannot be Kafka is left to others.
 #[derive(Clone, Debug)]
-pub struct Ports {
+pub(crate) struct Ports {
     /// Those of controllers.
-    pub controllers: Vec<RangeInclusive<u16>>,
+    pub(crate) controllers: Vec<RangeInclusive<u16>>,
     /// Those of brokers.
-    pub brokers: Vec<u16>,
+    pub(crate) brokers: Vec<u16>,
 }
 
 impl Default for Ports {
@@ -19,17 +19,17 @@ impl Default for Ports {
 
 impl Ports {
     /// Whether controllers listen at a port.
-    pub fn has_controllers(&self, port: u16) -> bool {
+    pub(crate) fn has_controllers(&self, port: u16) -> bool {
         self.controllers.iter().any(|range| range.contains(&port))
     }
 
     /// Whether controllers or brokers do.
-    pub fn has_servers(&self, port: u16) -> bool {
+    pub(crate) fn has_servers(&self, port: u16) -> bool {
         self.brokers.contains(&port) || self.has_controllers(port)
     }
 
     /// Whether they do, or often do.
-    pub fn may_have_servers(&self, port: u16) -> bool {
+    pub(crate) fn may_have_servers(&self, port: u16) -> bool {
         self.has_servers(port) || is_customary(port) || is_brokers(port)
     }
 }
@@ -40,22 +40,22 @@ const CONTROLLERS: u16 = 9093;
 
 /// Whether controllers often use this port. Kafka's examples have 9093; people who need more ports take 9094, 19093, 9193 and
 /// the like. 9093 itself is left out, because the user can configure it.
-pub const fn is_customary(port: u16) -> bool {
+pub(crate) const fn is_customary(port: u16) -> bool {
     port > 9000 && port % 100 >= 90 && !is_brokers(port) && port != CONTROLLERS
 }
 
 /// Whether brokers usually use this port, so that nobody expects a controller there.
-pub const fn is_brokers(port: u16) -> bool {
+pub(crate) const fn is_brokers(port: u16) -> bool {
     port % 10_000 == BROKERS
 }
 
 /// Whether a port is like those in Kafka's examples: 9092 to 9094, 19092 or 9192. Hardly anybody else uses such ports for TLS.
-pub const fn is_of_examples(port: u16) -> bool {
+pub(crate) const fn is_of_examples(port: u16) -> bool {
     matches!(port % 10_000, 9092..=9094) || (port / 1000 == 9 && matches!(port % 100, 92..=94))
 }
 
 /// Whether a port may be a typing error for the port of a controller.
-pub fn is_near(port: u16, controllers: u16) -> bool {
+pub(crate) fn is_near(port: u16, controllers: u16) -> bool {
     const NEAR: u16 = 10;
     port.abs_diff(controllers) <= NEAR && !is_brokers(port)
 }

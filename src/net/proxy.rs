@@ -6,7 +6,7 @@ const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 const LONGEST_LINE: usize = 107;
 
 /// The length of the header that these bytes start with. 0 if there is none, or if it is not complete.
-pub fn header_length(bytes: &[u8]) -> u32 {
+pub(crate) fn header_length(bytes: &[u8]) -> u32 {
     let length = match bytes.strip_prefix(SIGNATURE) {
         Some(&[_, _, high, low, ..]) => Some(SIGNATURE.len() + 4 + usize::from(u16::from_be_bytes([high, low]))),
         None if bytes.starts_with(b"PROXY ") => {

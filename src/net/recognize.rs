@@ -43,7 +43,7 @@ pub enum Sender {
 }
 
 /// Whether a request gets no response: a Produce request with acks=0.
-pub fn is_one_way<'a>(message: &Message, view: impl FnOnce() -> View<'a>) -> bool {
+pub(crate) fn is_one_way<'a>(message: &Message, view: impl FnOnce() -> View<'a>) -> bool {
     const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
     message.id == PRODUCE_REQUEST.id && view().int(ACKS) == Some(0)
 }
@@ -79,7 +79,7 @@ pub fn request_likeness(captured: &[u8], length: u32) -> Likeness {
 }
 
 /// How likely a client id follows. `rest` starts at its length; `left` is the number of bytes left in the frame.
-pub fn client_id_likeness(rest: &[u8], left: usize) -> Likeness {
+pub(crate) fn client_id_likeness(rest: &[u8], left: usize) -> Likeness {
     let Some(&[l0, l1]) = rest.first_chunk::<2>() else {
         return if left < 2 { Likeness::None } else { Likeness::Weak };
     };
@@ -193,7 +193,7 @@ fn has_client_id(rest: &[u8]) -> bool {
 const FULL_SEGMENT: u32 = 536;
 
 /// The number of bytes before the text of the client id. With fewer bytes, a request cannot be recognized.
-pub const HEADER_TO_CLIENT_ID: u32 = 14;
+pub(crate) const HEADER_TO_CLIENT_ID: u32 = 14;
 /// The largest size prefix that is plausible if the segment ends before the request does.
 const MAX_CUT_OPENING: u32 = 1 << 20;
 
@@ -217,7 +217,7 @@ fn is_fault(event: &Event) -> bool {
 /// The direction of a PDU.
 ///
 /// `client` is the side that is known to be the client; `server` is the side that is the server according to its port.
-pub fn direction(sender: Side, client: Option<Side>, server: Option<Side>, likeness: Likeness) -> Direction {
+pub(crate) fn direction(sender: Side, client: Option<Side>, server: Option<Side>, likeness: Likeness) -> Direction {
     let is_request = match (client, server) {
         (Some(client), _) => sender == client,
         (None, _) if likeness == Likeness::Strong => true,

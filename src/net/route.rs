@@ -7,30 +7,30 @@ use super::recognize::Side;
 
 /// The ends of a packet, each by its [`Side`].
 #[derive(Clone, Copy, Debug)]
-pub struct Route {
+pub(crate) struct Route {
     /// The addresses, if they are IP addresses.
-    pub hosts: Option<[IpAddr; 2]>,
+    pub(crate) hosts: Option<[IpAddr; 2]>,
     /// The ports.
-    pub ports: [u16; 2],
+    pub(crate) ports: [u16; 2],
     /// The side that sends the packet.
-    pub sender: Side,
+    pub(crate) sender: Side,
     /// The port that the connection was opened to, if its handshake was captured.
-    pub opened_to: Option<u16>,
+    pub(crate) opened_to: Option<u16>,
 }
 
 impl Route {
     /// Addresses and ports.
-    pub fn ends(&self) -> Option<[SocketAddr; 2]> {
+    pub(crate) fn ends(&self) -> Option<[SocketAddr; 2]> {
         self.hosts.map(|hosts| [0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
     }
 
     /// The side that has opened the connection, if that is known.
-    pub fn opener(&self) -> Option<Side> {
+    pub(crate) fn opener(&self) -> Option<Side> {
         self.other_than(|port| Some(port) == self.opened_to)
     }
 
     /// The side that must be the client: it has opened the connection, or only the other side has the port of a server.
-    pub fn client(&self, ports: &Ports) -> Option<Side> {
+    pub(crate) fn client(&self, ports: &Ports) -> Option<Side> {
         self.opener().or_else(|| self.other_than(|port| ports.has_servers(port)))
     }
 

@@ -23,31 +23,31 @@ const MAX_RESPONSES: usize = 1_000_000;
 
 /// A snapshot that is being fetched on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Fetch {
+pub(crate) struct Fetch {
     /// The connection.
-    pub connection: ConnectionId,
+    pub(crate) connection: ConnectionId,
     /// The partition. There is only one, that of the metadata log.
-    pub partition: i32,
+    pub(crate) partition: i32,
     /// The offset after the last record of the snapshot.
-    pub end: i64,
+    pub(crate) end: i64,
     /// The epoch of its last record.
-    pub epoch: i32,
+    pub(crate) epoch: i32,
 }
 
 /// A chunk of a snapshot.
 #[derive(Clone, Copy, Debug)]
-pub struct Chunk<'a> {
+pub(crate) struct Chunk<'a> {
     /// The snapshot.
-    pub fetch: Fetch,
+    pub(crate) fetch: Fetch,
     /// Position of the chunk in the snapshot, in bytes.
-    pub position: i64,
+    pub(crate) position: i64,
     /// The bytes.
-    pub bytes: &'a [u8],
+    pub(crate) bytes: &'a [u8],
 }
 
 /// What is at the start of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Start {
+pub(crate) enum Start {
     /// The start of a batch.
     Batch,
     /// The end of a batch that started in an earlier response. Contains the earlier bytes.
@@ -75,7 +75,7 @@ struct Transfer {
 
 /// The snapshots of one capture file.
 #[derive(Debug, Default)]
-pub struct Snapshots {
+pub(crate) struct Snapshots {
     fetches: HashMap<Fetch, Transfer>,
     starts: HashMap<PduId, Start>,
     /// The number of stored bytes, for responses and incomplete batches.
@@ -84,7 +84,7 @@ pub struct Snapshots {
 
 impl Snapshots {
     /// Processes a chunk in the first pass.
-    pub fn read(&mut self, pdu: PduId, chunk: &Chunk) {
+    pub(crate) fn read(&mut self, pdu: PduId, chunk: &Chunk) {
         let start = self.advance(chunk);
         // The first chunk always starts with a batch, so there is nothing to store.
         let is_known = start == Start::Batch && chunk.position == 0;
@@ -94,7 +94,7 @@ impl Snapshots {
     }
 
     /// What is at the start of the chunk in a response.
-    pub fn start(&self, pdu: Option<PduId>, position: i64) -> Start {
+    pub(crate) fn start(&self, pdu: Option<PduId>, position: i64) -> Start {
         match pdu.and_then(|pdu| self.starts.get(&pdu)) {
             Some(start) => start.clone(),
             None if position == 0 => Start::Batch,
@@ -103,7 +103,7 @@ impl Snapshots {
     }
 
     /// Forgets what only later looks at a response need.
-    pub fn forget_responses(&mut self) {
+    pub(crate) fn forget_responses(&mut self) {
         self.starts.clear();
         self.kept = self.fetches.values().filter_map(|transfer| transfer.tail.as_ref()).map(Vec::len).sum();
     }
@@ -190,7 +190,7 @@ impl Snapshots {
 
 /// The number of bytes of the chunk that complete the batch in `tail`; `None` if the batch continues after the chunk. If the
 /// batch has an invalid length, it ends with its chunk.
-pub fn bytes_of_last_batch(tail: &[u8], bytes: &[u8]) -> Option<usize> {
+pub(crate) fn bytes_of_last_batch(tail: &[u8], bytes: &[u8]) -> Option<usize> {
     let mut head = [0; 12];
     let of_tail = tail.len().min(head.len());
     let of_bytes = bytes.len().min(head.len() - of_tail);

@@ -19,7 +19,7 @@ pub mod seen {
     /// The server has accepted the connection.
     pub const SYN_ACK: u8 = 2;
     /// A side has acknowledged something without sending data.
-    pub const ACK: u8 = 4;
+    pub(crate) const ACK: u8 = 4;
     /// A side has sent data.
     pub const DATA: u8 = 8;
     /// A side has closed the connection.
@@ -29,21 +29,21 @@ pub mod seen {
 }
 
 /// How far the sequence number `to` is ahead of `from`. The numbers wrap around, so it is negative if `to` is behind.
-pub const fn ahead(to: u32, from: u32) -> i32 {
+pub(crate) const fn ahead(to: u32, from: u32) -> i32 {
     to.wrapping_sub(from) as i32
 }
 
 /// The sequence numbers of one side. Each is unknown until a segment shows it.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Sequences {
+pub(crate) struct Sequences {
     /// The number before its first byte: that of its SYN.
-    pub base: Option<u32>,
+    pub(crate) base: Option<u32>,
     /// The number behind all that it has sent. A FIN counts as a byte.
-    pub next: Option<u32>,
+    pub(crate) next: Option<u32>,
     /// What it has last acknowledged of the other side.
-    pub acknowledges: Option<u32>,
+    pub(crate) acknowledges: Option<u32>,
     /// See [`lost_size`].
-    pub lost: u32,
+    pub(crate) lost: u32,
 }
 
 impl Sequences {
@@ -59,7 +59,7 @@ impl Sequences {
 
 /// The size of the first segment that is not acknowledged, if it was sent at least three times. Otherwise, 0. The list has each time that
 /// such a segment was sent, with the number of its first byte and the one behind its last.
-pub fn lost_size(unacknowledged: impl Iterator<Item = (u32, u32)>) -> u32 {
+pub(crate) fn lost_size(unacknowledged: impl Iterator<Item = (u32, u32)>) -> u32 {
     const MANY: u32 = 3;
     let first = unacknowledged.map(|segment| (segment, 1)).reduce(|(first, times), (segment, _)| {
         match ahead(segment.0, first.0) {
@@ -73,21 +73,21 @@ pub fn lost_size(unacknowledged: impl Iterator<Item = (u32, u32)>) -> u32 {
 
 /// What a host has counted of a connection, up to and including a frame.
 #[derive(Clone, Copy, Debug)]
-pub struct TcpValues {
+pub(crate) struct TcpValues {
     /// The ends of the frame.
-    pub route: Route,
+    pub(crate) route: Route,
     /// The frame.
-    pub sighting: Sighting,
+    pub(crate) sighting: Sighting,
     /// The number of the connection (`tcp.stream`).
-    pub stream: u32,
+    pub(crate) stream: u32,
     /// Bits of [`seen`].
-    pub bits: u8,
+    pub(crate) bits: u8,
     /// Whether the frame contains TLS.
-    pub is_tls: bool,
+    pub(crate) is_tls: bool,
     /// Whether it goes beyond, or acknowledges, segments that were not captured.
-    pub follows_gap: bool,
+    pub(crate) follows_gap: bool,
     /// The numbers of each side.
-    pub sides: [Sequences; 2],
+    pub(crate) sides: [Sequences; 2],
 }
 
 /// What TCP knows about a connection after a frame.
@@ -121,7 +121,7 @@ pub struct TcpFrame {
 
 impl TcpFrame {
     /// What the values of a host say; `None` without IP addresses.
-    pub fn of(values: &TcpValues, ports: &Ports) -> Option<TcpFrame> {
+    pub(crate) fn of(values: &TcpValues, ports: &Ports) -> Option<TcpFrame> {
         let TcpValues { route, sighting, stream, bits, is_tls, follows_gap, sides: sides @ [a, b] } = *values;
         Some(TcpFrame {
             stream,
@@ -167,7 +167,7 @@ const COPY: Span = Span::millis(100);
 
 /// All TCP connections of a capture, also those of other programs. Each needs two bytes.
 #[derive(Debug, Default)]
-pub struct Streams {
+pub(crate) struct Streams {
     /// The known bits of each, and whether its client has begun with TLS.
     known: Numbered<(u8, bool)>,
     /// The stream and the time of the last SYN.
@@ -176,22 +176,22 @@ pub struct Streams {
 
 impl Streams {
     /// Whether a frame may be relevant: it has changed the bits of its connection, or it repeats an unanswered SYN.
-    pub fn is_relevant(&self, stream: u32, bits: u8) -> bool {
+    pub(crate) fn is_relevant(&self, stream: u32, bits: u8) -> bool {
         bits == seen::SYN || self.known.get(stream).is_none_or(|(known, _)| *known != bits)
     }
 
     /// Whether the client has begun a connection with TLS.
-    pub fn is_tls(&self, stream: u32) -> bool {
+    pub(crate) fn is_tls(&self, stream: u32) -> bool {
         self.known.get(stream).is_some_and(|(_, is_tls)| *is_tls)
     }
 
     /// Forgets the streams of which no frame will come any more.
-    pub fn retain(&mut self, goes_on: impl Fn(u32) -> bool) {
+    pub(crate) fn retain(&mut self, goes_on: impl Fn(u32) -> bool) {
         self.known.retain(|stream, _| goes_on(stream));
     }
 
     /// Processes a frame in the first pass, and returns what has changed.
-    pub fn see(&mut self, frame: &TcpFrame) -> Option<TcpEvent> {
+    pub(crate) fn see(&mut self, frame: &TcpFrame) -> Option<TcpEvent> {
         (self.known.next()..=frame.stream).for_each(|_| _ = self.known.push((0, false)));
         let (known, is_tls) = self.known.get_mut(frame.stream)?;
         let before = std::mem::replace(known, frame.bits);
@@ -215,8 +215,8 @@ impl Streams {
 }
 
 /// The size of a large segment. Every network should carry 1280 bytes (RFC 8200), with the headers of IP and TCP.
-pub const LARGE: u32 = 1200;
+pub(crate) const LARGE: u32 = 1200;
 /// After this time without any message, a connection was idle. Load balancers and firewalls wait longer.
-pub const IDLE: Span = Span::secs(2);
+pub(crate) const IDLE: Span = Span::secs(2);
 /// If a segment does not arrive within this time, it is lost.
-pub const OVERDUE: Span = Span::secs(1);
+pub(crate) const OVERDUE: Span = Span::secs(1);

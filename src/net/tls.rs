@@ -68,17 +68,17 @@ pub mod alert {
 
 /// The types of records.
 mod kind {
-    pub const CHANGE_CIPHER: u8 = 20;
-    pub const ALERT: u8 = 21;
-    pub const HANDSHAKE: u8 = 22;
-    pub const DATA: u8 = 23;
+    pub(crate) const CHANGE_CIPHER: u8 = 20;
+    pub(crate) const ALERT: u8 = 21;
+    pub(crate) const HANDSHAKE: u8 = 22;
+    pub(crate) const DATA: u8 = 23;
 }
 
 /// The types of handshake messages.
 mod message {
-    pub const CLIENT_HELLO: u8 = 1;
-    pub const SERVER_HELLO: u8 = 2;
-    pub const CERTIFICATE: u8 = 11;
+    pub(crate) const CLIENT_HELLO: u8 = 1;
+    pub(crate) const SERVER_HELLO: u8 = 2;
+    pub(crate) const CERTIFICATE: u8 = 11;
 }
 
 /// A record. The body may be cut off in the capture.
@@ -137,7 +137,7 @@ impl<'a> TlsRecord<'a> {
 }
 
 /// The length of the record that a segment starts with. If there is none, the rest of the segment counts as one.
-pub fn record_length(segment: &Segment) -> Unit {
+pub(crate) fn record_length(segment: &Segment) -> Unit {
     match *segment.captured {
         [kind::CHANGE_CIPHER..=kind::DATA, 3, _, high, low, ..] => {
             Unit::Has(TlsRecord::HEADER as u32 + u32::from(u16::from_be_bytes([high, low])))
@@ -152,12 +152,12 @@ const FINISHED: [usize; 2] = [4 + 32, 4 + 48];
 
 /// What the TLS records of a connection have revealed.
 #[derive(Debug, Default)]
-pub struct TlsReader(TlsState);
+pub(crate) struct TlsReader(TlsState);
 
 impl TlsReader {
     /// Reads the records of a segment that begins with one. `client` is the side that opened the connection, and `is_readable`
     /// tells whether messages were decoded on it. Returns the client, and what becomes clear.
-    pub fn read(
+    pub(crate) fn read(
         &mut self,
         segment: &Segment,
         sender: Side,
@@ -169,12 +169,12 @@ impl TlsReader {
     }
 
     /// Whether more records could tell something.
-    pub fn needs_more(&self) -> bool {
+    pub(crate) fn needs_more(&self) -> bool {
         !matches!(self.0, TlsState::Done)
     }
 
     /// The connection ends. Returns the client, and what becomes clear.
-    pub fn end(&mut self) -> Option<(Side, TlsEvent)> {
+    pub(crate) fn end(&mut self) -> Option<(Side, TlsEvent)> {
         match std::mem::replace(&mut self.0, TlsState::Done) {
             TlsState::Begun(mut handshake) => handshake.end().map(|event| (handshake.client, event)),
             _ => None,

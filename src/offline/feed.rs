@@ -28,14 +28,14 @@ pub struct Sink<W> {
     /// The analysis.
     pub analysis: Analysis,
     /// The last PDU.
-    pub tape: Tape,
+    pub(crate) tape: Tape,
     /// Who gets the PDUs.
     pub watcher: W,
 }
 
 /// How the data of a connection is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reads {
+pub(crate) enum Reads {
     /// As Kafka, because of this port, unless its content is something else.
     ByPort(u16),
     /// As Kafka, because of its content.
@@ -48,9 +48,9 @@ pub enum Reads {
 
 /// A connection whose data is read.
 #[derive(Debug)]
-pub struct Feed {
+pub(crate) struct Feed {
     /// What the analysis knows it by.
-    pub connection: ConnectionId,
+    pub(crate) connection: ConnectionId,
     route: Route,
     reads: Reads,
     directions: [(Order, Reassembly); 2],
@@ -66,7 +66,7 @@ struct Splitter<'a, W> {
 
 impl Feed {
     /// Adds a connection to the analysis. `first_bytes` has the sequence number from which on each side is read, if that is known.
-    pub fn new(route: Route, reads: Reads, first_bytes: [Option<u32>; 2], analysis: &mut Analysis) -> Feed {
+    pub(crate) fn new(route: Route, reads: Reads, first_bytes: [Option<u32>; 2], analysis: &mut Analysis) -> Feed {
         let connection = analysis.connect(&route);
         if reads == Reads::Kafka {
             analysis.client_speaks(connection, route.sender);
@@ -76,7 +76,7 @@ impl Feed {
     }
 
     /// Adds a segment with data. `acknowledged` is how far its receiver has got, if the capture shows it.
-    pub fn add(&mut self, chunk: Chunk, sender: Side, acknowledged: Option<u32>, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn add(&mut self, chunk: Chunk, sender: Side, acknowledged: Option<u32>, sink: &mut Sink<impl Watcher>) {
         if self.reads != Reads::Nothing {
             let (order, mut take) = self.direction(sender, sink);
             order.add(chunk, acknowledged, &mut take);
@@ -84,7 +84,7 @@ impl Feed {
     }
 
     /// A side acknowledges what the other one has sent.
-    pub fn acknowledge(&mut self, number: u32, by: Side, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn acknowledge(&mut self, number: u32, by: Side, sink: &mut Sink<impl Watcher>) {
         if self.directions[by.other() as usize].0.has_hole() {
             let (order, mut take) = self.direction(by.other(), sink);
             order.release_until(number, &mut take);
@@ -92,7 +92,7 @@ impl Feed {
     }
 
     /// Reads all that waits behind holes, requests first.
-    pub fn flush(&mut self, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn flush(&mut self, sink: &mut Sink<impl Watcher>) {
         let client = sink.analysis.state.connection(self.connection).client.unwrap_or(self.route.sender);
         for sender in [client, client.other()] {
             let (order, mut take) = self.direction(sender, sink);
@@ -101,17 +101,17 @@ impl Feed {
     }
 
     /// The number of bytes that its buffers take.
-    pub fn memory(&self) -> usize {
+    pub(crate) fn memory(&self) -> usize {
         self.directions.iter().map(|(order, reassembly)| order.memory() + reassembly.memory()).sum()
     }
 
     /// Frees the buffers that are empty.
-    pub fn shrink(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         self.directions.iter_mut().for_each(|(_, reassembly)| reassembly.shrink());
     }
 
     /// Frees all buffers.
-    pub fn make_room(&mut self, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn make_room(&mut self, sink: &mut Sink<impl Watcher>) {
         self.flush(sink);
         self.directions.iter_mut().for_each(|(_, reassembly)| reassembly.make_room());
     }
@@ -133,7 +133,7 @@ impl Feed {
 }
 
 /// A chunk as the analysis takes it.
-pub fn segment(chunk: Chunk<'_>) -> Segment<'_> {
+pub(crate) fn segment(chunk: Chunk<'_>) -> Segment<'_> {
     let Chunk { sequence, captured, length, .. } = chunk;
     Segment { captured, length, sequence: Some((sequence, chunk.end())), max_size: MAX_SIZE }
 }

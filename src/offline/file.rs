@@ -25,19 +25,19 @@ const NANOSECONDS: u32 = 1_000_000_000;
 
 /// A packet as it stands in a file.
 #[derive(Clone, Copy, Debug)]
-pub struct Packet<'a> {
+pub(crate) struct Packet<'a> {
     /// What it begins with.
-    pub link: DataLink,
+    pub(crate) link: DataLink,
     /// When it was captured.
-    pub time: Timestamp,
+    pub(crate) time: Timestamp,
     /// The bytes that were captured.
-    pub captured: &'a [u8],
+    pub(crate) captured: &'a [u8],
     /// Its length on the wire.
-    pub length: u32,
+    pub(crate) length: u32,
 }
 
 /// A capture file, and the packet at which its reader stands.
-pub struct CaptureFile<'a> {
+pub(crate) struct CaptureFile<'a> {
     source: Box<dyn Read + 'a>,
     buffer: Vec<u8>,
     /// The part of the buffer that is not parsed yet.
@@ -46,7 +46,7 @@ pub struct CaptureFile<'a> {
     /// The packet without its bytes, and where those are in the buffer.
     current: (Packet<'static>, Range<usize>),
     /// Whether it had secrets for TLS so far.
-    pub has_secrets: bool,
+    pub(crate) has_secrets: bool,
 }
 
 enum Format {
@@ -67,7 +67,7 @@ impl<'a> CaptureFile<'a> {
     ///
     /// # Errors
     /// The source fails, or is no capture.
-    pub fn open(mut source: impl Read + 'a) -> io::Result<CaptureFile<'a>> {
+    pub(crate) fn open(mut source: impl Read + 'a) -> io::Result<CaptureFile<'a>> {
         let mut magic = Vec::new();
         patiently(|| source.by_ref().take(4 - magic.len() as u64).read_to_end(&mut magic))?;
         let (what, source) = (describe(&magic), io::Cursor::new(magic.clone()).chain(source));
@@ -89,7 +89,7 @@ impl<'a> CaptureFile<'a> {
     ///
     /// # Errors
     /// The file is damaged, or the source fails. After [`ErrorKind::WouldBlock`], the call can be repeated.
-    pub fn advance(&mut self) -> io::Result<bool> {
+    pub(crate) fn advance(&mut self) -> io::Result<bool> {
         loop {
             match self.next_part()? {
                 None => return Ok(false),
@@ -100,7 +100,7 @@ impl<'a> CaptureFile<'a> {
     }
 
     /// The packet that [`advance`](CaptureFile::advance) has found.
-    pub fn packet(&self) -> Packet<'_> {
+    pub(crate) fn packet(&self) -> Packet<'_> {
         Packet { captured: &self.buffer[self.current.1.clone()], ..self.current.0 }
     }
 

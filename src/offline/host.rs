@@ -29,18 +29,18 @@ pub struct Host<W> {
     /// What was read since the past was forgotten.
     work: u64,
     /// The first link type that is not known, and the number of frames with such types.
-    pub unknown_links: Option<(DataLink, u64)>,
+    pub(crate) unknown_links: Option<(DataLink, u64)>,
 }
 
 impl<W: Watcher> Host<W> {
     /// A host that has read nothing.
-    pub fn new(analysis: Analysis, watcher: W) -> Host<W> {
+    pub(crate) fn new(analysis: Analysis, watcher: W) -> Host<W> {
         let sink = Sink { analysis, tape: Tape::new(), watcher };
         Host { sink, streams: Streams::default(), span: None, work: 0, unknown_links: None }
     }
 
     /// Reads the next frame.
-    pub fn read(&mut self, packet: &Packet) {
+    pub(crate) fn read(&mut self, packet: &Packet) {
         let (start, frame) = self.span.map_or((packet.time, 1), |(start, last)| (start, last.frame + 1));
         let (at, before) = (Sighting { frame, time: packet.time }, self.kept());
         self.span = Some((start, at));
@@ -72,13 +72,13 @@ impl<W: Watcher> Host<W> {
     }
 
     /// Whether frames and PDUs are about to run out of numbers, which have 32 bits as in Wireshark.
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         const MOST: u32 = u32::MAX - (1 << 26);
         self.sink.analysis.state.pdus.next_id().0 > MOST || self.span.is_some_and(|(_, last)| last.frame > MOST)
     }
 
     /// No more frames will come.
-    pub fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         self.streams.flush(&mut self.sink);
         self.span.into_iter().for_each(|(start, last)| self.sink.analysis.see_frame(last, start));
     }

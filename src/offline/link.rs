@@ -19,7 +19,7 @@ const MAX_TUNNELS: usize = 4;
 
 /// What a packet carries.
 #[derive(Debug)]
-pub enum Carried<'a> {
+pub(crate) enum Carried<'a> {
     /// A segment of TCP.
     Tcp(TcpSegment<'a>),
     /// A message of a name server.
@@ -32,19 +32,19 @@ pub enum Carried<'a> {
 
 /// A segment of TCP.
 #[derive(Debug)]
-pub struct TcpSegment<'a> {
+pub(crate) struct TcpSegment<'a> {
     /// Who sends it.
-    pub source: SocketAddr,
+    pub(crate) source: SocketAddr,
     /// Who receives it.
-    pub destination: SocketAddr,
+    pub(crate) destination: SocketAddr,
     /// Its header, and its payload as far as that was captured.
-    pub tcp: TcpSlice<'a>,
+    pub(crate) tcp: TcpSlice<'a>,
     /// The length of the payload on the wire.
-    pub length: u32,
+    pub(crate) length: u32,
 }
 
 /// What a packet carries.
-pub fn carried<'a>(packet: &Packet<'a>) -> Carried<'a> {
+pub(crate) fn carried<'a>(packet: &Packet<'a>) -> Carried<'a> {
     let bytes = packet.captured;
     let layers = match packet.link {
         DataLink::ETHERNET => LaxSlicedPacket::from_ethernet(bytes).ok(),

@@ -11,7 +11,7 @@ use super::file::{CaptureFile, Packet};
 use crate::bytes::time::Timestamp;
 
 /// Where a capture comes from.
-pub enum Input<'a> {
+pub(crate) enum Input<'a> {
     /// A file.
     Path(PathBuf),
     /// Anything else, with its name for messages.
@@ -20,18 +20,18 @@ pub enum Input<'a> {
 
 /// A file that could not be read to its end.
 #[derive(Debug)]
-pub struct Damage {
+pub(crate) struct Damage {
     /// Its name.
-    pub name: String,
+    pub(crate) name: String,
     /// The number of its packets before the fault.
-    pub packets: u64,
+    pub(crate) packets: u64,
     /// The fault.
-    pub error: io::Error,
+    pub(crate) error: io::Error,
 }
 
 /// All inputs.
 #[derive(Default)]
-pub struct Merge<'a> {
+pub(crate) struct Merge<'a> {
     open: Vec<Open<'a>>,
     /// Files whose time has not come, each with that of its first packet; the next one is last. A ring buffer may have thousands.
     later: Vec<(Timestamp, PathBuf)>,
@@ -40,11 +40,11 @@ pub struct Merge<'a> {
     /// The number of bytes that were read, before any decompression.
     read: Rc<Cell<u64>>,
     /// The number of all bytes, if all inputs are files.
-    pub size: Option<u64>,
+    pub(crate) size: Option<u64>,
     /// The files that have ended too early.
-    pub damages: Vec<Damage>,
+    pub(crate) damages: Vec<Damage>,
     /// Whether any had secrets for TLS.
-    pub has_secrets: bool,
+    pub(crate) has_secrets: bool,
 }
 
 struct Open<'a> {
@@ -69,7 +69,7 @@ impl<'a> Merge<'a> {
     ///
     /// # Errors
     /// One is not, or cannot be read. The text names it.
-    pub fn new(inputs: Vec<Input<'a>>) -> io::Result<Merge<'a>> {
+    pub(crate) fn new(inputs: Vec<Input<'a>>) -> io::Result<Merge<'a>> {
         let (mut merge, is_alone) = (Merge { size: Some(0), ..Merge::default() }, inputs.len() == 1);
         for input in inputs {
             let size = match &input {
@@ -92,7 +92,7 @@ impl<'a> Merge<'a> {
     }
 
     /// Goes on to the next packet. Returns false at the end, and `None` if an input has nothing yet.
-    pub fn advance(&mut self) -> Option<bool> {
+    pub(crate) fn advance(&mut self) -> Option<bool> {
         loop {
             self.advance_all()?;
             let next = self.open.iter().map(|it| it.file.packet().time).zip(0..).min();
@@ -129,19 +129,19 @@ impl<'a> Merge<'a> {
     }
 
     /// The packet that [`advance`](Merge::advance) has found.
-    pub fn packet(&self) -> Packet<'_> {
+    pub(crate) fn packet(&self) -> Packet<'_> {
         self.open[self.current].file.packet()
     }
 
     /// Gives up the rest of all files.
-    pub fn give_up(&mut self, why: &'static str) {
+    pub(crate) fn give_up(&mut self, why: &'static str) {
         self.later.clear();
         let damage = |Open { name, packets, .. }| Damage { name, packets, error: io::Error::other(why) };
         self.damages.extend(self.open.drain(..).map(damage));
     }
 
     /// The number of bytes that were read.
-    pub fn position(&self) -> u64 {
+    pub(crate) fn position(&self) -> u64 {
         self.read.get()
     }
 }

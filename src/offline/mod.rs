@@ -12,7 +12,7 @@ mod host;
 mod link;
 mod merge;
 mod order;
-pub mod reader;
+pub(crate) mod reader;
 mod reassembly;
 mod streams;
 mod tcp;

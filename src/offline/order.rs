@@ -19,34 +19,34 @@ const FAR: i32 = 64 << 20;
 
 /// Bytes of one direction.
 #[derive(Clone, Copy, Debug)]
-pub struct Chunk<'a> {
+pub(crate) struct Chunk<'a> {
     /// The sequence number of the first one.
-    pub sequence: u32,
+    pub(crate) sequence: u32,
     /// Those that were captured.
-    pub captured: &'a [u8],
+    pub(crate) captured: &'a [u8],
     /// Their number on the wire.
-    pub length: u32,
+    pub(crate) length: u32,
     /// The frame with which they can be read.
-    pub sighting: Sighting,
+    pub(crate) sighting: Sighting,
 }
 
 impl<'a> Chunk<'a> {
     /// The chunk without its first bytes; `None` if there are no others.
-    pub fn behind(self, count: u32) -> Option<Chunk<'a>> {
+    pub(crate) fn behind(self, count: u32) -> Option<Chunk<'a>> {
         let length = self.length.checked_sub(count).filter(|length| *length > 0)?;
         let captured = self.captured.get(count as usize..).unwrap_or_default();
         Some(Chunk { sequence: self.sequence.wrapping_add(count), captured, length, ..self })
     }
 
     /// The sequence number behind its last byte.
-    pub const fn end(&self) -> u32 {
+    pub(crate) const fn end(&self) -> u32 {
         self.sequence.wrapping_add(self.length)
     }
 }
 
 /// One direction.
 #[derive(Debug, Default)]
-pub struct Order {
+pub(crate) struct Order {
     /// The sequence number of the next byte, once it is known.
     next: Option<u32>,
     /// The segments behind a hole, in order: each without its bytes, and those.
@@ -59,12 +59,12 @@ pub struct Order {
 
 impl Order {
     /// A direction that begins with this sequence number, or else with its first segment.
-    pub fn starting_at(next: Option<u32>) -> Order {
+    pub(crate) fn starting_at(next: Option<u32>) -> Order {
         Order { next, ..Order::default() }
     }
 
     /// Adds a segment, and passes on what can be read now. `acknowledged` is how far the receiver has got, if the capture shows it.
-    pub fn add(&mut self, chunk: Chunk, acknowledged: Option<u32>, take: &mut impl FnMut(Chunk)) {
+    pub(crate) fn add(&mut self, chunk: Chunk, acknowledged: Option<u32>, take: &mut impl FnMut(Chunk)) {
         let distance = ahead(chunk.sequence, *self.next.get_or_insert(chunk.sequence));
         if distance < -FAR {
             self.release_all(take);
@@ -85,23 +85,23 @@ impl Order {
     }
 
     /// The receiver has all before a sequence number, so nothing waits for that.
-    pub fn release_until(&mut self, acknowledged: u32, take: &mut impl FnMut(Chunk)) {
+    pub(crate) fn release_until(&mut self, acknowledged: u32, take: &mut impl FnMut(Chunk)) {
         self.release(|early| ahead(acknowledged, early.sequence) >= 0, take);
     }
 
     /// Gives up all holes.
-    pub fn release_all(&mut self, take: &mut impl FnMut(Chunk)) {
+    pub(crate) fn release_all(&mut self, take: &mut impl FnMut(Chunk)) {
         self.release(|_| true, take);
         self.early = VecDeque::new();
     }
 
     /// Whether segments wait behind a hole.
-    pub fn has_hole(&self) -> bool {
+    pub(crate) fn has_hole(&self) -> bool {
         !self.early.is_empty()
     }
 
     /// The number of bytes that the waiting segments take.
-    pub fn memory(&self) -> usize {
+    pub(crate) fn memory(&self) -> usize {
         self.held + self.early.capacity() * size_of::<(Chunk, Box<[u8]>)>()
     }
 

@@ -8,16 +8,16 @@ const BEGINNING: usize = 256;
 
 /// What continues behind a segment.
 #[derive(Clone, Copy, Debug)]
-pub struct Unfinished {
+pub(crate) struct Unfinished {
     /// Where it begins in the segment.
-    pub at: u32,
+    pub(crate) at: u32,
     /// Its whole length; `None` if the segment ends before that is known.
-    pub length: Option<u32>,
+    pub(crate) length: Option<u32>,
 }
 
 /// One direction.
 #[derive(Debug, Default)]
-pub struct Reassembly {
+pub(crate) struct Reassembly {
     /// The sequence number and the length of what is unfinished.
     open: Option<(u32, Option<u32>)>,
     /// Its bytes, up to the first one that is not in the capture.
@@ -28,7 +28,7 @@ pub struct Reassembly {
 
 impl Reassembly {
     /// Adds the next segment. Returns whether it has ended something that was [shortened](Reassembly::make_room).
-    pub fn add(&mut self, chunk: Chunk, read: &mut impl FnMut(Chunk) -> Option<Unfinished>) -> bool {
+    pub(crate) fn add(&mut self, chunk: Chunk, read: &mut impl FnMut(Chunk) -> Option<Unfinished>) -> bool {
         let mut was_shortened = false;
         let rest = match self.open.map(|(begin, length)| (begin, chunk.sequence.wrapping_sub(begin), length)) {
             Some((begin, at, None)) if at as usize == self.bytes.len() => {
@@ -75,19 +75,19 @@ impl Reassembly {
     }
 
     /// The number of bytes that it takes.
-    pub fn memory(&self) -> usize {
+    pub(crate) fn memory(&self) -> usize {
         self.bytes.capacity()
     }
 
     /// Frees the memory that is kept for the next PDU.
-    pub fn shrink(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         if self.open.is_none() {
             self.bytes = Vec::new();
         }
     }
 
     /// Frees nearly all of the memory. What is unfinished will be read as if a snap length had cut it.
-    pub fn make_room(&mut self) {
+    pub(crate) fn make_room(&mut self) {
         self.shrink();
         self.is_shortened |= self.bytes.len() > BEGINNING;
         self.bytes = self.bytes[..self.bytes.len().min(BEGINNING)].to_vec();

@@ -47,7 +47,7 @@ const ROOMS: [(Worth, usize, bool); 4] = [
 
 /// All connections that are not forgotten.
 #[derive(Debug, Default)]
-pub struct Streams {
+pub(crate) struct Streams {
     all: HashMap<Key, Box<Stream>>,
     /// The number of the next new one.
     next: u32,
@@ -75,7 +75,7 @@ struct Stream {
 
 impl Streams {
     /// Reads a segment, in the order of the plugin: first its data, then what it means for the connection.
-    pub fn read(&mut self, segment: &TcpSegment, sighting: Sighting, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn read(&mut self, segment: &TcpSegment, sighting: Sighting, sink: &mut Sink<impl Watcher>) {
         let [from, to] = [segment.source, segment.destination].map(|end| match end.ip() {
             IpAddr::V4(host) => (end.port(), host.to_ipv6_mapped().to_bits()),
             IpAddr::V6(host) => (end.port(), host.to_bits()),
@@ -99,12 +99,12 @@ impl Streams {
     }
 
     /// Reads all that still waits behind holes.
-    pub fn flush(&mut self, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn flush(&mut self, sink: &mut Sink<impl Watcher>) {
         self.feeds().into_iter().rev().for_each(|(_, feed)| feed.flush(sink));
     }
 
     /// Frees what is not needed any more, here and in the analysis.
-    pub fn forget_past<W: Watcher>(&mut self, now: Timestamp, sink: &mut Sink<W>) {
+    pub(crate) fn forget_past<W: Watcher>(&mut self, now: Timestamp, sink: &mut Sink<W>) {
         self.free_buffers(now, sink);
         if ROOMS.iter().any(|(_, most, _)| self.all.len() > *most) {
             self.make_room(now, sink);
@@ -160,7 +160,7 @@ impl Streams {
     }
 
     /// The number of connections.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
 }

@@ -12,13 +12,13 @@ const MAX_UNACKNOWLEDGED: usize = 64;
 
 /// What was seen of a connection.
 #[derive(Debug, Default)]
-pub struct Counters {
+pub(crate) struct Counters {
     /// Bits of [`seen`].
-    pub bits: u8,
+    pub(crate) bits: u8,
     /// The port that it was opened to, if its handshake was captured.
-    pub opened_to: Option<u16>,
+    pub(crate) opened_to: Option<u16>,
     /// The numbers of each side, without [`Sequences::lost`].
-    pub sides: [Sequences; 2],
+    pub(crate) sides: [Sequences; 2],
     /// Whether the SYN of each side was captured.
     has_syn: [bool; 2],
     /// What each side has sent that is not acknowledged, as [`lost_size`] takes it.
@@ -27,26 +27,26 @@ pub struct Counters {
 
 /// What is unusual about a segment.
 #[derive(Clone, Copy, Debug)]
-pub struct Remarks {
+pub(crate) struct Remarks {
     /// It goes beyond, or acknowledges, segments that were not captured.
-    pub follows_gap: bool,
+    pub(crate) follows_gap: bool,
     /// The last segment of its side repeats the one before.
-    pub repeats: bool,
+    pub(crate) repeats: bool,
 }
 
 impl Counters {
     /// Whether a segment opens another connection between the same ports.
-    pub fn is_reopened_by(&self, TcpSegment { tcp, .. }: &TcpSegment, sender: Side) -> bool {
+    pub(crate) fn is_reopened_by(&self, TcpSegment { tcp, .. }: &TcpSegment, sender: Side) -> bool {
         tcp.syn() && !tcp.ack() && self.sides[sender as usize].base.is_some_and(|base| base != tcp.sequence_number())
     }
 
     /// The sequence number of the first byte of a side, if its SYN was captured.
-    pub fn first_byte(&self, side: Side) -> Option<u32> {
+    pub(crate) fn first_byte(&self, side: Side) -> Option<u32> {
         self.sides[side as usize].base.filter(|_| self.has_syn[side as usize]).map(|base| base.wrapping_add(1))
     }
 
     /// Counts a segment.
-    pub fn count(&mut self, segment: &TcpSegment, sender: Side) -> Remarks {
+    pub(crate) fn count(&mut self, segment: &TcpSegment, sender: Side) -> Remarks {
         let (tcp, [own, other]) = (&segment.tcp, [sender as usize, sender.other() as usize]);
         let begin = tcp.sequence_number();
         let end = begin.wrapping_add(segment.length + u32::from(tcp.syn() || tcp.fin()));
@@ -85,12 +85,12 @@ impl Counters {
     }
 
     /// Forgets the segments that wait for their acknowledgment. They only matter on a connection that is read.
-    pub fn forget_segments(&mut self) {
+    pub(crate) fn forget_segments(&mut self) {
         self.unacknowledged.iter_mut().for_each(VecDeque::clear);
     }
 
     /// The numbers of both sides, whole.
-    pub fn sequences(&self) -> [Sequences; 2] {
+    pub(crate) fn sequences(&self) -> [Sequences; 2] {
         [0, 1].map(|side| Sequences {
             lost: lost_size(self.unacknowledged[side].iter().rev().copied()),
             ..self.sides[side]

@@ -7,7 +7,7 @@ use crate::state::changes::{BrokerChange, Change, GroupChange, Round};
 use crate::state::process::Process;
 
 /// The sentence that tells a change.
-pub fn sentence(change: Change, state: &State) -> Option<Sentence> {
+pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
     use Change::*;
     Some(match change {
         Registers(process) => {

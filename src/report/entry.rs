@@ -51,18 +51,18 @@ pub struct Entry {
 
 /// A trouble with the most serious thing that was said of it.
 #[derive(Clone, Copy, Debug)]
-pub struct Explained<'a> {
+pub(crate) struct Explained<'a> {
     /// The trouble.
-    pub trouble: &'a Trouble,
+    pub(crate) trouble: &'a Trouble,
     /// What was said.
-    pub said: &'a Explanation,
+    pub(crate) said: &'a Explanation,
     /// Whether it was found at the end, so that no packet has an expert item for it.
-    pub is_of_end: bool,
+    pub(crate) is_of_end: bool,
 }
 
 impl Entry {
     /// The entry for troubles with the same cause. The first one has the words. If other entries share its rule, the filter names frames.
-    pub fn of(all: &[Explained], shares_rule: bool, names: &Dictionary) -> Option<Entry> {
+    pub(crate) fn of(all: &[Explained], shares_rule: bool, names: &Dictionary) -> Option<Entry> {
         let Explained { trouble, said, is_of_end } = *all.first()?;
         let mut parties = HashSet::default();
         let who: Vec<Who> =
@@ -111,7 +111,7 @@ impl Entry {
 }
 
 /// What a function writes.
-pub fn prose(write: impl FnOnce(&mut Prose)) -> Prose {
+pub(crate) fn prose(write: impl FnOnce(&mut Prose)) -> Prose {
     let mut prose = Prose::default();
     write(&mut prose);
     prose
@@ -129,7 +129,7 @@ fn cell(value: &Value, names: &Dictionary) -> Cell {
 }
 
 /// Writes `Broker 3: `, unless the cause names it.
-pub fn write_label(who: Who, said: &Explanation, out: &mut Prose) {
+pub(crate) fn write_label(who: Who, said: &Explanation, out: &mut Prose) {
     let label = match who {
         _ if said.rule.is_of_log || who.id().is_some_and(|id| said.cause.names_node(id)) => None,
         Who::Broker(_, id) => Some(("Broker", id)),
@@ -185,7 +185,7 @@ fn without_label(text: &str) -> &str {
 }
 
 /// Puts `Warning: ` or `Error: ` before a text. A label goes on in lower case: `Warning, broker 3: `.
-pub fn introduce(severity: Severity, text: &Prose) -> Prose {
+pub(crate) fn introduce(severity: Severity, text: &Prose) -> Prose {
     let word = match severity {
         Severity::Chat | Severity::Note => return text.clone(),
         Severity::Warn => "Warning",

@@ -87,14 +87,14 @@ struct Line {
 
 /// The events in the PDUs that were counted. Like a table, it counts them as they pass, so that they can be forgotten.
 #[derive(Debug, Default)]
-pub struct History {
+pub(crate) struct History {
     lines: Rows<Key, Line>,
     singles: u64,
 }
 
 impl History {
     /// Counts a PDU.
-    pub fn count(&mut self, seen: &CountedPdu, Analysis { state, journal, .. }: &Analysis) {
+    pub(crate) fn count(&mut self, seen: &CountedPdu, Analysis { state, journal, .. }: &Analysis) {
         let (pdu, at) = (seen.id, seen.at);
         let (findings, mut reason) = (journal.findings_of(pdu), None);
         for (number, change) in state.changes.of(pdu) {
@@ -120,7 +120,7 @@ impl History {
     }
 
     /// The events, with those of the connections that have passed the filter, and the number of those for which there was no room.
-    pub fn events(&self, analysis: &Analysis, selection: &Selection) -> (Vec<Event>, u64) {
+    pub(crate) fn events(&self, analysis: &Analysis, selection: &Selection) -> (Vec<Event>, u64) {
         let (mut of_connections, mut last_lines) = (History::default(), HashMap::default());
         for finding in selection.of_connections(&analysis.journal) {
             of_connections.tell_connection(finding.into(), &mut last_lines, &analysis.journal);

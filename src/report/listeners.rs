@@ -11,9 +11,9 @@ use crate::analysis::Analysis;
 /// The number of the story. The tables come before it.
 pub const STORY: usize = ALL.len();
 /// The number of the whole report, which is no table.
-pub const WHOLE: usize = STORY + 1;
+pub(crate) const WHOLE: usize = STORY + 1;
 /// The number of the whole history, which is no table either.
-pub const EVENTS: usize = WHOLE + 1;
+pub(crate) const EVENTS: usize = WHOLE + 1;
 
 /// What a listener has counted.
 pub struct Listener {
@@ -42,7 +42,7 @@ impl Listener {
     }
 
     /// Counts a PDU, unless it has.
-    pub fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
+    pub(crate) fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
         if self.selection.add(seen) {
             self.history.iter_mut().for_each(|history| history.count(seen, analysis));
             self.tables.iter_mut().for_each(|table| table.count(seen, analysis));
@@ -50,7 +50,7 @@ impl Listener {
     }
 
     /// Counts the findings about the connection in a frame.
-    pub fn count_frame(&mut self, frame: u32) {
+    pub(crate) fn count_frame(&mut self, frame: u32) {
         self.selection.add_frame(frame);
     }
 
@@ -104,7 +104,7 @@ impl Listeners {
     }
 
     /// A listener forgets what it has counted.
-    pub fn close(&mut self, number: usize) {
+    pub(crate) fn close(&mut self, number: usize) {
         self.open[number] = None;
     }
 }

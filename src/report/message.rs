@@ -61,6 +61,7 @@ pub struct Message {
 
 impl Message {
     /// The message that [`Analysis::dissect`] has just read. It has the records that were [wanted](Pdu::records).
+    #[doc(hidden)]
     pub fn of(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
         let mut collector = Collector { summary, pdu, tape, analysis, fields: Vec::new() };
         collector.bytes();

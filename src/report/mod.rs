@@ -1,17 +1,16 @@
 //! The report: one value that tells what is wrong in a capture. Text, JSON and Wireshark's tables only print it.
 
 mod changes;
-pub mod dump;
 pub mod entry;
-pub mod events;
+pub(crate) mod events;
 pub mod listeners;
 pub mod message;
-pub mod news;
+pub(crate) mod news;
 pub mod rows;
 pub mod selection;
 pub mod statistics;
 pub mod story;
-pub mod tables;
+pub(crate) mod tables;
 pub mod text;
 pub mod value;
 mod verdict;
@@ -128,7 +127,12 @@ pub enum Reason {
 
 impl Report {
     /// The report of what has passed a filter, with these tables.
-    pub fn new(analysis: &Analysis, selection: &Selection, history: &History, tables: &mut [Box<dyn Table>]) -> Report {
+    pub(crate) fn new(
+        analysis: &Analysis,
+        selection: &Selection,
+        history: &History,
+        tables: &mut [Box<dyn Table>],
+    ) -> Report {
         let [troubles, earlier, notes] = verdict::entries(analysis, selection);
         let (events, left_out) = history.events(analysis, selection);
         let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));

@@ -18,7 +18,7 @@ pub struct News {
 
 /// What was told so far.
 #[derive(Debug, Default)]
-pub struct Herald {
+pub(crate) struct Herald {
     /// The troubles whose end was not told yet, by cause, as they were last seen.
     open: HashMap<u64, Entry>,
     /// The last frame at that time.
@@ -27,7 +27,7 @@ pub struct Herald {
 
 impl Herald {
     /// What has changed since the last call, in the order of the capture. A trouble may have begun and ended in between.
-    pub fn news(&mut self, analysis: &Analysis) -> Vec<News> {
+    pub(crate) fn news(&mut self, analysis: &Analysis) -> Vec<News> {
         let (state, all) = (&analysis.state, Selection::all());
         let concluded = concluded(analysis, &all);
         let [mut open, mut over, _] = sorted(analysis, &all, &concluded);

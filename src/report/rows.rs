@@ -15,7 +15,7 @@ use crate::bytes::pdu::Sighting;
 use crate::bytes::time::{Span, Timestamp};
 
 /// The maximum number of rows in a section.
-pub const MAX_ROWS: usize = 12_000;
+pub(crate) const MAX_ROWS: usize = 12_000;
 
 /// The type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +78,7 @@ impl Display for Cell {
 
 /// A column of rows of type `R`.
 #[derive(Debug)]
-pub struct Column<R> {
+pub(crate) struct Column<R> {
     name: &'static str,
     content: Content<R>,
 }
@@ -95,32 +95,32 @@ enum Content<R> {
 }
 
 /// A column with text.
-pub const fn text<R>(name: &'static str, of: fn(&R, &Analysis, &mut Prose)) -> Column<R> {
+pub(crate) const fn text<R>(name: &'static str, of: fn(&R, &Analysis, &mut Prose)) -> Column<R> {
     Column { name, content: Content::Text(of) }
 }
 
 /// A column with ids or small numbers.
-pub const fn number<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i32>) -> Column<R> {
+pub(crate) const fn number<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i32>) -> Column<R> {
     Column { name, content: Content::Number(of) }
 }
 
 /// A column with counts of frames or messages.
-pub const fn count<R>(name: &'static str, of: fn(&R) -> u32) -> Column<R> {
+pub(crate) const fn count<R>(name: &'static str, of: fn(&R) -> u32) -> Column<R> {
     Column { name, content: Content::Count(of) }
 }
 
 /// A column with counts of bytes or records, or with offsets.
-pub const fn total<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
+pub(crate) const fn total<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
     Column { name, content: Content::Total(of) }
 }
 
 /// A column with spans of time.
-pub const fn seconds<R>(name: &'static str, of: fn(&R) -> Span) -> Column<R> {
+pub(crate) const fn seconds<R>(name: &'static str, of: fn(&R) -> Span) -> Column<R> {
     Column { name, content: Content::Seconds(of) }
 }
 
 /// A column with moments, in seconds since the first frame.
-pub const fn moment<R>(name: &'static str, of: fn(&R) -> Timestamp) -> Column<R> {
+pub(crate) const fn moment<R>(name: &'static str, of: fn(&R) -> Timestamp) -> Column<R> {
     Column { name, content: Content::Moment(of) }
 }
 
@@ -152,7 +152,7 @@ impl<R> Column<R> {
 }
 
 /// What a row of a section consists of.
-pub trait Row: Sized + 'static {
+pub(crate) trait Row: Sized + 'static {
     /// The name of the section in JSON, and its title.
     const SECTION: (&'static str, &'static str);
     /// Its columns.
@@ -161,7 +161,7 @@ pub trait Row: Sized + 'static {
 
 /// Rows by key, in the order in which they were added.
 #[derive(Debug)]
-pub struct Rows<K: Eq + Hash, R, const MOST: usize = MAX_ROWS> {
+pub(crate) struct Rows<K: Eq + Hash, R, const MOST: usize = MAX_ROWS> {
     rows: BoundedMap<K, (u64, R), MOST>,
     added: u64,
 }
@@ -174,30 +174,30 @@ impl<K: Eq + Hash, R, const MOST: usize> Default for Rows<K, R, MOST> {
 
 impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
     /// The row with this key, to change it. `new` makes it if there is none.
-    pub fn of(&mut self, key: K, new: impl FnOnce() -> R) -> &mut R {
+    pub(crate) fn of(&mut self, key: K, new: impl FnOnce() -> R) -> &mut R {
         self.added += 1;
         &mut self.rows.get_or(key, || (self.added, new())).1
     }
 
     /// The row with this key, to change it, if there is one.
-    pub fn get_mut(&mut self, key: &K) -> Option<&mut R> {
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut R> {
         Some(&mut self.rows.get_mut(key)?.1)
     }
 
     /// All rows.
-    pub fn in_order(&self) -> impl Iterator<Item = &R> {
+    pub(crate) fn in_order(&self) -> impl Iterator<Item = &R> {
         let mut all: Vec<&(u64, R)> = self.rows.values().collect();
         all.sort_unstable_by_key(|(place, _)| *place);
         all.into_iter().map(|(_, row)| row)
     }
 
     /// The number of rows that had to make room.
-    pub fn forgotten(&self) -> u64 {
+    pub(crate) fn forgotten(&self) -> u64 {
         self.rows.forgotten()
     }
 
     /// The cells of all rows.
-    pub fn section(&self, analysis: &Analysis) -> Section
+    pub(crate) fn section(&self, analysis: &Analysis) -> Section
     where
         R: Row,
     {
@@ -216,7 +216,7 @@ impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Section {
     /// Its name in JSON.
-    pub name: &'static str,
+    pub(crate) name: &'static str,
     /// Its title.
     pub title: &'static str,
     /// The names and types of its columns.
@@ -224,17 +224,17 @@ pub struct Section {
     /// Its cells, row by row.
     pub rows: Vec<Vec<Cell>>,
     /// The number of rows for which there was no room.
-    pub left_out: u64,
+    pub(crate) left_out: u64,
 }
 
 impl Section {
     /// The keys of its columns in JSON: *Last seen* is `last_seen`.
-    pub fn keys(&self) -> Arc<[String]> {
+    pub(crate) fn keys(&self) -> Arc<[String]> {
         self.columns.iter().map(|(name, _)| name.to_lowercase().replace([' ', '-'], "_")).collect()
     }
 
     /// Its rows, as the report has them.
-    pub fn into_rows(self) -> Vec<Cells> {
+    pub(crate) fn into_rows(self) -> Vec<Cells> {
         let keys = self.keys();
         self.rows.into_iter().map(|cells| Cells { keys: Arc::clone(&keys), cells }).collect()
     }
@@ -290,12 +290,12 @@ impl Serialize for Cells {
 }
 
 /// Writes `0.123 s, frame 12`.
-pub fn write_at(at: Sighting, analysis: &Analysis, out: &mut Prose) {
+pub(crate) fn write_at(at: Sighting, analysis: &Analysis, out: &mut Prose) {
     let _ = write!(out.text, "{:.3} s, frame {}", (at.time - analysis.state.coverage.start).seconds(), at.frame);
 }
 
 /// Writes the display filter for a name: `kraft.group_id == "billing"`. A name that is long or has special characters has none.
-pub fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut Prose) {
+pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut Prose) {
     const LONGEST: usize = 255;
     let bytes = analysis.state.names.bytes(name);
     let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
@@ -307,7 +307,7 @@ pub fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut Pros
 }
 
 /// Writes the first items of a list.
-pub fn write_list<T>(items: impl Iterator<Item = T>, out: &mut Prose, mut write: impl FnMut(T, &mut Prose)) {
+pub(crate) fn write_list<T>(items: impl Iterator<Item = T>, out: &mut Prose, mut write: impl FnMut(T, &mut Prose)) {
     const MOST_LISTED: usize = 5;
     for (place, item) in items.enumerate().take(MOST_LISTED + 1) {
         out.text.push_str(if place > 0 { ", " } else { "" });
@@ -319,7 +319,7 @@ pub fn write_list<T>(items: impl Iterator<Item = T>, out: &mut Prose, mut write:
 }
 
 /// Writes a cluster id, if it is known and the capture has several.
-pub fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mut Prose) {
+pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mut Prose) {
     if let Some(cluster) = cluster.filter(|_| analysis.state.has_several_clusters()) {
         analysis.state.names.write(cluster, out);
     }

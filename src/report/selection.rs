@@ -18,27 +18,27 @@ use crate::state::State;
 #[derive(Clone, Debug)]
 pub struct CountedPdu {
     /// The PDU.
-    pub id: PduId,
+    pub(crate) id: PduId,
     /// The request, if the PDU is a response.
-    pub request: Option<PduId>,
+    pub(crate) request: Option<PduId>,
     /// API key and version.
-    pub api: Option<(i16, i16)>,
+    pub(crate) api: Option<(i16, i16)>,
     /// Its direction.
-    pub direction: Direction,
+    pub(crate) direction: Direction,
     /// Its connection.
-    pub connection: ConnectionId,
+    pub(crate) connection: ConnectionId,
     /// Who sends the request.
-    pub client: ClientKey,
+    pub(crate) client: ClientKey,
     /// Who answers it.
-    pub server: Machine,
+    pub(crate) server: Machine,
     /// Whether the client is a broker or node that copies partitions.
-    pub is_replica: bool,
+    pub(crate) is_replica: bool,
     /// Its position.
     pub at: Sighting,
     /// Its size.
-    pub bytes: u32,
+    pub(crate) bytes: u32,
     /// What it carries.
-    pub cargo: Cargo,
+    pub(crate) cargo: Cargo,
 }
 
 impl CountedPdu {
@@ -67,19 +67,19 @@ impl CountedPdu {
     }
 
     /// The request: this PDU, or the one that it answers.
-    pub fn asked(&self) -> PduId {
+    pub(crate) fn asked(&self) -> PduId {
         self.request.unwrap_or(self.id)
     }
 
     /// Whether this is a request of an API.
-    pub fn requests(&self, key: i16) -> bool {
+    pub(crate) fn requests(&self, key: i16) -> bool {
         self.direction == Direction::Request && self.api.is_some_and(|(of, _)| of == key)
     }
 }
 
 /// The PDUs and frames that have passed.
 #[derive(Debug, Default)]
-pub struct Selection {
+pub(crate) struct Selection {
     /// Whether there is no filter, and each PDU comes once. Then nothing has to be kept of each.
     is_all: bool,
     /// A bit for each PDU.
@@ -87,21 +87,21 @@ pub struct Selection {
     /// The frames with findings about connections.
     frames: HashSet<u32>,
     /// The number of PDUs.
-    pub messages: u64,
+    pub(crate) messages: u64,
     /// The number of records that producers have sent.
-    pub records_written: u64,
+    pub(crate) records_written: u64,
     /// The number of records that consumers have got.
-    pub records_read: u64,
+    pub(crate) records_read: u64,
 }
 
 impl Selection {
     /// Everything passes, in a single pass.
-    pub fn all() -> Selection {
+    pub(crate) fn all() -> Selection {
         Selection { is_all: true, ..Selection::default() }
     }
 
     /// Adds a PDU. Returns whether it is new.
-    pub fn add(&mut self, seen: &CountedPdu) -> bool {
+    pub(crate) fn add(&mut self, seen: &CountedPdu) -> bool {
         if !self.is_all {
             if self.has(seen.id) {
                 return false;
@@ -122,17 +122,17 @@ impl Selection {
     }
 
     /// Adds a frame with findings about its connection.
-    pub fn add_frame(&mut self, frame: u32) {
+    pub(crate) fn add_frame(&mut self, frame: u32) {
         self.frames.insert(frame);
     }
 
     /// Whether a PDU has passed.
-    pub fn has(&self, pdu: PduId) -> bool {
+    pub(crate) fn has(&self, pdu: PduId) -> bool {
         self.is_all || self.pdus.get(pdu.0 as usize / 64).is_some_and(|word| word >> (pdu.0 % 64) & 1 == 1)
     }
 
     /// The findings about connections in the frames that have passed.
-    pub fn of_connections<'a>(&self, journal: &'a Journal) -> impl Iterator<Item = &'a Finding> {
+    pub(crate) fn of_connections<'a>(&self, journal: &'a Journal) -> impl Iterator<Item = &'a Finding> {
         journal
             .of_connections()
             .iter()
@@ -140,7 +140,7 @@ impl Selection {
     }
 
     /// The troubles that were found in anything that has passed, in the order in which they have opened.
-    pub fn troubles<'a>(&self, journal: &'a Journal) -> Vec<&'a Trouble> {
+    pub(crate) fn troubles<'a>(&self, journal: &'a Journal) -> Vec<&'a Trouble> {
         let in_pdus = journal.occurrences().filter(|(pdu, _)| self.has(*pdu)).map(|(_, trouble)| trouble);
         let ids: HashSet<TroubleId> =
             in_pdus.chain(self.of_connections(journal).map(|finding| finding.trouble)).collect();

@@ -34,24 +34,24 @@ pub enum RowLabel {
 use RowLabel::Text;
 
 /// All messages, by API, version and direction.
-pub const MESSAGES: RowLabel = Text("Messages");
+pub(crate) const MESSAGES: RowLabel = Text("Messages");
 /// Requests without response in the capture, by API.
-pub const UNANSWERED: RowLabel = Text("Requests without response");
+pub(crate) const UNANSWERED: RowLabel = Text("Requests without response");
 /// Requests on connections without any captured data from the server, by API. It is unknown whether they were answered. This
 /// row exists only if there are any.
 const ONE_SIDED: RowLabel = Text("Requests, server side not captured");
 /// Responses with errors at any depth, by error and API. A response with several different errors counts for each of them. Errors that
 /// belong to the normal course of a healthy client do not count.
-pub const ERRORS: RowLabel = Text("Errors");
+pub(crate) const ERRORS: RowLabel = Text("Errors");
 /// Requests that name a broker, by broker and API, with their results.
-pub const BROKERS: RowLabel = Text("Brokers");
+pub(crate) const BROKERS: RowLabel = Text("Brokers");
 /// Findings, by severity and summary.
-pub const FINDINGS: RowLabel = Text("Findings");
+pub(crate) const FINDINGS: RowLabel = Text("Findings");
 /// PDUs that are not Kafka messages.
-pub const OTHER: RowLabel = Text("Other data");
+pub(crate) const OTHER: RowLabel = Text("Other data");
 
 /// The rows that always exist, in this order. No other row may have the same name.
-pub const ROOTS: [RowLabel; 6] = [MESSAGES, UNANSWERED, ERRORS, BROKERS, FINDINGS, OTHER];
+pub(crate) const ROOTS: [RowLabel; 6] = [MESSAGES, UNANSWERED, ERRORS, BROKERS, FINDINGS, OTHER];
 
 /// Rules that are also counted for each broker.
 const OF_BROKERS: [(&str, RowLabel); 2] = [("retry", Text("Retries")), ("restart", Text("Restarts"))];
@@ -193,19 +193,19 @@ impl Tally {
     }
 
     /// The API key of a response, and the time of its request. `None` if the request is later.
-    pub fn response_to(&self) -> Option<(i16, Timestamp)> {
+    pub(crate) fn response_to(&self) -> Option<(i16, Timestamp)> {
         let (_, asked_at) = self.answers.filter(|_| self.time >= Some(Span::ZERO))?;
         Some((self.api?.0, asked_at))
     }
 
     /// The time from the request to the response, or 0.
-    pub fn time(&self) -> Span {
+    pub(crate) fn time(&self) -> Span {
         self.time.unwrap_or_default()
     }
 
     /// How long the server waited for new records because the client had asked for it. The rest of the response time
     /// is its own.
-    pub fn waited(&self) -> Span {
+    pub(crate) fn waited(&self) -> Span {
         self.time().clamp(Span::ZERO, self.wait)
     }
 
@@ -307,7 +307,7 @@ impl RowPath {
 /// In a single pass, the response to a request is still unknown when the request is counted, and the filter may exclude the
 /// response. Therefore, a request is first counted as unanswered, and subtracted when its response arrives.
 #[derive(Debug, Default)]
-pub struct Unanswered {
+pub(crate) struct Unanswered {
     requests: HashSet<PduId>,
     /// Those on connections without any captured data from the server.
     one_sided: HashMap<ConnectionId, Vec<CountedRequest>>,
@@ -341,7 +341,7 @@ impl CountedRequest {
 
 impl Unanswered {
     /// Counts a request. Calls `show` for each changed row with its new value.
-    pub fn ask(&mut self, tally: &Tally, analysis: &Analysis, show: &mut dyn FnMut(&[RowLabel], u32)) {
+    pub(crate) fn ask(&mut self, tally: &Tally, analysis: &Analysis, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let is_request = tally.direction == Direction::Request && tally.nature == PduKind::Message && !tally.is_one_way;
         let Some((id, asked)) = tally.id.filter(|_| is_request).zip(CountedRequest::of(tally)) else { return };
         let is_one_sided = analysis.state.connection(tally.connection).is_one_sided();
@@ -361,7 +361,7 @@ impl Unanswered {
     }
 
     /// Processes any response, even if it is not counted itself. Calls `show` as [`ask`](Unanswered::ask) does.
-    pub fn answer(&mut self, tally: &Tally, show: &mut dyn FnMut(&[RowLabel], u32)) {
+    pub(crate) fn answer(&mut self, tally: &Tally, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let Some(((request, _), asked)) = tally.answers.zip(CountedRequest::of(tally)) else { return };
         self.hear(tally.connection, show);
         if self.requests.remove(&request) {

@@ -14,7 +14,7 @@ use crate::rules::AT_THE_END;
 use crate::state::State;
 
 /// The troubles, the earlier ones and the notes. Each has one entry for a cause, however many it hits.
-pub fn entries(analysis: &Analysis, selection: &Selection) -> [Vec<Entry>; 3] {
+pub(crate) fn entries(analysis: &Analysis, selection: &Selection) -> [Vec<Entry>; 3] {
     let (state, concluded) = (&analysis.state, concluded(analysis, selection));
     let [mut open, over, notes] = sorted(analysis, selection, &concluded);
     keep_worst_of_nodes(&mut open, state);
@@ -28,7 +28,7 @@ pub fn entries(analysis: &Analysis, selection: &Selection) -> [Vec<Entry>; 3] {
 }
 
 /// What the rules for the end find now.
-pub fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &Selection) -> Vec<Trouble> {
+pub(crate) fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &Selection) -> Vec<Trouble> {
     let all = AT_THE_END.iter().flat_map(|check| check.troubles(state, journal)).filter(|(pdu, _)| selection.has(*pdu));
     let mut all: Vec<Trouble> = all.map(|(_, trouble)| trouble).collect();
     all.sort_by_key(|trouble| trouble.streak.first.frame);
@@ -36,7 +36,11 @@ pub fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &Selecti
 }
 
 /// What is open, the worst first; what is over; and the notes.
-pub fn sorted<'a>(analysis: &'a Analysis, selection: &Selection, concluded: &'a [Trouble]) -> [Vec<Explained<'a>>; 3] {
+pub(crate) fn sorted<'a>(
+    analysis: &'a Analysis,
+    selection: &Selection,
+    concluded: &'a [Trouble],
+) -> [Vec<Explained<'a>>; 3] {
     let Analysis { state, journal, .. } = analysis;
     let found = selection.troubles(journal).into_iter().map(|trouble| (trouble, false));
     let [mut open, mut over, mut notes] = [const { Vec::new() }; 3];
@@ -60,7 +64,7 @@ pub fn sorted<'a>(analysis: &'a Analysis, selection: &Selection, concluded: &'a 
 }
 
 /// The troubles of a broker or node follow from each other. So it is only named with its worst rule, and with those that stand alone.
-pub fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
+pub(crate) fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
     let (mut worst, has_several_clusters) = (HashMap::default(), state.has_several_clusters());
     open.retain(|Explained { trouble, said, .. }| {
         let Some(id) = trouble.subject.who.id().filter(|_| !said.rule.stands_alone) else { return true };
@@ -70,7 +74,7 @@ pub fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
 }
 
 /// Puts troubles with the same cause together, and keeps their order. A cause that was `told` in another section is left out.
-pub fn by_cause<'a>(section: Vec<Explained<'a>>, told: &mut HashSet<u64>) -> Vec<Vec<Explained<'a>>> {
+pub(crate) fn by_cause<'a>(section: Vec<Explained<'a>>, told: &mut HashSet<u64>) -> Vec<Vec<Explained<'a>>> {
     let (mut causes, mut places) = (Vec::<Vec<Explained>>::new(), HashMap::default());
     for it in section {
         let key = it.said.cause_key();

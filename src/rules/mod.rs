@@ -1,13 +1,13 @@
 //! The rules, with a folder for each subject. This file lists them for the three occasions on which they run.
 
-pub mod broker;
-pub mod client;
-pub mod group;
+pub(crate) mod broker;
+pub(crate) mod client;
+pub(crate) mod group;
 pub mod network;
-pub mod quorum;
-pub mod security;
+pub(crate) mod quorum;
+pub(crate) mod security;
 mod stages;
-pub mod symptoms;
+pub(crate) mod symptoms;
 mod until;
 mod words;
 
@@ -99,13 +99,13 @@ pub fn rules() -> impl Iterator<Item = &'static Rule> {
 }
 
 /// Those of them that can be shown at a message. An answer in another protocol is in the place of one.
-pub fn of_messages() -> impl Iterator<Item = &'static Rule> {
+pub(crate) fn of_messages() -> impl Iterator<Item = &'static Rule> {
     let checks = RULES.iter().flat_map(|rules| rules.checks);
     checks.map(|check| &check.rule).chain(network::protocol::FOREIGN.rules.iter().copied())
 }
 
 /// The rules for a message. Those for responses that refuse something are the last ones.
-pub fn of(message: u16) -> &'static [&'static Rules] {
+pub(crate) fn of(message: u16) -> &'static [&'static Rules] {
     let (place, (sorted, starts)) = (usize::from(message), &BY_MESSAGE);
     match starts.get(place..=place + 1) {
         Some(&[start, end]) => &sorted[start..end],
@@ -114,12 +114,12 @@ pub fn of(message: u16) -> &'static [&'static Rules] {
 }
 
 /// Whether there are rules for a message, apart from those for responses that refuse something.
-pub fn is_about(message: u16) -> bool {
+pub(crate) fn is_about(message: u16) -> bool {
     of(message).first().is_some_and(|rules| !rules.of_refusals)
 }
 
 /// Whether there are rules for what a message refuses to a client.
-pub fn may_refuse(message: u16) -> bool {
+pub(crate) fn may_refuse(message: u16) -> bool {
     of(message).last().is_some_and(|rules| rules.of_refusals)
 }
 

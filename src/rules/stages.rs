@@ -12,12 +12,12 @@ use crate::findings::trouble::Streak;
 const PAUSE: Span = Span::secs(60);
 
 /// The note about a connection that fails. If no server answers at all, it is a trouble. Otherwise it may only come too early or too late.
-pub const fn first_sign(name: &'static str, summary: &'static str) -> Rule {
+pub(crate) const fn first_sign(name: &'static str, summary: &'static str) -> Rule {
     Rule::new(name, Note, Sequence, summary).tier(Tier::TroubleIf(|_, state| !state.servers.is_any_served))
 }
 
 /// Tells whether an event belongs to the failures before it.
-pub fn goes_on(case: &EventCase) -> impl Fn(&Streak) -> bool + use<> {
+pub(crate) fn goes_on(case: &EventCase) -> impl Fn(&Streak) -> bool + use<> {
     let now = case.at.time;
     move |streak| now - streak.last.time <= PAUSE
 }

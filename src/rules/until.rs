@@ -9,7 +9,7 @@ use crate::state::quorum::{LONG, Node, Quorum};
 use crate::state::topic::LASTING;
 
 /// The broker has been unfenced since, or it leaves.
-pub const UNFENCED: Until = Until::Shown(|subject, found_at, state| {
+pub(crate) const UNFENCED: Until = Until::Shown(|subject, found_at, state| {
     let Who::Broker(cluster, id) = subject.who else { return false };
     state.latest_broker(cluster, id).is_some_and(|broker| {
         broker.running_at >= Some(found_at)
@@ -18,34 +18,34 @@ pub const UNFENCED: Until = Until::Shown(|subject, found_at, state| {
 });
 
 /// The quorum has had a leader since.
-pub const LED: Until = Until::Shown(|subject, found_at, state| {
+pub(crate) const LED: Until = Until::Shown(|subject, found_at, state| {
     quorum(subject, state).is_some_and(|(_, quorum)| quorum.leaderless().is_none_or(|now| now.began > found_at))
 });
 
 /// The node gets on in the metadata log.
-pub const READS: Until = Until::Shown(|subject, _, state| {
+pub(crate) const READS: Until = Until::Shown(|subject, _, state| {
     node(subject, state).is_some_and(|node| node.stalled(state.now).is_none_or(|stalled| stalled < LONG))
 });
 
 /// The consumer is in its group for good.
-pub const SETTLED: Until = Until::Shown(|subject, _, state| {
+pub(crate) const SETTLED: Until = Until::Shown(|subject, _, state| {
     let Who::Client(client) = subject.who else { return false };
     state.clients.get(client).and_then(|client| client.membership).is_some_and(|member| member.is_settled(state.now))
 });
 
 /// The topic has existed since, with leaders, whoever has learned it.
-pub const USABLE: Until = Until::Shown(|subject, found_at, state| {
+pub(crate) const USABLE: Until = Until::Shown(|subject, found_at, state| {
     let failing = |error: &i64| state.failing_topics.get(&(subject.target?.topic, *error));
     LASTING.iter().filter_map(failing).all(|(began, _)| *began > found_at)
 });
 
 /// The quorum that a trouble is about, and its cluster.
-pub fn quorum<'a>(subject: &Subject, state: &'a State) -> Option<(Name, &'a Quorum)> {
+pub(crate) fn quorum<'a>(subject: &Subject, state: &'a State) -> Option<(Name, &'a Quorum)> {
     let cluster = state.quorum_of(subject.who.cluster()?)?;
     Some((cluster, state.quorums.of(cluster)?))
 }
 
 /// The node that has a trouble.
-pub fn node<'a>(subject: &Subject, state: &'a State) -> Option<&'a Node> {
+pub(crate) fn node<'a>(subject: &Subject, state: &'a State) -> Option<&'a Node> {
     state.quorums.node(quorum(subject, state)?.0, subject.who.id()?)
 }

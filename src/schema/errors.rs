@@ -2,28 +2,24 @@
 
 use super::model::Message;
 use super::values::Names;
-use crate::bytes::tape::{Event, Place, Value, View};
+use crate::bytes::tape::{Event, Value, View};
 
 /// An error code in a message.
 #[derive(Clone, Copy, Debug)]
-pub struct ErrorCode {
+pub(crate) struct ErrorCode {
     /// Its field.
-    pub ord: u16,
+    pub(crate) ord: u16,
     /// The code. 0 means success.
-    pub code: i64,
-    /// Its bytes.
-    pub place: Place,
-    /// The index of its event in the view.
-    pub at: usize,
+    pub(crate) code: i64,
 }
 
 /// The error codes in a message, also those that mean success. If all of them do, there are none here, and nothing is searched.
-pub fn error_codes<'a>(message: &'static Message, view: &View<'a>) -> impl Iterator<Item = ErrorCode> + use<'a> {
+pub(crate) fn error_codes<'a>(message: &'static Message, view: &View<'a>) -> impl Iterator<Item = ErrorCode> + use<'a> {
     let (fields, events) = (message.fields(), if view.refuses() { view.events() } else { &[] });
-    events.iter().enumerate().filter_map(move |(position, event)| match *event {
-        Event::Leaf { field, at, len, value: Value::Int(code) } if field.message == message.id => {
+    events.iter().filter_map(move |event| match *event {
+        Event::Leaf { field, value: Value::Int(code), .. } if field.message == message.id => {
             let is_code = fields.get(usize::from(field.ord))?.names == Names::ErrorCodes;
-            is_code.then_some(ErrorCode { ord: field.ord, code, place: Place { at, len }, at: position })
+            is_code.then_some(ErrorCode { ord: field.ord, code })
         }
         _ => None,
     })

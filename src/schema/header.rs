@@ -20,13 +20,13 @@ pub const TAG: FieldId = TAGS.id_of("TaggedField.Tag");
 /// Its size.
 pub const TAG_SIZE: FieldId = TAGS.id_of("TaggedField.Size");
 /// Its value.
-pub const TAG_DATA: FieldId = TAGS.id_of("TaggedField.Data");
+pub(crate) const TAG_DATA: FieldId = TAGS.id_of("TaggedField.Data");
 /// The API key in the request header.
-pub const API_KEY: FieldId = REQUEST_HEADER.id_of("RequestApiKey");
+pub(crate) const API_KEY: FieldId = REQUEST_HEADER.id_of("RequestApiKey");
 /// The API version in the request header.
-pub const API_VERSION: FieldId = REQUEST_HEADER.id_of("RequestApiVersion");
+pub(crate) const API_VERSION: FieldId = REQUEST_HEADER.id_of("RequestApiVersion");
 /// The client id in the request header.
-pub const CLIENT_ID: FieldId = REQUEST_HEADER.id_of("ClientId");
+pub(crate) const CLIENT_ID: FieldId = REQUEST_HEADER.id_of("ClientId");
 
 /// Whether a message is one of the surrounding structures. They have the lowest ids.
 pub const fn is_around(message: u16) -> bool {

@@ -2,17 +2,17 @@
 //!
 //! `messages.json` contains the facts from Kafka's own definitions. `around.json` describes what surrounds messages, such as
 //! the size prefix. `build/overlay.rs` adds what the definitions do not say: names of values, secrets, times. From these,
-//! `build.rs` generates const tables, and they drive the decoder, Wireshark's fields, the text dump and the filter reference.
+//! `build.rs` generates const tables, and they drive the decoder, Wireshark's fields and the filter reference.
 
-pub mod errors;
-pub mod feature;
-pub mod generated;
+pub(crate) mod errors;
+pub(crate) mod feature;
+pub(crate) mod generated;
 pub mod header;
 pub mod model;
-pub mod subject;
+pub(crate) mod subject;
 pub mod values;
 
-pub use model::{Api, Class, Direction, Exceptions, Field, Filter, Holds, Kind, Message, Style, Versions};
+pub use model::{Api, Class, Direction, Field, Holds, Kind, Message, Style, Versions};
 
 use crate::bytes::tape::FieldId;
 
@@ -43,24 +43,24 @@ const fn top_level(name: &str) -> [Option<u16>; MESSAGES.len()] {
 
 /// The `ord` of the top-level field `BrokerId`, if the message has one.
 #[inline]
-pub fn broker_id(message: &Message) -> Option<u16> {
+pub(crate) fn broker_id(message: &Message) -> Option<u16> {
     BROKER_IDS[usize::from(message.id)]
 }
 
 /// The `ord` of the top-level field `ErrorCode`, if the message has one.
 #[inline]
-pub fn error_code(message: &Message) -> Option<u16> {
+pub(crate) fn error_code(message: &Message) -> Option<u16> {
     ERROR_CODES[usize::from(message.id)]
 }
 
 /// The `ord` of the top-level field `ThrottleTimeMs`, if the message has one.
 #[inline]
-pub fn throttle_time(message: &Message) -> Option<u16> {
+pub(crate) fn throttle_time(message: &Message) -> Option<u16> {
     THROTTLE_TIMES[usize::from(message.id)]
 }
 
 /// The names of [`FILTERS`] as text, so that they are not checked again at each use.
-pub static FILTER_NAMES: [&str; FILTERS.len()] = TEXTS.0;
+pub(crate) static FILTER_NAMES: [&str; FILTERS.len()] = TEXTS.0;
 /// The same for their titles.
 static TITLES: [&str; FILTERS.len()] = TEXTS.1;
 
@@ -102,12 +102,12 @@ pub fn field(id: FieldId) -> Option<&'static Field> {
 
 /// Whether a field contains batches of records.
 #[inline]
-pub fn holds_records(id: FieldId) -> bool {
+pub(crate) fn holds_records(id: FieldId) -> bool {
     field(id).is_some_and(|field| matches!(field.kind, Kind::Records))
 }
 
 /// The index of a field in [`FIELDS`].
 #[inline]
-pub const fn place_of(id: FieldId) -> usize {
+pub(crate) const fn place_of(id: FieldId) -> usize {
     (MESSAGES[id.message as usize].first + id.ord) as usize
 }

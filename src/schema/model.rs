@@ -23,12 +23,12 @@ pub struct Versions {
 
 impl Versions {
     /// No version at all.
-    pub const NONE: Versions = Versions::range(0, -1);
+    pub(crate) const NONE: Versions = Versions::range(0, -1);
     /// Every version ("0+").
-    pub const ALL: Versions = Versions::range(0, i16::MAX);
+    pub(crate) const ALL: Versions = Versions::range(0, i16::MAX);
 
     /// From `first` to `last` ("1-3").
-    pub const fn range(first: i16, last: i16) -> Versions {
+    pub(crate) const fn range(first: i16, last: i16) -> Versions {
         Versions { first, last }
     }
 
@@ -36,11 +36,6 @@ impl Versions {
     #[inline]
     pub const fn has(self, version: i16) -> bool {
         self.first <= version && version <= self.last
-    }
-
-    /// Whether there is no version in the range.
-    pub const fn is_none(self) -> bool {
-        self.first > self.last
     }
 }
 
@@ -154,7 +149,7 @@ pub struct Field {
     /// The index of its filter in [`super::FILTERS`]; `None` for the message itself.
     pub filter: Option<u16>,
     /// The number of fields in its subtree, including itself. The next field starts that many `ord`s later.
-    pub span: u16,
+    pub(crate) span: u16,
 }
 
 impl Field {
@@ -174,7 +169,7 @@ impl Field {
     }
 
     /// The name of its filter: `kraft.broker_id`.
-    pub fn filter_name(&self) -> Option<&'static str> {
+    pub(crate) fn filter_name(&self) -> Option<&'static str> {
         super::FILTER_NAMES.get(usize::from(self.filter?)).copied()
     }
 
@@ -190,15 +185,15 @@ pub struct Filter {
     /// For example `kraft.broker_id`.
     pub name: &'static CStr,
     /// For example `Broker ID`.
-    pub title: &'static CStr,
+    pub(crate) title: &'static CStr,
     /// What it means, for the status bar. Empty if the title says enough.
-    pub about: &'static CStr,
+    pub(crate) about: &'static CStr,
     /// Its type.
     pub class: Class,
     /// Names of its values.
     pub names: Names,
     /// Singular and plural of what an array counts, if its name does not say so.
-    pub unit: Option<(&'static CStr, &'static CStr)>,
+    pub(crate) unit: Option<(&'static CStr, &'static CStr)>,
 }
 
 /// The type of a filter.
@@ -246,11 +241,11 @@ pub struct Message {
     /// The message itself, as a struct with its name and fields.
     pub root: Field,
     /// The index of `root` in [`super::FIELDS`].
-    pub first: u16,
+    pub(crate) first: u16,
     /// Whether the message may contain secrets. If so, bytes that cannot be decoded are not shown.
-    pub secret: bool,
+    pub(crate) secret: bool,
     /// Whether it contains values of configs.
-    pub configs: bool,
+    pub(crate) configs: bool,
 }
 
 impl PartialEq for Message {
@@ -266,7 +261,7 @@ impl Message {
     /// exist.
     ///
     /// ```compile_fail
-    /// use kraft::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
+    /// use kraft::internals::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
     /// const NO_SUCH_FIELD: u16 = REQUEST.ord("BrokerName");
     /// ```
     pub const fn ord(&self, path: &str) -> u16 {
@@ -351,11 +346,9 @@ const fn find(parent: &Field, path: &[u8], ord: u16) -> u16 {
     panic!("no field has this path")
 }
 
-/// A Kafka API: its key, its messages, and exceptions in its headers.
+/// A Kafka API: its messages, and exceptions in its headers.
 #[derive(Debug)]
 pub struct Api {
-    /// The API key.
-    pub key: i16,
     /// Kafka's name (`ApiKeys.name`).
     pub name: &'static str,
     /// The request.
@@ -363,27 +356,27 @@ pub struct Api {
     /// The response.
     pub response: &'static Message,
     /// Whether controllers support it. If so, a connection to a controller may start with it.
-    pub on_controllers: bool,
+    pub(crate) on_controllers: bool,
     /// Differences from other APIs.
-    pub exceptions: Exceptions,
+    pub(crate) exceptions: Exceptions,
 }
 
 /// Differences from other APIs on the wire.
 #[derive(Clone, Copy, Debug)]
-pub struct Exceptions {
+pub(crate) struct Exceptions {
     /// Responses always have header v0 (ApiVersions, because the client may not know the version yet; KIP-511).
-    pub plain_response_header: bool,
+    pub(crate) plain_response_header: bool,
     /// If the server does not know the version of the request, it responds in the oldest version with error 35 (ApiVersions).
-    pub refuses_in_oldest: bool,
+    pub(crate) refuses_in_oldest: bool,
     /// Versions whose request header has no client id (ControlledShutdown v0).
-    pub bare_request_header: Versions,
+    pub(crate) bare_request_header: Versions,
     /// After a successful response in these versions, raw SASL tokens without a Kafka header follow (SaslHandshake v0, KIP-43).
-    pub raw_tokens_follow: Versions,
+    pub(crate) raw_tokens_follow: Versions,
 }
 
 impl Exceptions {
     /// No differences, as in most APIs.
-    pub const NONE: Exceptions = Exceptions {
+    pub(crate) const NONE: Exceptions = Exceptions {
         plain_response_header: false,
         refuses_in_oldest: false,
         bare_request_header: Versions::NONE,

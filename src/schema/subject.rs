@@ -14,7 +14,7 @@ use crate::bytes::text::same;
 
 /// What a field is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub(crate) enum Subject {
     /// An error code.
     Error,
     /// A topic, by name or id.
@@ -29,10 +29,10 @@ pub enum Subject {
 
 impl Subject {
     /// The filter name of every topic.
-    pub const TOPIC_NAME: &str = "kraft.topic.name";
+    pub(crate) const TOPIC_NAME: &str = "kraft.topic.name";
 
     /// The filter name that it has in all messages. An offset only has one of Wireshark's own dissector.
-    pub const fn filter_name(self) -> Option<&'static str> {
+    pub(crate) const fn filter_name(self) -> Option<&'static str> {
         match self {
             Subject::Error => Some(generated::ERROR),
             Subject::Topic => Some(Subject::TOPIC_NAME),
@@ -45,12 +45,12 @@ impl Subject {
 
 /// The error codes of a message, as a set of bits. The last one stands for all codes that Kafka does not have.
 #[derive(Debug, Default)]
-pub struct ErrorCodes([u64; 4]);
+pub(crate) struct ErrorCodes([u64; 4]);
 
 impl ErrorCodes {
     /// Adds a code. Returns whether it is an error, and a new one.
     #[inline]
-    pub fn adds(&mut self, code: i64) -> bool {
+    pub(crate) fn adds(&mut self, code: i64) -> bool {
         let bit = usize::try_from(code + 1).unwrap_or(usize::MAX).min(255);
         let is_new = code != 0 && self.0[bit / 64] & 1 << (bit % 64) == 0;
         self.0[bit / 64] |= 1 << (bit % 64);
@@ -60,7 +60,7 @@ impl ErrorCodes {
 
 /// The values that can say what a message is about, with their offsets and lengths in the PDU. Records are only its contents.
 #[inline]
-pub fn values_outside_records(mut events: &[Event]) -> impl Iterator<Item = (FieldId, u32, u32, Value)> {
+pub(crate) fn values_outside_records(mut events: &[Event]) -> impl Iterator<Item = (FieldId, u32, u32, Value)> {
     iter::from_fn(move || {
         loop {
             let (first, rest) = events.split_first()?;
@@ -155,7 +155,7 @@ const fn last_part(name: &[u8]) -> &[u8] {
 
 /// What a field is about, if it is one of these.
 #[inline]
-pub fn subject(field: &Field) -> Option<Subject> {
+pub(crate) fn subject(field: &Field) -> Option<Subject> {
     *SUBJECTS.get(usize::from(field.filter?))?
 }
 

@@ -36,14 +36,15 @@ pub fn is_ordinary(key: i16, code: i64) -> bool {
 }
 
 /// Pairs of value and name, in ascending order of the values.
-pub type Enumeration = [(i64, &'static str)];
+pub(crate) type Enumeration = [(i64, &'static str)];
 
 /// Kafka's `SecurityProtocol`.
-pub static SECURITY_PROTOCOLS: &Enumeration = &[(0, "PLAINTEXT"), (1, "SSL"), (2, "SASL_PLAINTEXT"), (3, "SASL_SSL")];
+pub(crate) static SECURITY_PROTOCOLS: &Enumeration =
+    &[(0, "PLAINTEXT"), (1, "SSL"), (2, "SASL_PLAINTEXT"), (3, "SASL_SSL")];
 /// Kafka's `IsolationLevel`.
-pub static ISOLATION_LEVELS: &Enumeration = &[(0, "READ_UNCOMMITTED"), (1, "READ_COMMITTED")];
+pub(crate) static ISOLATION_LEVELS: &Enumeration = &[(0, "READ_UNCOMMITTED"), (1, "READ_COMMITTED")];
 /// Kafka's `ResourceType`, that of ACLs.
-pub static RESOURCE_TYPES: &Enumeration = &[
+pub(crate) static RESOURCE_TYPES: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "ANY"),
     (2, "TOPIC"),
@@ -54,11 +55,12 @@ pub static RESOURCE_TYPES: &Enumeration = &[
     (7, "USER"),
 ];
 /// Kafka's `PatternType`.
-pub static PATTERN_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "ANY"), (2, "MATCH"), (3, "LITERAL"), (4, "PREFIXED")];
+pub(crate) static PATTERN_TYPES: &Enumeration =
+    &[(0, "UNKNOWN"), (1, "ANY"), (2, "MATCH"), (3, "LITERAL"), (4, "PREFIXED")];
 /// Kafka's `AclPermissionType`.
-pub static PERMISSION_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "ANY"), (2, "DENY"), (3, "ALLOW")];
+pub(crate) static PERMISSION_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "ANY"), (2, "DENY"), (3, "ALLOW")];
 /// Kafka's `AclOperation`.
-pub static ACL_OPERATIONS: &Enumeration = &[
+pub(crate) static ACL_OPERATIONS: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "ANY"),
     (2, "ALL"),
@@ -77,10 +79,10 @@ pub static ACL_OPERATIONS: &Enumeration = &[
     (15, "TWO_PHASE_COMMIT"),
 ];
 /// Kafka's `ConfigResource.Type`.
-pub static CONFIG_RESOURCES: &Enumeration =
+pub(crate) static CONFIG_RESOURCES: &Enumeration =
     &[(0, "UNKNOWN"), (2, "TOPIC"), (4, "BROKER"), (8, "BROKER_LOGGER"), (16, "CLIENT_METRICS"), (32, "GROUP")];
 /// Kafka's `DescribeConfigsResponse.ConfigSource`.
-pub static CONFIG_SOURCES: &Enumeration = &[
+pub(crate) static CONFIG_SOURCES: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "TOPIC_CONFIG"),
     (2, "DYNAMIC_BROKER_CONFIG"),
@@ -92,7 +94,7 @@ pub static CONFIG_SOURCES: &Enumeration = &[
     (8, "GROUP_CONFIG"),
 ];
 /// Kafka's `DescribeConfigsResponse.ConfigType`.
-pub static CONFIG_TYPES: &Enumeration = &[
+pub(crate) static CONFIG_TYPES: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "BOOLEAN"),
     (2, "STRING"),
@@ -105,17 +107,17 @@ pub static CONFIG_TYPES: &Enumeration = &[
     (9, "PASSWORD"),
 ];
 /// The type of passwords in [`CONFIG_TYPES`].
-pub const PASSWORD: i64 = 9;
+pub(crate) const PASSWORD: i64 = 9;
 /// Kafka's `AlterConfigOp.OpType`.
-pub static CONFIG_OPERATIONS: &Enumeration = &[(0, "SET"), (1, "DELETE"), (2, "APPEND"), (3, "SUBTRACT")];
+pub(crate) static CONFIG_OPERATIONS: &Enumeration = &[(0, "SET"), (1, "DELETE"), (2, "APPEND"), (3, "SUBTRACT")];
 /// Kafka's `FindCoordinatorRequest.CoordinatorType`.
-pub static COORDINATOR_TYPES: &Enumeration = &[(0, "GROUP"), (1, "TRANSACTION"), (2, "SHARE")];
+pub(crate) static COORDINATOR_TYPES: &Enumeration = &[(0, "GROUP"), (1, "TRANSACTION"), (2, "SHARE")];
 /// Kafka's `ElectionType`.
-pub static ELECTION_TYPES: &Enumeration = &[(0, "PREFERRED"), (1, "UNCLEAN")];
+pub(crate) static ELECTION_TYPES: &Enumeration = &[(0, "PREFERRED"), (1, "UNCLEAN")];
 /// Kafka's `ProduceRequest`.
-pub static ACKS: &Enumeration = &[(-1, "all"), (0, "none"), (1, "leader")];
+pub(crate) static ACKS: &Enumeration = &[(-1, "all"), (0, "none"), (1, "leader")];
 /// Kafka's `ListOffsetsRequest`.
-pub static OFFSET_TIMES: &Enumeration = &[
+pub(crate) static OFFSET_TIMES: &Enumeration = &[
     (-6, "EARLIEST_PENDING_UPLOAD"),
     (-5, "LATEST_TIERED"),
     (-4, "EARLIEST_LOCAL"),
@@ -124,44 +126,46 @@ pub static OFFSET_TIMES: &Enumeration = &[
     (-1, "LATEST"),
 ];
 /// Kafka's `FetchRequest`.
-pub static REPLICAS: &Enumeration = &[(-3, "FUTURE_LOCAL_REPLICA"), (-2, "DEBUGGING_CONSUMER"), (-1, "CONSUMER")];
+pub(crate) static REPLICAS: &Enumeration =
+    &[(-3, "FUTURE_LOCAL_REPLICA"), (-2, "DEBUGGING_CONSUMER"), (-1, "CONSUMER")];
 /// -1 as a node id stands for no node.
-pub static NODES: &Enumeration = &[(-1, "none")];
+pub(crate) static NODES: &Enumeration = &[(-1, "none")];
 /// Kafka's `LeaderAndIsr`, up to 3.9. -1: no leader; -2: the topic is being deleted.
-pub static OLD_LEADERS: &Enumeration = &[(-2, "topic is being deleted"), (-1, "none")];
+pub(crate) static OLD_LEADERS: &Enumeration = &[(-2, "topic is being deleted"), (-1, "none")];
 /// Kafka's `LeaderConstants`.
-pub static CHANGED_LEADERS: &Enumeration = &[(-2, "no change"), (-1, "none")];
+pub(crate) static CHANGED_LEADERS: &Enumeration = &[(-2, "no change"), (-1, "none")];
 /// Kafka's `DescribeClientQuotasRequest`.
-pub static MATCH_TYPES: &Enumeration = &[(0, "EXACT"), (1, "DEFAULT"), (2, "SPECIFIED")];
+pub(crate) static MATCH_TYPES: &Enumeration = &[(0, "EXACT"), (1, "DEFAULT"), (2, "SPECIFIED")];
 /// Kafka's `ScramMechanism`.
-pub static SCRAM_MECHANISMS: &Enumeration = &[(0, "UNKNOWN"), (1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
+pub(crate) static SCRAM_MECHANISMS: &Enumeration = &[(0, "UNKNOWN"), (1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
 /// Kafka's `FeatureUpdate.UpgradeType`.
-pub static UPGRADE_TYPES: &Enumeration =
+pub(crate) static UPGRADE_TYPES: &Enumeration =
     &[(0, "UNKNOWN"), (1, "UPGRADE"), (2, "SAFE_DOWNGRADE"), (3, "UNSAFE_DOWNGRADE")];
 /// Kafka's `LeaderRecoveryState`.
-pub static RECOVERY_STATES: &Enumeration = &[(-1, "NO_CHANGE"), (0, "RECOVERED"), (1, "RECOVERING")];
+pub(crate) static RECOVERY_STATES: &Enumeration = &[(-1, "NO_CHANGE"), (0, "RECOVERED"), (1, "RECOVERING")];
 /// Kafka's `EndpointType`.
-pub static ENDPOINT_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "BROKER"), (2, "CONTROLLER")];
+pub(crate) static ENDPOINT_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "BROKER"), (2, "CONTROLLER")];
 /// Kafka's `BrokerRegistrationFencingChange`.
-pub static FENCING_CHANGES: &Enumeration = &[(-1, "UNFENCE"), (0, "NONE"), (1, "FENCE")];
+pub(crate) static FENCING_CHANGES: &Enumeration = &[(-1, "UNFENCE"), (0, "NONE"), (1, "FENCE")];
 /// Kafka's `BrokerRegistrationInControlledShutdownChange`.
-pub static SHUTDOWN_CHANGES: &Enumeration = &[(0, "NONE"), (1, "IN_CONTROLLED_SHUTDOWN")];
+pub(crate) static SHUTDOWN_CHANGES: &Enumeration = &[(0, "NONE"), (1, "IN_CONTROLLED_SHUTDOWN")];
 /// Kafka's `ZkMigrationState`, up to 3.9.
-pub static MIGRATION_STATES: &Enumeration =
+pub(crate) static MIGRATION_STATES: &Enumeration =
     &[(0, "NONE"), (1, "MIGRATION"), (2, "PRE_MIGRATION"), (3, "POST_MIGRATION"), (4, "ZK")];
 /// Kafka's `CompressionType`.
-pub static COMPRESSION_TYPES: &Enumeration = &[(0, "none"), (1, "gzip"), (2, "snappy"), (3, "lz4"), (4, "zstd")];
+pub(crate) static COMPRESSION_TYPES: &Enumeration = &[(0, "none"), (1, "gzip"), (2, "snappy"), (3, "lz4"), (4, "zstd")];
 /// Kafka's `AcknowledgeType`.
-pub static ACKNOWLEDGE_TYPES: &Enumeration = &[(0, "GAP"), (1, "ACCEPT"), (2, "RELEASE"), (3, "REJECT"), (4, "RENEW")];
+pub(crate) static ACKNOWLEDGE_TYPES: &Enumeration =
+    &[(0, "GAP"), (1, "ACCEPT"), (2, "RELEASE"), (3, "REJECT"), (4, "RENEW")];
 /// Kafka's `RecordState`, that of share groups.
-pub static DELIVERY_STATES: &Enumeration =
+pub(crate) static DELIVERY_STATES: &Enumeration =
     &[(0, "AVAILABLE"), (1, "ACQUIRED"), (2, "ACKNOWLEDGED"), (3, "ARCHIVING"), (4, "ARCHIVED")];
 /// Kafka's `ShareAcquireMode`.
-pub static ACQUIRE_MODES: &Enumeration = &[(0, "BATCH_OPTIMIZED"), (1, "RECORD_LIMIT")];
+pub(crate) static ACQUIRE_MODES: &Enumeration = &[(0, "BATCH_OPTIMIZED"), (1, "RECORD_LIMIT")];
 /// Kafka's `ConsumerGroupDescribeResponse`.
-pub static MEMBER_TYPES: &Enumeration = &[(-1, "UNKNOWN"), (0, "CLASSIC"), (1, "CONSUMER")];
+pub(crate) static MEMBER_TYPES: &Enumeration = &[(-1, "UNKNOWN"), (0, "CLASSIC"), (1, "CONSUMER")];
 /// Kafka's `StreamsGroupHeartbeatResponse.Status`.
-pub static STREAMS_STATUS: &Enumeration = &[
+pub(crate) static STREAMS_STATUS: &Enumeration = &[
     (0, "STALE_TOPOLOGY"),
     (1, "MISSING_SOURCE_TOPICS"),
     (2, "INCORRECTLY_PARTITIONED_TOPICS"),
@@ -171,7 +175,7 @@ pub static STREAMS_STATUS: &Enumeration = &[
     (6, "MISSING_CLIENT_TAGS"),
 ];
 /// The status of a streams group with this name, at compile time.
-pub const fn status(name: &str) -> i64 {
+pub(crate) const fn status(name: &str) -> i64 {
     let mut i = 0;
     while i < STREAMS_STATUS.len() {
         if same(STREAMS_STATUS[i].1.as_bytes(), name.as_bytes()) {
@@ -182,14 +186,14 @@ pub const fn status(name: &str) -> i64 {
     panic!("no status has this name")
 }
 /// Kafka's `StreamsGroupTopologyDescriptionConverter`.
-pub static STREAMS_NODES: &Enumeration = &[(1, "SOURCE"), (2, "PROCESSOR"), (3, "SINK")];
+pub(crate) static STREAMS_NODES: &Enumeration = &[(1, "SOURCE"), (2, "PROCESSOR"), (3, "SINK")];
 /// Kafka's `StreamsGroupTopologyDescriptionStatus`.
-pub static DESCRIPTION_STATUS: &Enumeration =
+pub(crate) static DESCRIPTION_STATUS: &Enumeration =
     &[(0, "NOT_REQUESTED"), (1, "NOT_STORED"), (2, "ERROR"), (3, "AVAILABLE")];
 /// Kafka's `AbstractControlRequest.Type`, up to 3.9.
-pub static CONTROL_REQUEST_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "INCREMENTAL"), (2, "FULL")];
+pub(crate) static CONTROL_REQUEST_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "INCREMENTAL"), (2, "FULL")];
 /// Kafka's `ControlRecordType`.
-pub static CONTROL_RECORDS: &Enumeration = &[
+pub(crate) static CONTROL_RECORDS: &Enumeration = &[
     (0, "ABORT"),
     (1, "COMMIT"),
     (2, "LEADER_CHANGE"),
@@ -199,9 +203,9 @@ pub static CONTROL_RECORDS: &Enumeration = &[
     (6, "KRAFT_VOTERS"),
 ];
 /// The result of a checksum test, in Wireshark's words (`proto_checksum_vals`).
-pub static CHECKSUMS: &Enumeration = &[(0, "Bad"), (1, "Good"), (2, "Unverified")];
+pub(crate) static CHECKSUMS: &Enumeration = &[(0, "Bad"), (1, "Good"), (2, "Unverified")];
 /// Kafka's `TimestampType`.
-pub static TIMESTAMP_TYPES: &Enumeration = &[(0, "CREATE_TIME"), (1, "LOG_APPEND_TIME")];
+pub(crate) static TIMESTAMP_TYPES: &Enumeration = &[(0, "CREATE_TIME"), (1, "LOG_APPEND_TIME")];
 
 impl Names {
     /// The name of a value.
@@ -228,12 +232,12 @@ impl Names {
 }
 
 /// The name of an error code (Kafka's `Errors`, -1 to 136).
-pub fn error_code(code: i16) -> Option<&'static str> {
+pub(crate) fn error_code(code: i16) -> Option<&'static str> {
     ERROR_CODES.get(usize::try_from(code.checked_add(1)?).ok()?).copied()
 }
 
 /// The error code with this name, at compile time. The build fails if the name does not exist.
-pub const fn code(name: &str) -> i64 {
+pub(crate) const fn code(name: &str) -> i64 {
     let mut place = 0;
     while place < ERROR_CODES.len() {
         if same(ERROR_CODES[place].as_bytes(), name.as_bytes()) {
@@ -397,7 +401,7 @@ pub fn reserved_directory(id: [u8; 16]) -> Option<&'static str> {
 }
 
 /// The Kafka release of a metadata.version level (Kafka's `MetadataVersion`).
-pub fn metadata_version(level: i64) -> Option<&'static str> {
+pub(crate) fn metadata_version(level: i64) -> Option<&'static str> {
     METADATA_VERSIONS.get(usize::try_from(level.checked_sub(1)?).ok()?).copied()
 }
 
@@ -411,7 +415,7 @@ static METADATA_VERSIONS: [&str; 34] = [
 
 /// Whether a config contains a password (Kafka's `ConfigDef.Type.PASSWORD`). The name may have a prefix such as
 /// `listener.name.internal.`. Also recognizes common names of secrets in the configs of other software.
-pub fn is_password(name: &[u8]) -> bool {
+pub(crate) fn is_password(name: &[u8]) -> bool {
     const PARTS: [&[u8]; 6] = [
         b"password",
         b"passphrase",
@@ -427,7 +431,7 @@ pub fn is_password(name: &[u8]) -> bool {
 }
 
 /// The operations in a set (`authorizedOperations`). Bit n stands for the operation with number n.
-pub fn operations(set: i64) -> impl Iterator<Item = &'static str> {
+pub(crate) fn operations(set: i64) -> impl Iterator<Item = &'static str> {
     ACL_OPERATIONS.iter().filter(move |(bit, _)| set >> bit & 1 == 1).map(|(_, name)| *name)
 }
 

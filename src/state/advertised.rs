@@ -22,33 +22,33 @@ pub struct Advertised {
     /// For a hash of each host name, whether a name server has said that it does not exist.
     unknown: BoundedMap<u64, bool, MAX_ADDRESSES>,
     /// Whether a connection to any of them has failed.
-    pub is_refused: bool,
+    pub(crate) is_refused: bool,
 }
 
 /// The broker that advertises the address of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Advertiser {
+pub(crate) struct Advertiser {
     /// The address, as it is advertised if that is known.
-    pub address: Machine,
+    pub(crate) address: Machine,
     /// The broker, unless it may be one of several.
-    pub broker: Option<i32>,
+    pub(crate) broker: Option<i32>,
     /// Whether it is known to be this address. A host name may stand for any.
-    pub is_certain: bool,
+    pub(crate) is_certain: bool,
 }
 
 impl Advertised {
     /// Whether no address is known.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.brokers.is_empty()
     }
 
     /// Whether any broker advertises a port.
-    pub fn has_port(&self, port: u16) -> bool {
+    pub(crate) fn has_port(&self, port: u16) -> bool {
         self.ports.get(&port).is_some()
     }
 
     /// The number of addresses that had to make room.
-    pub fn forgotten(&self) -> u64 {
+    pub(crate) fn forgotten(&self) -> u64 {
         self.brokers.forgotten()
     }
 
@@ -60,12 +60,12 @@ impl Advertised {
     }
 
     /// Whether a name server has said that a host does not exist.
-    pub fn is_unknown(&self, name: &[u8]) -> bool {
+    pub(crate) fn is_unknown(&self, name: &[u8]) -> bool {
         self.unknown.get(&hash(name)) == Some(&true)
     }
 
     /// Records the address of a broker. If several have the same one, the first counts.
-    pub fn learn(&mut self, broker: i32, name: &[u8], port: u16, names: &Dictionary) {
+    pub(crate) fn learn(&mut self, broker: i32, name: &[u8], port: u16, names: &Dictionary) {
         let address = std::str::from_utf8(name).ok().and_then(|name| name.parse().ok());
         let host = address.map_or_else(|| names.of(NameKind::Host, name), |address| names.host(address));
         if !host.is_known() || self.brokers.get_mut(&Machine { host, port }).is_some() {
@@ -81,7 +81,7 @@ impl Advertised {
     }
 
     /// The broker that advertises the address of a server, if one does or may do.
-    pub fn find(&self, server: Machine, names: &Dictionary) -> Option<Advertiser> {
+    pub(crate) fn find(&self, server: Machine, names: &Dictionary) -> Option<Advertiser> {
         if let Some(broker) = self.brokers.get(&server) {
             return Some(Advertiser { address: server, broker: Some(*broker), is_certain: true });
         }

@@ -18,11 +18,11 @@ const MAX_CHANGES: usize = 100_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Round {
     /// The candidate.
-    pub candidate: i32,
+    pub(crate) candidate: i32,
     /// The epoch.
-    pub epoch: i32,
+    pub(crate) epoch: i32,
     /// Whether these are pre-votes, which do not change the epoch.
-    pub pre_vote: bool,
+    pub(crate) pre_vote: bool,
 }
 
 impl From<Vote> for Round {
@@ -171,7 +171,7 @@ pub enum Change {
 
 impl Change {
     /// The broker that has changed, if a record of the metadata log says so.
-    pub const fn logged_broker(self) -> Option<i32> {
+    pub(crate) const fn logged_broker(self) -> Option<i32> {
         use BrokerChange::{LogFences, LogRegisters, LogShutsDown, LogUnregisters};
         match self {
             Change::Broker(
@@ -190,7 +190,7 @@ impl Change {
 
 /// The number of a change. Its repetitions have the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ChangeNumber(u32);
+pub(crate) struct ChangeNumber(u32);
 
 /// All changes of a capture.
 #[derive(Debug, Default)]
@@ -221,14 +221,14 @@ impl Changes {
     }
 
     /// What a PDU has changed.
-    pub fn of(&self, pdu: PduId) -> impl Iterator<Item = (ChangeNumber, Change)> {
+    pub(crate) fn of(&self, pdu: PduId) -> impl Iterator<Item = (ChangeNumber, Change)> {
         let start = self.place.partition_point(&self.entries, |(of, _)| *of < pdu);
         let entries = self.entries[start..].iter().take_while(move |(of, _)| *of == pdu);
         entries.filter_map(|(_, number)| Some((*number, *self.changes.get(number)?)))
     }
 
     /// Forgets which PDUs have made the changes.
-    pub fn forget_pdus(&mut self) {
+    pub(crate) fn forget_pdus(&mut self) {
         self.entries.clear();
     }
 

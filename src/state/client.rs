@@ -16,68 +16,68 @@ const MOST_CONNECTIONS: usize = 8;
 
 /// What is known of a client.
 #[derive(Clone, Debug, Default)]
-pub struct Client {
+pub(crate) struct Client {
     /// Its last connections, the newest first.
-    pub connections: SmallVec<[ConnectionId; MOST_CONNECTIONS]>,
+    pub(crate) connections: SmallVec<[ConnectionId; MOST_CONNECTIONS]>,
     /// The last topic that it asked for, if it was only one.
-    pub topic: Option<Name>,
+    pub(crate) topic: Option<Name>,
     /// The last group whose coordinator it asked for.
-    pub sought_group: Option<Name>,
+    pub(crate) sought_group: Option<Name>,
     /// Its transactional id.
-    pub transaction: Option<Name>,
+    pub(crate) transaction: Option<Name>,
     /// Its last Metadata requests, without long pauses between them.
-    pub search: Option<Search>,
+    pub(crate) search: Option<Search>,
     /// How it fares in its group, if it is a member of one.
-    pub membership: Option<Membership>,
+    pub(crate) membership: Option<Membership>,
     /// If it is a broker: the last request that it has forwarded, if that was refused.
-    pub refused_forward: Option<RefusedForward>,
+    pub(crate) refused_forward: Option<RefusedForward>,
 }
 
 impl Client {
     /// It sends a request on a connection for the first time.
-    pub fn connects(&mut self, connection: ConnectionId) {
+    pub(crate) fn connects(&mut self, connection: ConnectionId) {
         self.connections.truncate(MOST_CONNECTIONS - 1);
         self.connections.insert(0, connection);
     }
 
     /// Its group, if it is a member of exactly one.
-    pub fn group(&self) -> Option<Name> {
+    pub(crate) fn group(&self) -> Option<Name> {
         self.membership?.group
     }
 }
 
 /// Metadata requests with which a client searches for the brokers.
 #[derive(Clone, Copy, Debug)]
-pub struct Search {
+pub(crate) struct Search {
     /// The time of the first response.
-    pub began: Timestamp,
+    pub(crate) began: Timestamp,
     /// The time of the last response.
-    pub last_at: Timestamp,
+    pub(crate) last_at: Timestamp,
     /// Their number.
-    pub count: u32,
+    pub(crate) count: u32,
 }
 
 impl Search {
     /// Whether a response at this time belongs to it. A client that works asks more rarely, to learn of changes.
-    pub fn goes_on(&self, now: Timestamp) -> bool {
+    pub(crate) fn goes_on(&self, now: Timestamp) -> bool {
         now - self.last_at <= Span::secs(10)
     }
 }
 
 /// A request that a broker has forwarded to a controller that does not lead.
 #[derive(Clone, Copy, Debug)]
-pub struct RefusedForward {
+pub(crate) struct RefusedForward {
     /// The Envelope request.
-    pub request: PduId,
+    pub(crate) request: PduId,
     /// The controller that refused it.
-    pub server: Machine,
+    pub(crate) server: Machine,
     /// When it was refused.
-    pub began: Timestamp,
+    pub(crate) began: Timestamp,
 }
 
 /// A client as a member of groups. Several processes may be one client.
 #[derive(Clone, Copy, Debug)]
-pub struct Membership {
+pub(crate) struct Membership {
     /// Its group; `None` if it has several.
     group: Option<Name>,
     /// The connection on which it has left after a long time, without a reason.
@@ -92,24 +92,24 @@ pub struct Membership {
 
 impl Membership {
     /// What is known after a request to a group.
-    pub fn of(known: Option<Membership>, group: Name) -> Membership {
+    pub(crate) fn of(known: Option<Membership>, group: Name) -> Membership {
         let new =
             Membership { group: Some(group), left: None, has_returned: false, is_waiting: false, settles_at: None };
         known.map_or(new, |known| Membership { group: known.group.filter(|known| *known == group), ..known })
     }
 
     /// Whether it leaves and joins again on the same connection, and not for the first time.
-    pub fn goes_in_circles(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn goes_in_circles(&self, connection: ConnectionId) -> bool {
         self.left == Some(connection) && self.has_returned
     }
 
     /// It asks to join.
-    pub fn returns(&mut self, connection: ConnectionId) {
+    pub(crate) fn returns(&mut self, connection: ConnectionId) {
         self.has_returned |= self.left.take_if(|left| *left == connection).is_some();
     }
 
     /// It has joined. If it calls `poll()` too late, that shows after one limit.
-    pub fn joins(&mut self, limits: Limits, now: Timestamp) {
+    pub(crate) fn joins(&mut self, limits: Limits, now: Timestamp) {
         if !self.is_waiting {
             self.settles_at = Some(now + limits.poll() * 2);
         }
@@ -117,7 +117,7 @@ impl Membership {
 
     /// It leaves. `connection` is the one on which it says so, if it has no reason and was a member for long. `is_late` is set
     /// if it has not called `poll()` in time.
-    pub fn leaves(&mut self, connection: Option<ConnectionId>, is_late: bool, now: Timestamp) {
+    pub(crate) fn leaves(&mut self, connection: Option<ConnectionId>, is_late: bool, now: Timestamp) {
         self.left = connection;
         if is_late || !self.is_settled(now) {
             self.unsettle();
@@ -125,64 +125,64 @@ impl Membership {
     }
 
     /// The group has removed it.
-    pub const fn unsettle(&mut self) {
+    pub(crate) const fn unsettle(&mut self) {
         self.settles_at = None;
     }
 
     /// Records whether its group lacks something that it needs.
-    pub fn wait(&mut self, waits: bool, now: Timestamp) {
+    pub(crate) fn wait(&mut self, waits: bool, now: Timestamp) {
         if self.is_waiting != waits {
             (self.is_waiting, self.settles_at) = (waits, (!waits).then_some(now));
         }
     }
 
     /// Whether it is in its group for good.
-    pub fn is_settled(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_settled(&self, now: Timestamp) -> bool {
         self.settles_at.is_some_and(|settles_at| now >= settles_at)
     }
 }
 
 /// The last producer that has got a transactional id.
 #[derive(Clone, Copy, Debug)]
-pub struct Producer {
+pub(crate) struct Producer {
     /// The client.
-    pub client: ClientKey,
+    pub(crate) client: ClientKey,
     /// The response that gave it the id.
-    pub seen: PduId,
+    pub(crate) seen: PduId,
     /// Whether the same client has got it more than once.
-    pub again: bool,
+    pub(crate) again: bool,
 }
 
 /// All clients.
 #[derive(Debug, Default)]
-pub struct Clients {
+pub(crate) struct Clients {
     /// By host and client id.
-    pub all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
+    pub(crate) all: BoundedMap<ClientKey, Client, MAX_CLIENTS>,
     /// By transactional id.
-    pub producers: BoundedMap<Name, Producer, MAX_CLIENTS>,
+    pub(crate) producers: BoundedMap<Name, Producer, MAX_CLIENTS>,
     /// For each host and server, the last request that has not arrived on an idle connection.
-    pub lost: BoundedMap<(Name, Machine), (ConnectionId, PduId), MAX_CLIENTS>,
+    pub(crate) lost: BoundedMap<(Name, Machine), (ConnectionId, PduId), MAX_CLIENTS>,
     /// The users that have logged in.
-    pub users: BoundedMap<Name, (), MAX_CLIENTS>,
+    pub(crate) users: BoundedMap<Name, (), MAX_CLIENTS>,
     /// Whether any client does more than to look for the brokers, so that it has found one.
-    pub is_any_at_work: bool,
+    pub(crate) is_any_at_work: bool,
     /// Whether a forwarded request was ever refused.
-    pub has_refused_forwards: bool,
+    pub(crate) has_refused_forwards: bool,
 }
 
 impl Clients {
     /// What is known of a client.
-    pub fn get(&self, client: ClientKey) -> Option<&Client> {
+    pub(crate) fn get(&self, client: ClientKey) -> Option<&Client> {
         self.all.get(&client)
     }
 
     /// How a client fares in its group.
-    pub fn membership(&mut self, client: ClientKey) -> Option<&mut Membership> {
+    pub(crate) fn membership(&mut self, client: ClientKey) -> Option<&mut Membership> {
         self.all.get_mut(&client)?.membership.as_mut()
     }
 
     /// The number of entries that had to make room.
-    pub fn forgotten(&self) -> u64 {
+    pub(crate) fn forgotten(&self) -> u64 {
         self.all.forgotten() + self.producers.forgotten() + self.lost.forgotten() + self.users.forgotten()
     }
 }

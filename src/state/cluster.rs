@@ -13,17 +13,17 @@ const MAX_CONTROLLERS: usize = 16;
 
 /// Facts about a cluster that all its brokers share.
 #[derive(Clone, Debug, Default)]
-pub struct Cluster {
+pub(crate) struct Cluster {
     /// A registration with a rack: broker id and request.
-    pub with_rack: Option<(i32, PduId)>,
+    pub(crate) with_rack: Option<(i32, PduId)>,
     /// The owner of each log directory, and the registration that proves it. The key is the directory id as a number, for a
     /// fast lookup.
-    pub directories: BoundedMap<u128, (i32, PduId), MAX_OWNED>,
+    pub(crate) directories: BoundedMap<u128, (i32, PduId), MAX_OWNED>,
 }
 
 /// The controllers of a cluster that have sent responses.
 #[derive(Clone, Debug, Default)]
-pub struct Controllers {
+pub(crate) struct Controllers {
     /// The address of each, and whether it has answered NOT_CONTROLLER since any controller last answered something else.
     nodes: SmallVec<[(Machine, bool); 4]>,
     /// The first such error.
@@ -32,7 +32,7 @@ pub struct Controllers {
 
 impl Controllers {
     /// Records the response of a controller: NOT_CONTROLLER or anything else.
-    pub fn answered(&mut self, server: Machine, response: PduId, leads: bool) {
+    pub(crate) fn answered(&mut self, server: Machine, response: PduId, leads: bool) {
         if !self.nodes.iter().any(|(known, _)| *known == server) && self.nodes.len() < MAX_CONTROLLERS {
             self.nodes.push((server, false));
         }
@@ -44,7 +44,7 @@ impl Controllers {
 
     /// Checks whether all of them answer NOT_CONTROLLER, including this one. Returns their number and the first such response. A single
     /// controller is not enough.
-    pub fn nobody_leads(&self, server: Machine) -> Option<(usize, PduId)> {
+    pub(crate) fn nobody_leads(&self, server: Machine) -> Option<(usize, PduId)> {
         let all_refused = self.nodes.len() > 1 && self.nodes.iter().all(|(_, has_refused)| *has_refused);
         let again = all_refused && self.nodes.iter().any(|(known, _)| *known == server);
         Some((self.nodes.len(), self.since.filter(|_| again)?))

@@ -37,7 +37,7 @@ const SEARCHES: u128 = 1 << 3 | 1 << 10 | 1 << 17 | 1 << 18 | 1 << 22 | 1 << 36 
 
 /// Who sends the requests on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Requester {
+pub(crate) enum Requester {
     /// A broker that registers or sends heartbeats.
     Broker(ProcessNumber),
     /// A node that reads the metadata log or takes part in elections. For an administrator: the voter that is added or removed.
@@ -46,7 +46,7 @@ pub enum Requester {
 
 /// A value that seldom changes.
 #[derive(Clone, Debug)]
-pub struct History<T>(SmallVec<[(PduId, T); 1]>);
+pub(crate) struct History<T>(SmallVec<[(PduId, T); 1]>);
 
 impl<T: Copy + PartialEq> History<T> {
     fn new() -> History<T> {
@@ -54,14 +54,14 @@ impl<T: Copy + PartialEq> History<T> {
     }
 
     /// Sets the value from the newest PDU on. Returns whether it has changed.
-    pub fn set(&mut self, seen: PduId, value: T) -> bool {
+    pub(crate) fn set(&mut self, seen: PduId, value: T) -> bool {
         let is_new = self.last() != Some(value);
         self.0.extend(is_new.then_some((seen, value)));
         is_new
     }
 
     /// The value, as far as a PDU and earlier ones show it.
-    pub fn at(&self, now: PduId) -> Option<T> {
+    pub(crate) fn at(&self, now: PduId) -> Option<T> {
         let newer = self.0.partition_point(|(seen, _)| *seen <= now);
         Some(self.0[newer.checked_sub(1)?].1)
     }
@@ -73,7 +73,7 @@ impl<T: Copy + PartialEq> History<T> {
     }
 
     /// The newest value.
-    pub fn last(&self) -> Option<T> {
+    pub(crate) fn last(&self) -> Option<T> {
         self.0.last().map(|(_, value)| *value)
     }
 }
@@ -91,53 +91,53 @@ pub enum NextInLogin {
 #[derive(Clone, Debug, Default)]
 pub struct Session {
     /// The cluster of the last registration on the connection, or else of the first request with a cluster id.
-    pub cluster: Option<Name>,
+    pub(crate) cluster: Option<Name>,
     /// The node that the client is connected to.
-    pub node: Option<i32>,
+    pub(crate) node: Option<i32>,
     /// The node that reads the metadata log on the connection.
-    pub replica: Option<i32>,
+    pub(crate) replica: Option<i32>,
     /// The finalized features from the controller, and the response with them.
-    pub finalized: Option<(PduId, Vec<(Name, i16)>)>,
+    pub(crate) finalized: Option<(PduId, Vec<(Name, i16)>)>,
     /// Whether the client has asked which APIs the server supports. Old clients do not.
-    pub has_greeted: bool,
+    pub(crate) has_greeted: bool,
     /// The answer to that.
-    pub offer: Option<SupportedApis>,
+    pub(crate) offer: Option<SupportedApis>,
     /// The release of the client, if it is Kafka's own.
-    pub release: Option<Release>,
+    pub(crate) release: Option<Release>,
     /// The software of the client and its version, if it says so: `librdkafka 2.6.0`.
-    pub software: Option<Name>,
+    pub(crate) software: Option<Name>,
     /// The SASL mechanism that the client requested.
-    pub mechanism: Option<Name>,
+    pub(crate) mechanism: Option<Name>,
     /// The SASL user, if the mechanism reveals it.
-    pub user: Option<Name>,
+    pub(crate) user: Option<Name>,
     /// Who has to send the next message, if a SASL login has not ended.
     pub login: Option<NextInLogin>,
     /// For how long the token of this login had been expired.
-    pub token_late: Option<Span>,
+    pub(crate) token_late: Option<Span>,
     /// When the SASL session expires, and the response that says so.
-    pub expires: Option<(Timestamp, PduId)>,
+    pub(crate) expires: Option<(Timestamp, PduId)>,
 }
 
 /// What a client does on a connection, apart from finding the brokers.
 #[derive(Clone, Copy, Debug)]
-pub struct Work {
+pub(crate) struct Work {
     /// The number of requests, up to 255.
-    pub requests: u8,
+    pub(crate) requests: u8,
     /// API key and version of the last one.
-    pub api: (i16, i16),
+    pub(crate) api: (i16, i16),
     /// When that was sent.
-    pub asked_at: Timestamp,
+    pub(crate) asked_at: Timestamp,
 }
 
 /// What is kept of a request until its response.
 #[derive(Clone, Debug, Default)]
-pub struct Pending {
+pub(crate) struct Pending {
     /// What it asks for.
-    pub asked: Asked,
+    pub(crate) asked: Asked,
     /// Whose request it is, if a broker only forwards it.
-    pub forwarded: Option<Forwarded>,
+    pub(crate) forwarded: Option<Forwarded>,
     /// Whether it was decoded to its end. If not, it may be one that gets no response.
-    pub is_whole: bool,
+    pub(crate) is_whole: bool,
 }
 
 /// A connection on which Kafka's messages, or TLS records, were seen.
@@ -146,61 +146,61 @@ pub struct Connection {
     /// The addresses of both sides.
     pub ends: [Machine; 2],
     /// Whether both are on the same machine.
-    pub is_local: bool,
+    pub(crate) is_local: bool,
     /// The side that has sent a request.
     pub client: Option<Side>,
     /// The side that must be the client, according to the TCP handshake or the ports.
     pub expected: Option<Side>,
     /// The framing of each direction, by sender.
-    pub flows: [Flow; 2],
+    pub(crate) flows: [Flow; 2],
     /// Whether the sides exchange raw SASL tokens.
-    pub sasl_tokens: bool,
+    pub(crate) sasl_tokens: bool,
     /// What its TLS records reveal.
-    pub tls: TlsReader,
+    pub(crate) tls: TlsReader,
     /// Whether its messages were decrypted from TLS.
     inside_tls: bool,
     /// The frame from which on the connection belongs to another protocol.
     released: Option<u32>,
     /// Whether TCP has seen any segment from each side.
-    pub seen: [bool; 2],
+    pub(crate) seen: [bool; 2],
     /// Whether TCP shows that segments are missing from the capture.
-    pub has_gaps: bool,
+    pub(crate) has_gaps: bool,
     /// When the client has last repeated data that the server does not acknowledge.
-    pub repeated_at: Option<Timestamp>,
+    pub(crate) repeated_at: Option<Timestamp>,
     /// The side that closed the connection first, if known.
     closed_by: Option<Side>,
     /// The requests that wait for their response.
-    pub calls: Calls<Pending>,
+    pub(crate) calls: Calls<Pending>,
     /// Whether any data from the server was captured.
-    pub is_server_heard: bool,
+    pub(crate) is_server_heard: bool,
     /// Whether it has answered any request.
     has_answered: bool,
     /// Whether it has answered anything other than ApiVersions.
     is_served: bool,
     /// Its first response after the greeting and the login.
-    pub first_service: Option<PduId>,
+    pub(crate) first_service: Option<PduId>,
     /// Its first response that only the active controller gives.
-    pub first_lead: Option<PduId>,
+    pub(crate) first_lead: Option<PduId>,
     /// What the client does.
-    pub work: Option<Work>,
+    pub(crate) work: Option<Work>,
     /// The client id. A damaged one names nobody.
-    pub client_ids: History<Option<Name>>,
+    pub(crate) client_ids: History<Option<Name>>,
     /// The broker or node that sends the requests.
-    pub requesters: History<Requester>,
+    pub(crate) requesters: History<Requester>,
     /// The node that answers them.
-    pub nodes: History<MemberNumber>,
+    pub(crate) nodes: History<MemberNumber>,
     /// What both sides have said of themselves.
     pub session: Session,
     /// How long the server may wait for new records before it answers a Fetch request. Clients do not change this.
-    pub wait: Span,
+    pub(crate) wait: Span,
     /// The last offset that was asked for in each partition, by a hash of its topic. A client does not repeat offsets that have not changed
     /// (KIP-227).
-    pub offsets: BoundedMap<(u64, i64), i64, MAX_PARTITIONS>,
+    pub(crate) offsets: BoundedMap<(u64, i64), i64, MAX_PARTITIONS>,
 }
 
 impl Connection {
     /// A connection of which only the ends are known.
-    pub fn new(ends: [Machine; 2], is_local: bool) -> Connection {
+    pub(crate) fn new(ends: [Machine; 2], is_local: bool) -> Connection {
         Connection {
             ends,
             is_local,
@@ -232,12 +232,12 @@ impl Connection {
     }
 
     /// The client id of a request. If it has none, it is that of the request before.
-    pub fn client_id(&self, request: PduId) -> Option<Name> {
+    pub(crate) fn client_id(&self, request: PduId) -> Option<Name> {
         self.client_ids.at(request)?
     }
 
     /// The client that sends a request from this side.
-    pub fn client_key(&self, side: Side, request: PduId) -> ClientKey {
+    pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
         ClientKey { host: self.ends[side as usize].host, id: self.client_id(request) }
     }
 
@@ -251,7 +251,7 @@ impl Connection {
     /// In the first pass, releases a connection that was only found by its port, if a direction starts with bytes that cannot
     /// be Kafka. After a request, a connection is never released. `from_client` is true if the port shows that the client sent
     /// the segment.
-    pub fn look_at_port(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
+    pub(crate) fn look_at_port(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
         let is_open = self.released.is_none() && self.client.is_none();
         if is_open && self.flows[sender as usize].opens_otherwise(segment, from_client) {
             self.released = Some(frame);
@@ -259,17 +259,17 @@ impl Connection {
     }
 
     /// Whether a connection that was found by its port still belongs to Kafka in this frame.
-    pub fn is_ours(&self, frame: u32) -> bool {
+    pub(crate) fn is_ours(&self, frame: u32) -> bool {
         self.released.is_none_or(|from| frame < from)
     }
 
     /// Whether requests were decoded without TLS.
-    pub fn speaks_plain(&self) -> bool {
+    pub(crate) fn speaks_plain(&self) -> bool {
         self.client.is_some() && !self.inside_tls
     }
 
     /// Counts a request.
-    pub fn count_request(&mut self, api: (i16, i16), asked_at: Timestamp) {
+    pub(crate) fn count_request(&mut self, api: (i16, i16), asked_at: Timestamp) {
         if is_work(api.0) {
             let requests = self.work.map_or(1, |work| work.requests.saturating_add(1));
             self.work = Some(Work { requests, api, asked_at });
@@ -277,7 +277,7 @@ impl Connection {
     }
 
     /// Counts the response `id` to a request of this API, if that is known. Returns whether it is the first one that has a request.
-    pub fn count_response(&mut self, id: PduId, key: Option<i16>) -> bool {
+    pub(crate) fn count_response(&mut self, id: PduId, key: Option<i16>) -> bool {
         self.is_served |= key != Some(API_VERSIONS_REQUEST.key);
         if self.first_service.is_none() && key.is_some_and(is_service) {
             self.first_service = Some(id);
@@ -286,27 +286,27 @@ impl Connection {
     }
 
     /// Whether the server has taken any request of the client's work.
-    pub fn has_worked(&self) -> bool {
+    pub(crate) fn has_worked(&self) -> bool {
         self.is_served && self.work.is_some_and(|work| usize::from(work.requests) > self.calls.len())
     }
 
     /// Whether a request is waiting and the server has answered only ApiVersions. A listener that requires SASL behaves like that.
-    pub fn is_greeted(&self) -> bool {
+    pub(crate) fn is_greeted(&self) -> bool {
         self.calls.is_answered() && !self.is_served && !self.calls.is_empty()
     }
 
     /// How long the server may wait before it answers a request of this API.
-    pub fn wait_of(&self, key: i16) -> Span {
+    pub(crate) fn wait_of(&self, key: i16) -> Span {
         if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key { self.wait } else { Span::ZERO }
     }
 
     /// Records the offset that is asked for in a partition.
-    pub fn asks_for(&mut self, partition: &PartitionOffset) {
+    pub(crate) fn asks_for(&mut self, partition: &PartitionOffset) {
         *self.offsets.entry(key_of(partition)) = partition.offset;
     }
 
     /// The high watermark in a response, less the offset that was asked for.
-    pub fn lag(&self, partition: &PartitionOffset) -> Option<i64> {
+    pub(crate) fn lag(&self, partition: &PartitionOffset) -> Option<i64> {
         let asked = self.offsets.get(&key_of(partition)).filter(|_| partition.offset >= 0)?;
         Some(partition.offset.saturating_sub(*asked))
     }
@@ -319,7 +319,7 @@ impl Connection {
 
     /// Forgets what only later looks at its PDUs need, and all but `most_calls` calls. Returns the number of those whose response may
     /// still come.
-    pub fn forget_past(&mut self, most_calls: usize) -> usize {
+    pub(crate) fn forget_past(&mut self, most_calls: usize) -> usize {
         let lost = self.calls.keep_newest(most_calls);
         self.calls.shrink();
         let oldest = self.calls.requests().min().unwrap_or(PduId(u32::MAX));
@@ -330,29 +330,29 @@ impl Connection {
     }
 
     /// Whether a side has closed the connection.
-    pub const fn is_closed(&self) -> bool {
+    pub(crate) const fn is_closed(&self) -> bool {
         self.closed_by.is_some()
     }
 
     /// Which side closed the connection first: that of the requests or that of the responses. `None` if it is open, or if the
     /// client is unknown.
-    pub fn closed_by(&self) -> Option<Direction> {
+    pub(crate) fn closed_by(&self) -> Option<Direction> {
         Some(if self.closed_by? == self.client? { Direction::Request } else { Direction::Response })
     }
 
     /// Whether TCP has only seen segments from the client.
-    pub fn is_one_sided(&self) -> bool {
+    pub(crate) fn is_one_sided(&self) -> bool {
         self.seen[0] != self.seen[1] && !self.is_server_heard
     }
 }
 
 /// All connections.
 #[derive(Debug)]
-pub struct Connections {
+pub(crate) struct Connections {
     /// By their id.
-    pub all: Numbered<Connection>,
+    pub(crate) all: Numbered<Connection>,
     /// What stands for one that is forgotten: it is closed, and nothing else is known of it.
-    pub forgotten: Connection,
+    pub(crate) forgotten: Connection,
 }
 
 impl Default for Connections {
@@ -363,12 +363,12 @@ impl Default for Connections {
 }
 
 /// Whether an API is neither the greeting nor the login, which a server answers to anybody.
-pub fn is_service(key: i16) -> bool {
+pub(crate) fn is_service(key: i16) -> bool {
     ![API_VERSIONS_REQUEST.key, SASL_HANDSHAKE_REQUEST.key, SASL_AUTHENTICATE_REQUEST.key].contains(&key)
 }
 
 /// Whether an API does more than to find the brokers and to log in.
-pub fn is_work(key: i16) -> bool {
+pub(crate) fn is_work(key: i16) -> bool {
     SEARCHES.checked_shr(key as u32).unwrap_or(1) & 1 == 0
 }
 

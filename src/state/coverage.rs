@@ -5,24 +5,24 @@ use crate::bytes::time::Timestamp;
 
 /// The extent of a capture.
 #[derive(Clone, Debug, Default)]
-pub struct Coverage {
+pub(crate) struct Coverage {
     /// The time of the first frame, whatever is in it.
-    pub start: Timestamp,
+    pub(crate) start: Timestamp,
     /// The number of frames.
-    pub frames: u32,
+    pub(crate) frames: u32,
     /// The number of connections that nobody could decrypt, and the server of the first one.
-    pub encrypted: Option<(u64, Machine)>,
+    pub(crate) encrypted: Option<(u64, Machine)>,
     /// The number of connections that had to make room while they were used, or while a request waited.
-    pub lost_connections: u64,
+    pub(crate) lost_connections: u64,
     /// The number of requests that had to make room before their response could come.
-    pub lost_calls: u64,
+    pub(crate) lost_calls: u64,
     /// The number of messages whose bytes had to make room before the last one came.
-    pub lost_messages: u64,
+    pub(crate) lost_messages: u64,
 }
 
 impl Coverage {
     /// Counts a connection that nobody could decrypt.
-    pub fn count_encrypted(&mut self, server: Machine) {
+    pub(crate) fn count_encrypted(&mut self, server: Machine) {
         self.encrypted.get_or_insert((0, server)).0 += 1;
     }
 }

@@ -18,60 +18,60 @@ const MAX_MEMBERS: usize = 20_000;
 const MAX_PARTITIONS: usize = 100_000;
 
 /// All groups, by name.
-pub type Groups = BoundedMap<Name, ConsumerGroup, MAX_GROUPS>;
+pub(crate) type Groups = BoundedMap<Name, ConsumerGroup, MAX_GROUPS>;
 
 /// A member of a group.
 #[derive(Clone, Copy, Debug)]
-pub struct GroupMember {
+pub(crate) struct GroupMember {
     /// The client.
-    pub client: ClientKey,
+    pub(crate) client: ClientKey,
     /// Its `group.instance.id`.
-    pub instance: Option<Name>,
+    pub(crate) instance: Option<Name>,
     /// Its limits.
-    pub limits: Limits,
+    pub(crate) limits: Limits,
     /// The request with which it has joined, or else the first one that was captured.
-    pub seen: PduId,
+    pub(crate) seen: PduId,
     /// The time of that request.
-    pub began: Timestamp,
+    pub(crate) began: Timestamp,
     /// The time of its last request.
-    pub heard_at: Timestamp,
+    pub(crate) heard_at: Timestamp,
 }
 
 impl GroupMember {
     /// Whether it has been silent for so long that the broker removes it.
-    pub fn is_silent(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_silent(&self, now: Timestamp) -> bool {
         now - self.heard_at >= self.limits.session()
     }
 
     /// Whether it is a member for longer than it may take until it calls `poll()`.
-    pub fn has_overstayed(&self, now: Timestamp) -> bool {
+    pub(crate) fn has_overstayed(&self, now: Timestamp) -> bool {
         now - self.began >= self.limits.poll()
     }
 }
 
 /// How far a group has read a partition at some time.
 #[derive(Clone, Copy, Debug)]
-pub struct Position {
+pub(crate) struct Position {
     /// The time.
-    pub time: Timestamp,
+    pub(crate) time: Timestamp,
     /// The next offset that it reads.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The number of records after that.
-    pub lag: i64,
+    pub(crate) lag: i64,
 }
 
 /// How a group reads a partition.
 #[derive(Clone, Copy, Debug)]
-pub struct GroupProgress {
+pub(crate) struct GroupProgress {
     /// The last time that the lag was as small as it has ever been.
-    pub best: Position,
+    pub(crate) best: Position,
     /// The last time.
-    pub last: Position,
+    pub(crate) last: Position,
 }
 
 impl GroupProgress {
     /// Whether the lag at this position has grown for some time, and is much.
-    pub fn is_behind(&self, now: Position) -> bool {
+    pub(crate) fn is_behind(&self, now: Position) -> bool {
         /// For how long a group must fall behind.
         const LONG: Span = Span::secs(2);
         /// How long it would need to catch up, if nothing were written any more.
@@ -84,29 +84,29 @@ impl GroupProgress {
 
 /// A group.
 #[derive(Clone, Debug, Default)]
-pub struct ConsumerGroup {
+pub(crate) struct ConsumerGroup {
     /// The last generation. In the new protocol (KIP-848), this is the highest epoch of a member.
-    pub generation: Option<i64>,
+    pub(crate) generation: Option<i64>,
     /// Whether they are being distributed now.
-    pub is_rebalancing: bool,
+    pub(crate) is_rebalancing: bool,
     /// Whether it is a streams application that lacks its source topics.
-    pub lacks_topics: bool,
+    pub(crate) lacks_topics: bool,
     /// Its members.
-    pub members: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
+    pub(crate) members: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
     /// The partitions that it reads, by topic and number.
-    pub partitions: BoundedMap<(Name, i64), GroupProgress, MAX_PARTITIONS>,
+    pub(crate) partitions: BoundedMap<(Name, i64), GroupProgress, MAX_PARTITIONS>,
 }
 
 impl ConsumerGroup {
     /// Records its generation. Returns whether it has changed.
-    pub fn record_generation(&mut self, generation: i64) -> bool {
+    pub(crate) fn record_generation(&mut self, generation: i64) -> bool {
         let is_newer = self.generation.is_some_and(|known| generation > known);
         self.generation = self.generation.max(Some(generation));
         is_newer
     }
 
     /// Records that a member belongs to it. Returns whether this is new.
-    pub fn join(&mut self, id: MemberId, member: GroupMember) -> bool {
+    pub(crate) fn join(&mut self, id: MemberId, member: GroupMember) -> bool {
         let known = self.members.get_mut(&id).map(|known| known.heard_at = member.heard_at);
         if known.is_none() {
             self.members.insert(id, member);
@@ -115,13 +115,13 @@ impl ConsumerGroup {
     }
 
     /// The members that are not in the list of the broker, if it has sent one.
-    pub fn unlisted(&self, listed: HashSet<MemberId>) -> impl Iterator<Item = (MemberId, &GroupMember)> {
+    pub(crate) fn unlisted(&self, listed: HashSet<MemberId>) -> impl Iterator<Item = (MemberId, &GroupMember)> {
         let known = (!listed.is_empty()).then(|| self.members.iter());
         known.into_iter().flatten().filter(move |(id, _)| !listed.contains(id))
     }
 
     /// Records how far it has read a partition.
-    pub fn read(&mut self, partition: (Name, i64), now: Position) {
+    pub(crate) fn read(&mut self, partition: (Name, i64), now: Position) {
         let known = self.partitions.get_or(partition, || GroupProgress { best: now, last: now });
         known.last = now;
         if now.lag <= known.best.lag {
@@ -130,12 +130,12 @@ impl ConsumerGroup {
     }
 
     /// Its members, without those that have been silent for so long that the broker removes them.
-    pub fn present(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
+    pub(crate) fn present(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
         self.members.values().filter(move |member| !member.is_silent(now))
     }
 
     /// Its state for people.
-    pub fn state(&self, now: Timestamp) -> &'static str {
+    pub(crate) fn state(&self, now: Timestamp) -> &'static str {
         match self.present(now).next() {
             None => "empty",
             Some(_) if self.lacks_topics => "waiting for topics",
@@ -145,7 +145,7 @@ impl ConsumerGroup {
     }
 
     /// The number of records that it has not read yet; `None` if nobody has seen it read.
-    pub fn lag(&self) -> Option<i64> {
+    pub(crate) fn lag(&self) -> Option<i64> {
         let lags = self.partitions.values().map(|reading| reading.last.lag);
         (!self.partitions.is_empty()).then(|| lags.fold(0, i64::saturating_add))
     }
@@ -153,7 +153,7 @@ impl ConsumerGroup {
 
 impl Position {
     /// Where a reader is at this time.
-    pub const fn of(lag: &Lag, time: Timestamp) -> Position {
+    pub(crate) const fn of(lag: &Lag, time: Timestamp) -> Position {
         Position { time, offset: lag.offset, lag: lag.lag }
     }
 }

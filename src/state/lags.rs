@@ -5,7 +5,7 @@ use crate::bytes::pdu::PduId;
 
 /// The lags in all responses.
 #[derive(Debug, Default)]
-pub struct Lags {
+pub(crate) struct Lags {
     /// The response, the place of the high watermark in it, and the lag. In the order of the capture.
     all: Vec<(PduId, u32, i64)>,
     /// Where the last search ended.
@@ -14,12 +14,12 @@ pub struct Lags {
 
 impl Lags {
     /// Adds a partition of the newest response.
-    pub fn add(&mut self, response: PduId, at: u32, lag: i64) {
+    pub(crate) fn add(&mut self, response: PduId, at: u32, lag: i64) {
         self.all.push((response, at, lag));
     }
 
     /// The lag of the partition whose high watermark is at this place of a response.
-    pub fn get(&self, response: PduId, at: u32) -> Option<i64> {
+    pub(crate) fn get(&self, response: PduId, at: u32) -> Option<i64> {
         let place = self.place.partition_point(&self.all, |(of, known, _)| (*of, *known) < (response, at));
         self.all.get(place).filter(|(of, known, _)| (*of, *known) == (response, at)).map(|(.., lag)| *lag)
     }

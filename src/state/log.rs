@@ -17,19 +17,19 @@ use crate::facts::versions::MAX_FEATURES;
 #[derive(Clone, Debug)]
 pub struct Logged {
     /// Its incarnation id.
-    pub incarnation: [u8; 16],
+    pub(crate) incarnation: [u8; 16],
     /// Its epoch.
     pub epoch: i64,
     /// Its first listener, and the PDU with its registration.
-    pub registered: (Origin, PduId),
+    pub(crate) registered: (Origin, PduId),
     /// Whether it is fenced.
-    pub fenced: bool,
+    pub(crate) fenced: bool,
     /// Whether it is shutting down.
-    pub shutting_down: bool,
+    pub(crate) shutting_down: bool,
     /// Whether it was unregistered.
     pub unregistered: bool,
     /// The offset of the last record about the broker.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The PDU with that record.
     pub seen: PduId,
 }
@@ -39,7 +39,7 @@ const MAX_BROKERS: usize = 100_000;
 
 /// How far a metadata log has been learned. Several replicas read the same records.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct LogProgress {
+pub(crate) struct LogProgress {
     /// The offset after the last learned record.
     next: i64,
     /// The connection of that record if it was part of a snapshot. All records of a snapshot count as the same offset, so more of
@@ -49,13 +49,13 @@ pub struct LogProgress {
 
 impl LogProgress {
     /// Returns whether a record is new.
-    pub fn is_new(&self, entry: &Entry, connection: ConnectionId) -> bool {
+    pub(crate) fn is_new(&self, entry: &Entry, connection: ConnectionId) -> bool {
         let goes_on = entry.in_snapshot && self.snapshot == Some(connection);
         entry.offset >= self.next || (goes_on && entry.offset.checked_add(1) == Some(self.next))
     }
 
     /// Learns a record if it is new. Returns whether it is.
-    pub fn learn(&mut self, entry: &Entry, connection: ConnectionId) -> bool {
+    pub(crate) fn learn(&mut self, entry: &Entry, connection: ConnectionId) -> bool {
         let is_new = self.is_new(entry, connection);
         if is_new {
             self.snapshot = entry.in_snapshot.then_some(connection);
@@ -69,18 +69,18 @@ impl LogProgress {
 #[derive(Debug, Default)]
 pub struct Log {
     /// Which records have been learned.
-    pub progress: LogProgress,
+    pub(crate) progress: LogProgress,
     /// Brokers by their ids.
     pub brokers: BoundedMap<i32, Logged, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
     pub levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
     /// The record that says that the migration from ZooKeeper waits for brokers, and its time.
-    pub waits_for_migration: Option<(PduId, Timestamp)>,
+    pub(crate) waits_for_migration: Option<(PduId, Timestamp)>,
 }
 
 impl Log {
     /// Processes a record.
-    pub fn learn(&mut self, entry: &Entry, connection: ConnectionId, seen: PduId) {
+    pub(crate) fn learn(&mut self, entry: &Entry, connection: ConnectionId, seen: PduId) {
         let is_new = self.progress.learn(entry, connection);
         match &entry.told {
             LogRecord::Registered { broker, incarnation, epoch, listener, fenced, .. } => {
@@ -125,7 +125,7 @@ impl Log {
 
 impl Logged {
     /// The state of the broker.
-    pub fn standing(&self) -> Standing {
+    pub(crate) fn standing(&self) -> Standing {
         match self {
             Logged { unregistered: true, .. } => Standing::Gone,
             Logged { shutting_down: true, .. } => Standing::ShuttingDown,

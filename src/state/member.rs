@@ -14,39 +14,39 @@ const MAX_MEMBERS: usize = 100_000;
 
 /// The number of a member, in the order in which the capture shows them. It stays the same when the cluster gets its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct MemberNumber(pub u32);
+pub(crate) struct MemberNumber(pub(crate) u32);
 
 /// A node of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Member {
+pub(crate) struct Member {
     /// Its cluster. The text is empty as long as no cluster id is known.
-    pub cluster: Name,
+    pub(crate) cluster: Name,
     /// Its `node.id`.
-    pub node: i32,
+    pub(crate) node: i32,
     /// Whether this is the second process with this `node.id`.
-    pub is_second: bool,
+    pub(crate) is_second: bool,
 }
 
 /// How far a second process has read the metadata log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SecondProgress {
-    pub epoch: i32,
-    pub offset: i64,
+    pub(crate) epoch: i32,
+    pub(crate) offset: i64,
     /// The end of the log at that time.
-    pub end: Option<i64>,
+    pub(crate) end: Option<i64>,
 }
 
 /// What a member is at the end of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MemberState {
+pub(crate) struct MemberState {
     /// Its role.
-    pub role: Role,
+    pub(crate) role: Role,
     /// The last epoch that it knows.
-    pub epoch: Option<i32>,
+    pub(crate) epoch: Option<i32>,
     /// The end of its log.
-    pub end: Option<i64>,
+    pub(crate) end: Option<i64>,
     /// The number of records that it had not read yet when it last fetched. A leader does not fetch.
-    pub lag: Option<i64>,
+    pub(crate) lag: Option<i64>,
 }
 
 /// What is kept of a member besides its progress in the quorum.
@@ -61,7 +61,7 @@ struct Known {
 
 /// All members.
 #[derive(Debug, Default)]
-pub struct Members {
+pub(crate) struct Members {
     all: BoundedMap<MemberNumber, Known, MAX_MEMBERS>,
     numbers: BoundedMap<Member, MemberNumber, MAX_MEMBERS>,
     /// The number of the next new one.
@@ -70,7 +70,7 @@ pub struct Members {
 
 impl Members {
     /// The number of a member, which is added if it is new.
-    pub fn number(&mut self, member: Member) -> MemberNumber {
+    pub(crate) fn number(&mut self, member: Member) -> MemberNumber {
         let number = *self.numbers.get_or(member, || MemberNumber(self.next));
         self.next += u32::from(number.0 == self.next);
         self.all.get_or(number, || Known { member, fetch: None, second: None });
@@ -78,17 +78,17 @@ impl Members {
     }
 
     /// The member with this number.
-    pub fn get(&self, number: MemberNumber) -> Option<Member> {
+    pub(crate) fn get(&self, number: MemberNumber) -> Option<Member> {
         Some(self.all.get(&number)?.member)
     }
 
     /// The number of a node, if it is known.
-    pub fn find(&self, cluster: Name, node: i32) -> Option<MemberNumber> {
+    pub(crate) fn find(&self, cluster: Name, node: i32) -> Option<MemberNumber> {
         self.numbers.get(&Member { cluster, node, is_second: false }).copied()
     }
 
     /// The first cluster id becomes known. All members belong to this cluster.
-    pub fn name_cluster(&mut self, cluster: Name) {
+    pub(crate) fn name_cluster(&mut self, cluster: Name) {
         for (_, number) in self.numbers.iter() {
             self.all.get_mut(number).into_iter().for_each(|known| known.member.cluster = cluster);
         }
@@ -96,22 +96,22 @@ impl Members {
     }
 
     /// A process requests records.
-    pub fn record_fetch(&mut self, number: MemberNumber, fetch: LogFetch) {
+    pub(crate) fn record_fetch(&mut self, number: MemberNumber, fetch: LogFetch) {
         self.all.get_mut(&number).into_iter().for_each(|known| known.fetch = Some(fetch));
     }
 
     /// The last request for records of a node, or of the second process with its `node.id`.
-    pub fn last_fetch(&self, member: Member) -> Option<LogFetch> {
+    pub(crate) fn last_fetch(&self, member: Member) -> Option<LogFetch> {
         self.all.get(self.numbers.get(&member)?)?.fetch
     }
 
     /// Those requests of all members.
-    pub fn last_fetches(&self) -> impl Iterator<Item = LogFetch> {
+    pub(crate) fn last_fetches(&self) -> impl Iterator<Item = LogFetch> {
         self.all.values().filter_map(|known| known.fetch)
     }
 
     /// A second process requests records. `end` is the end of the log at this time.
-    pub fn second_fetches(&mut self, number: MemberNumber, epoch: i32, offset: i64, end: Option<i64>) {
+    pub(crate) fn second_fetches(&mut self, number: MemberNumber, epoch: i32, offset: i64, end: Option<i64>) {
         self.all
             .get_mut(&number)
             .into_iter()
@@ -124,7 +124,7 @@ impl Members {
     }
 
     /// The number of members that had to make room.
-    pub fn forgotten(&self) -> u64 {
+    pub(crate) fn forgotten(&self) -> u64 {
         self.all.forgotten()
     }
 }

@@ -4,26 +4,26 @@
 //! The first pass fills it, PDU by PDU. What rules need is kept in bounded maps, and does not grow with the number of messages. Only what
 //! later passes show again does: a few bytes for each PDU, and each connection. A host without later passes lets it forget those (`past.rs`).
 
-pub mod advertised;
-pub mod broker;
+pub(crate) mod advertised;
+pub(crate) mod broker;
 pub mod changes;
-pub mod client;
-pub mod cluster;
+pub(crate) mod client;
+pub(crate) mod cluster;
 pub mod connection;
-pub mod coverage;
-pub mod group;
-pub mod lags;
-pub mod learn;
-pub mod log;
-pub mod member;
+pub(crate) mod coverage;
+pub(crate) mod group;
+pub(crate) mod lags;
+pub(crate) mod learn;
+pub(crate) mod log;
+pub(crate) mod member;
 mod past;
-pub mod process;
-pub mod pulse;
+pub(crate) mod process;
+pub(crate) mod pulse;
 pub mod quorum;
-pub mod replication;
-pub mod server;
-pub mod standing;
-pub mod topic;
+pub(crate) mod replication;
+pub(crate) mod server;
+pub(crate) mod standing;
+pub(crate) mod topic;
 
 use std::net::SocketAddr;
 
@@ -59,7 +59,7 @@ const MAX_BROKERS: usize = 5_000;
 const MAX_CLUSTERS: usize = 10_000;
 
 /// Kafka's default of `broker.session.timeout.ms`.
-pub const DEFAULT_SESSION_TIMEOUT: Span = Span::secs(9);
+pub(crate) const DEFAULT_SESSION_TIMEOUT: Span = Span::secs(9);
 
 /// The last known state of all clusters, brokers, clients and connections.
 #[derive(Debug, Default)]
@@ -67,36 +67,36 @@ pub struct State {
     /// The session timeout of brokers (`broker.session.timeout.ms`), if the user has set one. The capture may show another one.
     pub assumed_timeout: Option<Span>,
     /// Where the user expects Kafka.
-    pub ports: Ports,
+    pub(crate) ports: Ports,
     /// The time of the last frame.
-    pub now: Timestamp,
+    pub(crate) now: Timestamp,
     /// What the capture covers.
-    pub coverage: Coverage,
+    pub(crate) coverage: Coverage,
     /// All names.
     pub names: Dictionary,
     /// All PDUs.
     pub pdus: Pdus,
     /// All TCP connections.
-    pub streams: Streams,
+    pub(crate) streams: Streams,
     connections: Connections,
     /// Snapshots that are being fetched.
-    pub snapshots: Snapshots,
+    pub(crate) snapshots: Snapshots,
     /// Secrets that a server may repeat.
-    pub echoes: Echoes,
+    pub(crate) echoes: Echoes,
     /// How far readers are behind.
-    pub lags: Lags,
+    pub(crate) lags: Lags,
     /// The addresses at which Kafka listens.
     pub servers: Servers,
     /// The addresses at which clients find the brokers.
     pub advertised: Advertised,
     /// The clients of brokers.
-    pub clients: Clients,
+    pub(crate) clients: Clients,
     /// The groups of consumers.
-    pub groups: Groups,
+    pub(crate) groups: Groups,
     /// The topics that clients cannot use.
-    pub failing_topics: FailingTopics,
+    pub(crate) failing_topics: FailingTopics,
     /// The processes of brokers.
-    pub processes: Processes,
+    pub(crate) processes: Processes,
     /// The brokers, by cluster and id.
     pub brokers: BoundedMap<(Name, i32), Broker, MAX_BROKERS>,
     /// Brokers whose heartbeats do not reveal their cluster.
@@ -104,15 +104,15 @@ pub struct State {
     /// Nodes that read the metadata log; `None` if it is known what they are.
     readers: BoundedMap<i32, Option<LogReader>, MAX_BROKERS>,
     /// The nodes that read the metadata log.
-    pub members: Members,
+    pub(crate) members: Members,
     /// The quorum of each cluster.
     pub quorums: Quorums,
     /// When a controller has last answered a request to the quorum.
-    pub quorum_heard_at: Option<Timestamp>,
+    pub(crate) quorum_heard_at: Option<Timestamp>,
     /// What the brokers of each cluster share.
-    pub clusters: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
+    pub(crate) clusters: BoundedMap<Name, Cluster, MAX_CLUSTERS>,
     /// Who answers their registrations and heartbeats.
-    pub controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
+    pub(crate) controllers: BoundedMap<Name, Controllers, MAX_CLUSTERS>,
     /// For each cluster, the session timeout that the capture shows.
     timeouts: BoundedMap<Name, SessionTimeout, MAX_CLUSTERS>,
     /// The metadata log of each cluster.
@@ -142,12 +142,12 @@ impl State {
     }
 
     /// All connections.
-    pub fn connections(&self) -> impl Iterator<Item = &Connection> {
+    pub(crate) fn connections(&self) -> impl Iterator<Item = &Connection> {
         self.connections.all.values()
     }
 
     /// What a client does on its last connections.
-    pub fn work_of<'a>(&'a self, client: &'a Client) -> impl Iterator<Item = (&'a Connection, Work)> {
+    pub(crate) fn work_of<'a>(&'a self, client: &'a Client) -> impl Iterator<Item = (&'a Connection, Work)> {
         client
             .connections
             .iter()
@@ -192,27 +192,27 @@ impl State {
     }
 
     /// The same. If its heartbeats do not reveal its cluster, it is what its last connection shows.
-    pub fn latest_broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
+    pub(crate) fn latest_broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
         let newest = self.nameless.get(&id).filter(|_| self.named(cluster).is_none());
         self.broker(newest.map_or(cluster, |known| known.newest), id)
     }
 
     /// Finds the broker in a metadata record, as it is known from its heartbeats. If their cluster is unknown, they belong to
     /// the only one.
-    pub fn logged(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
+    pub(crate) fn logged(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
         let nameless = || self.nameless.get(&id).filter(|known| known.is_only && self.quorums.only().is_some());
         let known = self.broker(cluster, id).map(|_| cluster).or_else(|| Some(nameless()?.newest))?;
         Some((known, id))
     }
 
     /// A cluster, if this is its id and not a placeholder.
-    pub fn named(&self, cluster: Name) -> Option<Name> {
+    pub(crate) fn named(&self, cluster: Name) -> Option<Name> {
         // See `cluster_of_heartbeats`.
         (!matches!(*self.names.bytes(cluster), [] | [0xff, ..])).then_some(cluster)
     }
 
     /// Whether the nodes in the capture name different clusters.
-    pub fn has_several_clusters(&self) -> bool {
+    pub(crate) fn has_several_clusters(&self) -> bool {
         let of_quorums = self.quorums.clusters().filter_map(|(cluster, _)| self.named(cluster));
         let mut all = self.processes.first_clusters.iter().copied().chain(of_quorums);
         all.next().is_some_and(|first| all.any(|other| other != first))
@@ -224,29 +224,29 @@ impl State {
     }
 
     /// The cluster whose quorum a broker belongs to. If its cluster is unknown, it is the only one.
-    pub fn quorum_of(&self, cluster: Name) -> Option<Name> {
+    pub(crate) fn quorum_of(&self, cluster: Name) -> Option<Name> {
         let only = || self.quorums.only().filter(|only| self.may_be_one(cluster, *only));
         self.quorums.of(cluster).map(|_| cluster).or_else(only)
     }
 
     /// The last known leader of a cluster's quorum, unless the quorum is known to have no leader now.
-    pub fn last_leader(&self, cluster: Name) -> Option<Leader> {
+    pub(crate) fn last_leader(&self, cluster: Name) -> Option<Leader> {
         let quorum = self.quorums.of(self.quorum_of(cluster)?)?;
         quorum.leader().filter(|_| quorum.leaderless().is_none())
     }
 
     /// The session timeout of a cluster, as far as it is known.
-    pub fn timeout_span(&self, cluster: Name) -> Span {
+    pub(crate) fn timeout_span(&self, cluster: Name) -> Span {
         self.timeout(cluster).limit(self.session_timeout())
     }
 
     /// The last accepted registration: cluster, broker and request.
-    pub fn newest(&self) -> Option<(Name, i32, PduId)> {
+    pub(crate) fn newest(&self) -> Option<(Name, i32, PduId)> {
         self.newest
     }
 
     /// The cluster of a client, if its id is known.
-    pub fn cluster_of_client(&self, client: Requester) -> Option<Name> {
+    pub(crate) fn cluster_of_client(&self, client: Requester) -> Option<Name> {
         match client {
             Requester::Broker(process) => self.processes.get(process)?.cluster,
             Requester::Node(member) => self.named(self.members.get(member)?.cluster),
@@ -254,14 +254,14 @@ impl State {
     }
 
     /// What is known about the session timeout of a cluster. If the cluster is unknown, it is the only one.
-    pub fn timeout(&self, cluster: Name) -> SessionTimeout {
+    pub(crate) fn timeout(&self, cluster: Name) -> SessionTimeout {
         let only =
             || self.timeouts.only().filter(|(only, _)| self.may_be_one(cluster, *only)).map(|(_, timeout)| timeout);
         self.timeouts.get(&cluster).or_else(only).copied().unwrap_or_default()
     }
 
     /// The session timeout, unless the capture shows another one.
-    pub fn session_timeout(&self) -> Span {
+    pub(crate) fn session_timeout(&self) -> Span {
         self.assumed_timeout.unwrap_or(DEFAULT_SESSION_TIMEOUT)
     }
 
@@ -279,7 +279,7 @@ impl State {
 
     /// The cluster of a message without cluster id: the one in an earlier message on the connection, or else the cluster of all
     /// registrations so far, if there is only one.
-    pub fn cluster_of(&self, connection: ConnectionId) -> Option<Name> {
+    pub(crate) fn cluster_of(&self, connection: ConnectionId) -> Option<Name> {
         let only = self.newest.filter(|_| self.clusters.len() == 1).map(|(cluster, ..)| cluster);
         self.connection(connection).session.cluster.or(only)
     }
@@ -292,7 +292,7 @@ impl State {
 
     /// The cluster of the heartbeats on a connection. If the registration was not captured, it is a placeholder that is different for each
     /// connection. That cannot be a real cluster id, because it is not valid UTF-8.
-    pub fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
+    pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
         let [a, b, c, d] = connection.0.to_be_bytes();
         self.cluster_of(connection).unwrap_or_else(|| self.names.of(NameKind::Cluster, &[0xff, a, b, c, d]))
     }
@@ -303,12 +303,12 @@ impl State {
     }
 
     /// Whether a node has identified itself as a broker or controller.
-    pub fn is_identified(&self, node: i32) -> bool {
+    pub(crate) fn is_identified(&self, node: i32) -> bool {
         matches!(self.readers.get(&node), Some(None))
     }
 
     /// A node that reads the metadata log, if neither its messages nor the log show what it is.
-    pub fn reader(&self, node: i32) -> Option<LogReader> {
+    pub(crate) fn reader(&self, node: i32) -> Option<LogReader> {
         let is_logged = || self.logs.values().any(|log| log.brokers.get(&node).is_some());
         self.readers.get(&node).copied().flatten().filter(|_| !is_logged())
     }

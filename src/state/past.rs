@@ -13,7 +13,7 @@ const FEW_CALLS: usize = 8;
 
 impl State {
     /// Forgets the connections on which nothing will come any more, and what the others know of earlier PDUs.
-    pub fn forget_connections(&mut self, goes_on: impl Fn(ConnectionId) -> bool) {
+    pub(crate) fn forget_connections(&mut self, goes_on: impl Fn(ConnectionId) -> bool) {
         let crowded = || self.connections().map(|connection| connection.calls.len()).filter(|calls| *calls > FEW_CALLS);
         let is_full = crowded().sum::<usize>() > MAX_CALLS;
         let most = if is_full { FEW_CALLS.max(MAX_CALLS / 2 / crowded().count()) } else { usize::MAX };
@@ -25,7 +25,7 @@ impl State {
 
     /// The PDUs whose frame, time, partner or findings a rule or a table may still look up. Others are only named as evidence, which a
     /// protocol tree shows.
-    pub fn cited_pdus(&self) -> impl Iterator<Item = PduId> {
+    pub(crate) fn cited_pdus(&self) -> impl Iterator<Item = PduId> {
         let of_brokers = self.brokers.values().flat_map(|broker| {
             let (attempt, heartbeat) = (broker.last, broker.heartbeat.map(|beat| beat.request));
             let answers = [broker.answered.map(|(answer, _)| answer), broker.left.map(|(_, answer)| answer)];
@@ -37,7 +37,7 @@ impl State {
     }
 
     /// Forgets all other PDUs than these.
-    pub fn forget_pdus(&mut self, needed: &HashSet<PduId>) {
+    pub(crate) fn forget_pdus(&mut self, needed: &HashSet<PduId>) {
         self.pdus.keep_only(needed);
         self.lags = Lags::default();
         self.changes.forget_pdus();

@@ -10,7 +10,7 @@ use crate::bytes::pdu::PduId;
 use crate::schema::values;
 
 /// The maximum number of processes.
-pub const MAX_PROCESSES: usize = 5_000;
+pub(crate) const MAX_PROCESSES: usize = 5_000;
 /// The number of processes of a broker id that are searched, the newest first.
 const SEARCHED: usize = 64;
 
@@ -20,7 +20,7 @@ pub struct ProcessNumber(u32);
 
 /// What has become of the registration of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Admission {
+pub(crate) enum Admission {
     /// It was not captured.
     Unseen,
     /// It was requested. If there was an answer, the broker will try again.
@@ -33,30 +33,30 @@ pub enum Admission {
 
 /// A process of a broker.
 #[derive(Clone, Copy, Debug)]
-pub struct Process {
+pub(crate) struct Process {
     /// Its cluster, if that is known.
-    pub cluster: Option<Name>,
+    pub(crate) cluster: Option<Name>,
     /// The id of the broker.
-    pub broker: i32,
+    pub(crate) broker: i32,
     /// Its incarnation id, if its registration or the metadata log was captured.
-    pub incarnation: Option<[u8; 16]>,
+    pub(crate) incarnation: Option<[u8; 16]>,
     /// Its last known epoch.
-    pub epoch: Option<i64>,
+    pub(crate) epoch: Option<i64>,
     /// Its first listener.
-    pub listener: Machine,
+    pub(crate) listener: Machine,
     /// What has become of its registration.
-    pub registration: Admission,
+    pub(crate) registration: Admission,
     /// Whether it has sent a registration or a heartbeat. Otherwise, it is only known from the metadata log, or as a reader of it.
     has_spoken: bool,
     /// The first PDU that shows it.
     first: PduId,
     /// The first response that accepted it, and the epoch in there.
-    pub accepted: Option<(PduId, i64)>,
+    pub(crate) accepted: Option<(PduId, i64)>,
 }
 
 /// All processes.
 #[derive(Debug, Default)]
-pub struct Processes {
+pub(crate) struct Processes {
     all: BoundedMap<ProcessNumber, Process, MAX_PROCESSES>,
     /// The last ones of each broker id, the oldest first.
     by_broker: BoundedMap<i32, SmallVec<[ProcessNumber; 2]>, MAX_PROCESSES>,
@@ -68,24 +68,24 @@ pub struct Processes {
 
 /// Whether an error in the response to a registration is final. If the controller was busy or is not the active one, the broker tries
 /// again, possibly with another node.
-pub fn is_final(error: i64) -> bool {
+pub(crate) fn is_final(error: i64) -> bool {
     const RETRIED: [i64; 3] = [values::code("NONE"), values::code("NOT_CONTROLLER"), values::code("REQUEST_TIMED_OUT")];
     !RETRIED.contains(&error)
 }
 
 impl Processes {
     /// The newest process of each broker id.
-    pub fn newest(&self) -> impl Iterator<Item = (ProcessNumber, &Process)> {
+    pub(crate) fn newest(&self) -> impl Iterator<Item = (ProcessNumber, &Process)> {
         self.by_broker.values().filter_map(|numbers| numbers.last().and_then(|last| Some((*last, self.get(*last)?))))
     }
 
     /// Whether the newest process of a broker has asked to register, and was neither accepted nor refused.
-    pub fn is_registering(&self, cluster: Name, broker: i32) -> bool {
+    pub(crate) fn is_registering(&self, cluster: Name, broker: i32) -> bool {
         self.search(Some(cluster), broker).next().is_some_and(|(_, newest)| newest.registration == Admission::Requested)
     }
 
     /// The number of processes that had to make room.
-    pub fn forgotten(&self) -> u64 {
+    pub(crate) fn forgotten(&self) -> u64 {
         self.all.forgotten()
     }
 
@@ -120,7 +120,7 @@ impl Processes {
     }
 
     /// The registration of a process is answered with the new epoch or with an error.
-    pub fn answer(&mut self, number: ProcessNumber, answer: Result<i64, i64>, response: PduId) {
+    pub(crate) fn answer(&mut self, number: ProcessNumber, answer: Result<i64, i64>, response: PduId) {
         let Some(process) = self.all.get_mut(&number) else { return };
         match answer {
             Ok(epoch) => {
@@ -135,25 +135,25 @@ impl Processes {
     }
 
     /// The number of brokers. Several processes with one id count as one.
-    pub fn count_brokers(&self) -> usize {
+    pub(crate) fn count_brokers(&self) -> usize {
         self.all.values().map(|process| process.broker).collect::<HashSet<i32>>().len()
     }
 
     /// The process with this number.
-    pub fn get(&self, number: ProcessNumber) -> Option<&Process> {
+    pub(crate) fn get(&self, number: ProcessNumber) -> Option<&Process> {
         self.all.get(&number)
     }
 
     /// The process of a broker that was accepted last, or else the newest one. Only what was known when `now` was captured counts, so
     /// that the answer is the same in each pass.
-    pub fn of_broker(&self, cluster: Option<Name>, broker: i32, now: PduId) -> Option<ProcessNumber> {
+    pub(crate) fn of_broker(&self, cluster: Option<Name>, broker: i32, now: PduId) -> Option<ProcessNumber> {
         let accepted = |process: &Process| process.accepted.filter(|(accepted, _)| *accepted <= now);
         let known = self.search(cluster, broker).filter(|(_, process)| process.first <= now);
         known.max_by_key(|(number, process)| (accepted(process), number.0)).map(|(number, _)| number)
     }
 
     /// A process requests registration. If the request was not captured completely, its incarnation id is unknown.
-    pub fn register(
+    pub(crate) fn register(
         &mut self,
         (cluster, broker): (Option<Name>, i32),
         incarnation: Option<[u8; 16]>,
@@ -174,7 +174,13 @@ impl Processes {
     }
 
     /// A process sends a heartbeat with its epoch.
-    pub fn beat(&mut self, cluster: Option<Name>, broker: i32, epoch: i64, request: PduId) -> Option<ProcessNumber> {
+    pub(crate) fn beat(
+        &mut self,
+        cluster: Option<Name>,
+        broker: i32,
+        epoch: i64,
+        request: PduId,
+    ) -> Option<ProcessNumber> {
         let known = || self.search(cluster, broker);
         let of_epoch = known().find(|(_, of)| of.epoch == Some(epoch));
         let of_epoch = of_epoch.or_else(|| known().find(|(_, of)| of.registration == Admission::Accepted));
@@ -191,7 +197,7 @@ impl Processes {
     }
 
     /// The metadata log contains the registration of a process.
-    pub fn learn_record(
+    pub(crate) fn learn_record(
         &mut self,
         broker: (Option<Name>, i32),
         incarnation: [u8; 16],
@@ -209,13 +215,13 @@ impl Processes {
     }
 
     /// The metadata log names a broker. Returns its newest process.
-    pub fn record_named_by_log(&mut self, (cluster, broker): (Option<Name>, i32), seen: PduId) -> ProcessNumber {
+    pub(crate) fn record_named_by_log(&mut self, (cluster, broker): (Option<Name>, i32), seen: PduId) -> ProcessNumber {
         let newest = self.search(cluster, broker).next().map(|(number, _)| number);
         newest.unwrap_or_else(|| self.add(cluster, broker, seen))
     }
 
     /// A controller refuses that a broker reads the metadata log. A broker that has registered keeps its state.
-    pub fn refuse_reader(&mut self, broker: (Option<Name>, i32), response: PduId) {
+    pub(crate) fn refuse_reader(&mut self, broker: (Option<Name>, i32), response: PduId) {
         let number = self.record_named_by_log(broker, response);
         if let Some(process) = self.all.get_mut(&number).filter(|process| !process.has_spoken) {
             process.registration = Admission::Refused;

@@ -9,9 +9,9 @@ use crate::bytes::time::{Span, Timestamp};
 
 /// The heartbeats of one broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Heartbeats {
+pub(crate) struct Heartbeats {
     /// The last heartbeat.
-    pub last: Heartbeat,
+    pub(crate) last: Heartbeat,
     /// The time of the last response without an error, and whether the broker was unfenced then.
     answered: Option<(Timestamp, bool)>,
     /// The shortest time between two heartbeats of the unfenced broker. A starting broker sends them faster.
@@ -22,20 +22,20 @@ pub struct Heartbeats {
 
 /// A heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Heartbeat {
+pub(crate) struct Heartbeat {
     /// When it was sent.
-    pub time: Timestamp,
+    pub(crate) time: Timestamp,
     /// The broker epoch. Each registration begins a new one.
-    pub epoch: i64,
+    pub(crate) epoch: i64,
     /// The offset up to which the broker has read the metadata log.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// Whether the broker requests to be fenced or to shut down.
-    pub is_leaving: bool,
+    pub(crate) is_leaving: bool,
 }
 
 /// Why a session has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SessionEnd {
+pub(crate) enum SessionEnd {
     /// The metadata record at this offset fenced the broker.
     Logged(i64),
     /// The broker was silent for longer than this timeout.
@@ -44,12 +44,12 @@ pub enum SessionEnd {
 
 impl Heartbeats {
     /// Starts with the first captured heartbeat.
-    pub fn new(first: Heartbeat) -> Heartbeats {
+    pub(crate) fn new(first: Heartbeat) -> Heartbeats {
         Heartbeats { last: first, answered: None, interval: None, fenced_at: None }
     }
 
     /// Adds a heartbeat.
-    pub fn beats(&mut self, beat: Heartbeat, timeout: &mut SessionTimeout) {
+    pub(crate) fn beats(&mut self, beat: Heartbeat, timeout: &mut SessionTimeout) {
         if beat.epoch != self.last.epoch {
             *self = Heartbeats::new(beat);
             return;
@@ -63,12 +63,12 @@ impl Heartbeats {
     }
 
     /// Adds a response without an error.
-    pub fn answer(&mut self, time: Timestamp, is_unfenced: bool) {
+    pub(crate) fn answer(&mut self, time: Timestamp, is_unfenced: bool) {
         self.answered = Some((time, is_unfenced));
     }
 
     /// Adds a new metadata record that fences the broker. Records from before the last heartbeat are ignored.
-    pub fn fence(&mut self, offset: i64, now: Timestamp, timeout: &mut SessionTimeout) {
+    pub(crate) fn fence(&mut self, offset: i64, now: Timestamp, timeout: &mut SessionTimeout) {
         let was_unfenced = self.answered.is_some_and(|(_, is_unfenced)| is_unfenced) && !self.last.is_leaving;
         let silence = now - self.last.time;
         let is_silent = self.interval.is_some_and(|interval| silence > interval * 2);
@@ -79,7 +79,7 @@ impl Heartbeats {
     }
 
     /// Returns why the session has ended, if it has. `assumed` is the timeout if the capture does not show another one.
-    pub fn session_end(&self, now: Timestamp, timeout: &SessionTimeout, assumed: Span) -> Option<SessionEnd> {
+    pub(crate) fn session_end(&self, now: Timestamp, timeout: &SessionTimeout, assumed: Span) -> Option<SessionEnd> {
         if let Some(offset) = self.fenced_at {
             return Some(SessionEnd::Logged(offset));
         }
@@ -89,13 +89,13 @@ impl Heartbeats {
     }
 
     /// Returns when the next heartbeat is overdue. The timeout is at least two heartbeat intervals.
-    pub fn deadline(&self, timeout: &SessionTimeout, assumed: Span) -> Timestamp {
+    pub(crate) fn deadline(&self, timeout: &SessionTimeout, assumed: Span) -> Timestamp {
         let least = self.interval.unwrap_or(assumed) * 2;
         self.last.time + timeout.limit(assumed).max(least)
     }
 
     /// Returns how long an unfenced broker has been silent, counted from the last response to be on the safe side.
-    pub fn silent(&self, now: Timestamp) -> Option<Span> {
+    pub(crate) fn silent(&self, now: Timestamp) -> Option<Span> {
         let (answered_at, _) = self.answered.filter(|(_, is_unfenced)| *is_unfenced && !self.last.is_leaving)?;
         Some(now - answered_at)
     }
@@ -103,7 +103,7 @@ impl Heartbeats {
 
 /// What a capture shows about the session timeout of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SessionTimeout {
+pub(crate) struct SessionTimeout {
     /// The longest silence that did not end a session.
     at_least: Span,
     /// The shortest silence that ended a session.
@@ -128,36 +128,36 @@ const LIVE: Span = Span::secs(3);
 impl SessionTimeout {
     /// Returns the session timeout: `assumed`, unless the capture shows another one. If the timeout is only known to be longer
     /// than that, this is [`Span::MAX`].
-    pub fn limit(&self, assumed: Span) -> Span {
+    pub(crate) fn limit(&self, assumed: Span) -> Span {
         if self.at_least >= assumed { self.at_most } else { self.at_most.min(assumed) }
     }
 
     /// A silence of this length did not end a session.
-    pub fn survived_silence(&mut self, silence: Span) {
+    pub(crate) fn survived_silence(&mut self, silence: Span) {
         self.at_least = self.at_least.max(silence).min(self.at_most);
     }
 
     /// A session had ended after a silence of this length.
-    pub fn ends_within(&mut self, silence: Span) {
+    pub(crate) fn ends_within(&mut self, silence: Span) {
         self.at_most = self.at_most.min(silence);
         self.at_least = self.at_least.min(self.at_most);
     }
 
     /// The metadata log fenced a broker after a silence of this length.
-    pub fn ends_after(&mut self, silence: Span) {
+    pub(crate) fn ends_after(&mut self, silence: Span) {
         self.ends_within(silence);
         self.survived_silence(silence - PROMPT);
     }
 
     /// A response of the leader contains the end of the metadata log.
-    pub fn log_ends(&mut self, offset: i64, now: Timestamp) {
+    pub(crate) fn log_ends(&mut self, offset: i64, now: Timestamp) {
         if offset >= self.end.0 {
             self.end = (offset, now);
         }
     }
 
     /// A replica fetches from this offset, so it has read all records before it.
-    pub fn log_is_read(&mut self, offset: i64) {
+    pub(crate) fn log_is_read(&mut self, offset: i64) {
         if offset >= self.end.0 {
             self.read_at = self.read_at.max(self.end.1);
         }
@@ -169,7 +169,7 @@ impl SessionTimeout {
     }
 
     /// Returns how long a broker was silent without being fenced, according to the metadata log.
-    pub fn unfenced(&self, began: Timestamp) -> Span {
+    pub(crate) fn unfenced(&self, began: Timestamp) -> Span {
         self.read_at - began - PROMPT
     }
 }

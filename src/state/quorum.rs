@@ -16,7 +16,7 @@ use crate::facts::quorum::{Vote, VoterChange};
 
 /// A node fetches the log at least twice per second, because the leader responds after 500 ms at the latest. A pause of this
 /// length is not normal.
-pub const LONG: Span = Span::secs(8);
+pub(crate) const LONG: Span = Span::secs(8);
 
 /// An administrator who removes a controller usually stops it within this time.
 const STOPPED: Span = Span::secs(5);
@@ -43,14 +43,14 @@ pub struct Leader {
     /// The node.
     pub node: i32,
     /// The message.
-    pub seen: PduId,
+    pub(crate) seen: PduId,
     /// When it was sent.
-    pub began: Timestamp,
+    pub(crate) began: Timestamp,
 }
 
 /// The result of processing a message that names a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeaderNews {
+pub(crate) enum LeaderNews {
     /// The leader is already known, or there is a later one.
     Known,
     /// There is a new leader.
@@ -82,7 +82,7 @@ pub enum Role {
 
 impl Role {
     /// Its name.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Role::Replica => "replica",
             Role::Observer => "observer",
@@ -98,39 +98,39 @@ impl Role {
 
 /// The progress of a node in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NodeProgress {
+pub(crate) struct NodeProgress {
     /// The last requested offset.
-    pub offset: i64,
+    pub(crate) offset: i64,
     /// The first request for this offset.
-    pub since: PduId,
+    pub(crate) since: PduId,
     /// The last request.
-    pub last: PduId,
+    pub(crate) last: PduId,
     /// When that was sent.
-    pub last_at: Timestamp,
+    pub(crate) last_at: Timestamp,
     /// The time of the successful response to the last request; `None` while it waits.
-    pub answered_at: Option<Timestamp>,
+    pub(crate) answered_at: Option<Timestamp>,
     /// The first request for this offset after the log had grown, and its time.
-    pub behind: Option<(PduId, Timestamp)>,
+    pub(crate) behind: Option<(PduId, Timestamp)>,
     /// The number of successful responses since then.
-    pub answers: u32,
+    pub(crate) answers: u32,
     /// The end of the log at the time of the last request.
     end_then: Option<i64>,
 }
 
 /// A Fetch request for the metadata log. Its correlation id identifies the process: each process counts up over all connections.
 #[derive(Clone, Copy, Debug)]
-pub struct LogFetch {
+pub(crate) struct LogFetch {
     /// The connection.
-    pub connection: ConnectionId,
+    pub(crate) connection: ConnectionId,
     /// The correlation id.
-    pub correlation_id: i32,
+    pub(crate) correlation_id: i32,
     /// The request.
-    pub request: PduId,
+    pub(crate) request: PduId,
 }
 
 /// The last two connections on which a node has read the metadata log.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct LastLogFetches {
+pub(crate) struct LastLogFetches {
     last: Option<LogFetch>,
     before: Option<LogFetch>,
     /// How often they proved to belong to two processes.
@@ -152,23 +152,23 @@ impl LastLogFetches {
     }
 
     /// The same, but only when it should be reported.
-    pub fn is_double(&self, turn: LogFetch) -> Option<LogFetch> {
+    pub(crate) fn is_double(&self, turn: LogFetch) -> Option<LogFetch> {
         self.other_process(turn).filter(|_| self.doubles + 1 == DOUBLES)
     }
 
     /// The last request of one of two processes, if there are two.
-    pub fn proof_of_two_processes(&self) -> Option<PduId> {
+    pub(crate) fn proof_of_two_processes(&self) -> Option<PduId> {
         self.last.filter(|_| self.doubles == DOUBLES).map(|last| last.request)
     }
 
     /// Whether the node was running before the capture began.
-    pub fn began_before(&self) -> bool {
+    pub(crate) fn began_before(&self) -> bool {
         const FEW: i32 = 20;
         self.first.is_some_and(|first| first > FEW)
     }
 
     /// Whether a request comes from a new process, which counts from the start again on a new connection.
-    pub fn is_restart(&self, turn: LogFetch) -> bool {
+    pub(crate) fn is_restart(&self, turn: LogFetch) -> bool {
         let is_new = |last: &LogFetch| last.connection != turn.connection && turn.correlation_id <= last.correlation_id;
         self.last.as_ref().is_some_and(is_new)
     }
@@ -191,41 +191,41 @@ pub struct Node {
     /// Whether it requests votes and has not read the log since.
     is_candidate: bool,
     /// The last known epoch of the node.
-    pub epoch: i32,
+    pub(crate) epoch: i32,
     /// The end of its log, if known.
     pub end: Option<i64>,
     /// Its last message.
-    pub seen: PduId,
+    pub(crate) seen: PduId,
     /// The time of that message.
-    pub seen_at: Timestamp,
+    pub(crate) seen_at: Timestamp,
     /// Its progress in the log.
-    pub reading: Option<NodeProgress>,
+    pub(crate) reading: Option<NodeProgress>,
     /// The connections on which it reads the log.
-    pub turns: LastLogFetches,
+    pub(crate) turns: LastLogFetches,
     /// The leader that it was last told of, and has not asked since.
-    pub told_of: Option<i32>,
+    pub(crate) told_of: Option<i32>,
     /// The leader that it was told of just before its process ended.
-    pub stopped_at: Option<i32>,
+    pub(crate) stopped_at: Option<i32>,
     /// The last vote that it requested (without pre-votes): epoch and request.
-    pub candidacy: Option<(i32, PduId)>,
+    pub(crate) candidacy: Option<(i32, PduId)>,
     /// The votes that it received in one epoch: the epoch, whether they are pre-votes, and their number.
     votes: (i32, bool, u32),
     /// The last refused vote of each voter: the voter, the epoch, and whether it was a pre-vote.
     refused: SmallVec<[(i32, i32, bool); 4]>,
     /// Refusals by voters that follow another leader, since the node last read the log or received a vote.
-    pub refused_votes: Option<RefusedVotes>,
+    pub(crate) refused_votes: Option<RefusedVotes>,
     /// The last epoch in which it stopped being the leader.
     gave_up: i32,
     /// The last epoch that it ended with an EndQuorumEpoch request.
     ended: i32,
     /// The snapshot that it is fetching: the end offset, the first request and its time.
-    pub loading: Option<(i64, PduId, Timestamp)>,
+    pub(crate) loading: Option<(i64, PduId, Timestamp)>,
     /// How often it has requested the beginning of that snapshot.
-    pub beginnings: u32,
+    pub(crate) beginnings: u32,
     /// The request that removed it from the voters, and the time of the response.
-    pub removed: Option<(PduId, Timestamp)>,
+    pub(crate) removed: Option<(PduId, Timestamp)>,
     /// Failed attempts of a controller to register: the first one, their number, and the last error.
-    pub registering: Option<(PduId, u32, Option<i64>)>,
+    pub(crate) registering: Option<(PduId, u32, Option<i64>)>,
 }
 
 impl Node {
@@ -254,12 +254,12 @@ impl Node {
     }
 
     /// Whether it is still running a while after its removal from the voters.
-    pub fn still_runs(&self, now: Timestamp) -> bool {
+    pub(crate) fn still_runs(&self, now: Timestamp) -> bool {
         self.removed.is_some_and(|(_, removed_at)| now - removed_at >= STOPPED)
     }
 
     /// Whether it has resigned in an epoch.
-    pub fn has_resigned(&self, epoch: i32) -> bool {
+    pub(crate) fn has_resigned(&self, epoch: i32) -> bool {
         self.gave_up >= epoch || self.ended >= epoch
     }
 
@@ -270,7 +270,7 @@ impl Node {
     }
 
     /// Whether it has announced its resignation in an epoch.
-    pub fn has_ended(&self, epoch: i32) -> bool {
+    pub(crate) fn has_ended(&self, epoch: i32) -> bool {
         self.ended >= epoch
     }
 
@@ -280,18 +280,18 @@ impl Node {
     }
 
     /// Whether this vote was refused before.
-    pub fn was_refused(&self, vote: &Vote) -> bool {
+    pub(crate) fn was_refused(&self, vote: &Vote) -> bool {
         vote.voter.is_some_and(|voter| self.refused.contains(&(voter, vote.epoch, vote.pre_vote)))
     }
 
     /// The number of votes in an epoch, without its own.
-    pub fn votes(&self, epoch: i32, pre_vote: bool) -> u32 {
+    pub(crate) fn votes(&self, epoch: i32, pre_vote: bool) -> u32 {
         let (of, pre, votes) = self.votes;
         if (of, pre) == (epoch, pre_vote) { votes } else { 0 }
     }
 
     /// How long the node has requested the same offset with successful responses, although the log is longer.
-    pub fn stalled(&self, now: Timestamp) -> Option<Span> {
+    pub(crate) fn stalled(&self, now: Timestamp) -> Option<Span> {
         let reading = self.reading.filter(|reading| reading.answers > 1)?;
         reading.behind.map(|(_, began)| now - began)
     }
@@ -299,33 +299,33 @@ impl Node {
 
 /// Votes that a node requests although the voters have another leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RefusedVotes {
+pub(crate) struct RefusedVotes {
     /// The first refused request.
-    pub since: PduId,
+    pub(crate) since: PduId,
     /// The time of the first refusal.
-    pub began: Timestamp,
+    pub(crate) began: Timestamp,
     /// The number of refusals.
-    pub count: u32,
+    pub(crate) count: u32,
 }
 
 impl RefusedVotes {
     /// Whether the refusals have lasted so long that they should be reported.
-    pub fn is_long(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_long(&self, now: Timestamp) -> bool {
         self.count >= MANY_REFUSALS && now - self.began >= LONG
     }
 }
 
 /// A period without a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Leaderless {
+pub(crate) struct Leaderless {
     /// The first message that shows it.
-    pub since: PduId,
+    pub(crate) since: PduId,
     /// The time of that message.
-    pub began: Timestamp,
+    pub(crate) began: Timestamp,
     /// The first known epoch without a leader.
-    pub first_epoch: i32,
+    pub(crate) first_epoch: i32,
     /// The last one.
-    pub last_epoch: i32,
+    pub(crate) last_epoch: i32,
 }
 
 /// The state of a quorum as a whole.
@@ -342,12 +342,12 @@ pub struct Quorum {
     electors: SmallVec<[i32; 8]>,
     leaderless: Option<Leaderless>,
     /// The first answer of a controller that failed with UNKNOWN_SERVER_ERROR while there was no leader.
-    pub fails: Option<PduId>,
+    pub(crate) fails: Option<PduId>,
 }
 
 impl Quorum {
     /// Compares a leader with the known ones, without an update.
-    pub fn compare_leader(&self, leader: Leader) -> LeaderNews {
+    pub(crate) fn compare_leader(&self, leader: Leader) -> LeaderNews {
         match self.leaders.back() {
             Some(newest) if newest.epoch >= leader.epoch => match self.leader_of(leader.epoch) {
                 Some(known) if known.node != leader.node => LeaderNews::Contradiction(known),
@@ -358,7 +358,7 @@ impl Quorum {
     }
 
     /// Processes a message that names a leader.
-    pub fn leads(&mut self, leader: Leader) -> LeaderNews {
+    pub(crate) fn leads(&mut self, leader: Leader) -> LeaderNews {
         let (news, newest) = (self.compare_leader(leader), self.leader());
         if news == LeaderNews::Change {
             self.changes += u32::from(newest.is_some_and(|newest| newest.node != leader.node));
@@ -369,7 +369,7 @@ impl Quorum {
     }
 
     /// Adds a former leader, if it is unknown when it was the leader.
-    pub fn led(&mut self, leader: Leader) {
+    pub(crate) fn led(&mut self, leader: Leader) {
         let Err(place) = self.leaders.binary_search_by_key(&leader.epoch, |known| known.epoch) else { return };
         if self.leaders.len() < MAX_LEADERS {
             self.leaders.insert(place, leader);
@@ -380,12 +380,12 @@ impl Quorum {
     }
 
     /// The last known leader.
-    pub fn leader(&self) -> Option<Leader> {
+    pub(crate) fn leader(&self) -> Option<Leader> {
         self.leaders.back().copied()
     }
 
     /// The leader of an epoch.
-    pub fn leader_of(&self, epoch: i32) -> Option<Leader> {
+    pub(crate) fn leader_of(&self, epoch: i32) -> Option<Leader> {
         let place = self.leaders.binary_search_by_key(&epoch, |leader| leader.epoch).ok()?;
         self.leaders.get(place).copied()
     }
@@ -396,19 +396,19 @@ impl Quorum {
     }
 
     /// The number of changes of leader.
-    pub fn changes(&self) -> u32 {
+    pub(crate) fn changes(&self) -> u32 {
         self.changes
     }
 
     /// Records that the log has reached an offset.
-    pub fn reaches(&mut self, offset: i64) {
+    pub(crate) fn reaches(&mut self, offset: i64) {
         if offset >= 0 {
             self.end = self.end.max(Some(offset));
         }
     }
 
     /// The highest known high watermark.
-    pub fn end(&self) -> Option<i64> {
+    pub(crate) fn end(&self) -> Option<i64> {
         self.end
     }
 
@@ -418,19 +418,19 @@ impl Quorum {
     }
 
     /// Whether no node has ever requested a vote, and no voters are known.
-    pub fn lacks_voters(&self) -> bool {
+    pub(crate) fn lacks_voters(&self) -> bool {
         self.voters.is_empty() && self.electors.is_empty()
     }
 
     /// Sets the voters.
-    pub fn set_voters(&mut self, voters: impl Iterator<Item = i32>, seen: PduId) {
+    pub(crate) fn set_voters(&mut self, voters: impl Iterator<Item = i32>, seen: PduId) {
         self.voters.clear();
         self.voters.extend(voters.take(MAX_VOTERS));
         self.voters_seen = Some(seen);
     }
 
     /// Records that a node takes part in elections.
-    pub fn elects(&mut self, node: i32) {
+    pub(crate) fn elects(&mut self, node: i32) {
         if self.voters.is_empty() && !self.electors.contains(&node) && self.electors.len() < MAX_VOTERS {
             self.electors.push(node);
         }
@@ -445,7 +445,7 @@ impl Quorum {
     }
 
     /// Adds or removes a voter. Does nothing if the voters are unknown.
-    pub fn changes_voter(&mut self, node: i32, change: VoterChange) {
+    pub(crate) fn changes_voter(&mut self, node: i32, change: VoterChange) {
         match change {
             VoterChange::Add
                 if !self.voters.is_empty() && !self.voters.contains(&node) && self.voters.len() < MAX_VOTERS =>
@@ -458,12 +458,12 @@ impl Quorum {
     }
 
     /// The current period without a leader.
-    pub fn leaderless(&self) -> Option<Leaderless> {
+    pub(crate) fn leaderless(&self) -> Option<Leaderless> {
         self.leaderless
     }
 
     /// Processes a message that shows that an epoch has no leader. Ignored for earlier epochs.
-    pub fn record_no_leader(&mut self, epoch: i32, since: PduId, began: Timestamp) {
+    pub(crate) fn record_no_leader(&mut self, epoch: i32, since: PduId, began: Timestamp) {
         if self.leader().is_some_and(|newest| newest.epoch > epoch) {
             return;
         }
@@ -473,7 +473,7 @@ impl Quorum {
     }
 
     /// Ends the period without a leader.
-    pub fn end_leaderless(&mut self, epoch: i32) {
+    pub(crate) fn end_leaderless(&mut self, epoch: i32) {
         self.leaderless = self.leaderless.filter(|known| known.last_epoch > epoch);
     }
 }
@@ -492,19 +492,19 @@ impl Quorums {
     }
 
     /// A node, to update it.
-    pub fn node_mut(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
+    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
         self.nodes.get_or((cluster, node), || Node::new(seen, seen_at))
     }
 
     /// Records that a node has sent a message.
-    pub fn record_message(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
+    pub(crate) fn record_message(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
         let known = self.node_mut(cluster, node, seen, seen_at);
         (known.seen, known.seen_at) = (seen, seen_at);
         known
     }
 
     /// The number of quorums and nodes that had to make room.
-    pub fn forgotten(&self) -> u64 {
+    pub(crate) fn forgotten(&self) -> u64 {
         self.quorums.forgotten() + self.nodes.forgotten()
     }
 
@@ -514,7 +514,7 @@ impl Quorums {
     }
 
     /// All quorums with their clusters, in no particular order.
-    pub fn clusters(&self) -> impl Iterator<Item = (Name, &Quorum)> {
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = (Name, &Quorum)> {
         self.quorums.iter()
     }
 
@@ -524,7 +524,7 @@ impl Quorums {
     }
 
     /// Assigns what was learned before any cluster id was known to `cluster`, if it is the first one. Returns whether it is.
-    pub fn name(&mut self, unnamed: Name, cluster: Name) -> bool {
+    pub(crate) fn name(&mut self, unnamed: Name, cluster: Name) -> bool {
         if self.only() != Some(unnamed) || cluster == unnamed || !cluster.is_known() {
             return false;
         }
@@ -540,7 +540,7 @@ impl Quorums {
 
     /// Whether a voter may still be starting: one has not been seen yet, or the voters are unknown. Also true if there are too many
     /// clusters to look.
-    pub fn awaits_voter(&self) -> bool {
+    pub(crate) fn awaits_voter(&self) -> bool {
         let is_complete = |(cluster, quorum): (Name, &Quorum)| {
             !quorum.voters.is_empty() && quorum.voters.iter().all(|voter| self.node(cluster, *voter).is_some())
         };
@@ -567,7 +567,7 @@ impl Quorums {
     }
 
     /// Processes a message that names a leader.
-    pub fn leads(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
+    pub(crate) fn leads(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
         let Leader { node, epoch, seen, began } = leader;
         let quorum = self.of_mut(cluster);
         let before = quorum.leader().map(|before| before.node).filter(|before| *before != node);
@@ -582,7 +582,7 @@ impl Quorums {
     }
 
     /// Records that a leader has resigned, or is no longer the leader.
-    pub fn gives_up(
+    pub(crate) fn gives_up(
         &mut self,
         cluster: Name,
         (node, epoch): (i32, i32),
@@ -600,7 +600,7 @@ impl Quorums {
     }
 
     /// Records a request for a vote.
-    pub fn asks(&mut self, cluster: Name, vote: Vote, seen: PduId, seen_at: Timestamp) -> Option<Change> {
+    pub(crate) fn asks(&mut self, cluster: Name, vote: Vote, seen: PduId, seen_at: Timestamp) -> Option<Change> {
         let known = self.record_message(cluster, vote.candidate, seen, seen_at);
         known.end = Some(vote.end);
         known.is_candidate = true;
@@ -615,7 +615,7 @@ impl Quorums {
     }
 
     /// Records a granted vote.
-    pub fn grants(&mut self, cluster: Name, vote: Vote) {
+    pub(crate) fn grants(&mut self, cluster: Name, vote: Vote) {
         let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
         known.refused_votes = None;
         let before = known.votes(vote.epoch, vote.pre_vote);
@@ -623,7 +623,7 @@ impl Quorums {
     }
 
     /// Records a refused vote. The voter may follow another leader.
-    pub fn refuses(&mut self, cluster: Name, vote: Vote, request: PduId, time: Timestamp, follows: bool) {
+    pub(crate) fn refuses(&mut self, cluster: Name, vote: Vote, request: PduId, time: Timestamp, follows: bool) {
         let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
         if let Some(voter) = vote.voter {
             known.refused.retain(|(of, ..)| *of != voter);
@@ -641,7 +641,7 @@ impl Quorums {
     }
 
     /// Records a Fetch request. Only the first one of a node is a change.
-    pub fn fetches(
+    pub(crate) fn fetches(
         &mut self,
         cluster: Name,
         (node, offset, epoch): (i32, i64, i32),
@@ -678,14 +678,14 @@ impl Quorums {
     }
 
     /// Updates the connections of a node.
-    pub fn takes_turn(&mut self, cluster: Name, node: i32, turn: LogFetch) {
+    pub(crate) fn takes_turn(&mut self, cluster: Name, node: i32, turn: LogFetch) {
         if let Some(known) = self.nodes.get_mut(&(cluster, node)) {
             known.turns.take(turn);
         }
     }
 
     /// Records a successful response to a node.
-    pub fn fetched(&mut self, cluster: Name, node: i32, time: Timestamp) {
+    pub(crate) fn fetched(&mut self, cluster: Name, node: i32, time: Timestamp) {
         let Some(known) = self.nodes.get_mut(&(cluster, node)) else { return };
         known.refused_votes = None;
         if let Some(reading) = &mut known.reading {
@@ -697,7 +697,7 @@ impl Quorums {
 
 impl NodeProgress {
     /// How much the log has grown since the last request: the old and the new end.
-    pub fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
+    pub(crate) fn growth(&self, quorum: &Quorum) -> Option<(i64, i64)> {
         Some((self.end_then?, quorum.end?)).filter(|(from, to)| to > from)
     }
 }

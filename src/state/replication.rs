@@ -13,7 +13,7 @@ use crate::schema::values;
 use smallvec::SmallVec;
 
 /// Kafka's error for a node that is not the leader.
-pub const NOT_LEADER: i64 = values::code("NOT_LEADER_OR_FOLLOWER");
+pub(crate) const NOT_LEADER: i64 = values::code("NOT_LEADER_OR_FOLLOWER");
 
 /// An election normally takes one or two seconds, sometimes several rounds (`controller.quorum.election.timeout.ms` is 1 s,
 /// `controller.quorum.fetch.timeout.ms` 2 s). If there is no leader for longer than this, the quorum has probably lost its
@@ -23,26 +23,26 @@ const NO_LEADER: Span = Span::secs(10);
 const NO_MAJORITY: Span = Span::secs(4);
 
 /// Slower snapshots are reported.
-pub const SLOW: Span = Span::secs(30);
+pub(crate) const SLOW: Span = Span::secs(30);
 
 /// A controller that needs this many attempts to register is reported.
-pub const MANY_TRIES: u32 = 4;
+pub(crate) const MANY_TRIES: u32 = 4;
 
 /// The cluster that a message is about.
-pub fn cluster(quorum_message: &QuorumMessage, connection: ConnectionId, state: &State) -> Name {
+pub(crate) fn cluster(quorum_message: &QuorumMessage, connection: ConnectionId, state: &State) -> Name {
     let named = quorum_message.cluster.map(|cluster| state.names.of(NameKind::Cluster, cluster));
     let of_connection = || state.connection(connection).session.cluster;
     named.or_else(of_connection).or_else(|| state.quorums.only()).unwrap_or_else(|| state.cluster_of_log(connection))
 }
 
 /// The leader that a message names.
-pub fn leader(claim: LeaderOfEpoch, facts: &Facts) -> Option<Leader> {
+pub(crate) fn leader(claim: LeaderOfEpoch, facts: &Facts) -> Option<Leader> {
     let began = facts.now;
     claim.node.map(|node| Leader { epoch: claim.epoch, node, seen: facts.id, began })
 }
 
 /// Whether the known leader answers that it is not the leader. Returns the node and its epoch.
-pub fn given_up(facts: &Facts, quorum_message: &QuorumMessage, state: &State) -> Option<(i32, i32)> {
+pub(crate) fn given_up(facts: &Facts, quorum_message: &QuorumMessage, state: &State) -> Option<(i32, i32)> {
     let claim = quorum_message.claim.filter(|_| {
         quorum_message.error == NOT_LEADER && matches!(quorum_message.what, QuorumContent::Fetched { .. })
     })?;
@@ -51,7 +51,7 @@ pub fn given_up(facts: &Facts, quorum_message: &QuorumMessage, state: &State) ->
 }
 
 /// Whether a message shows that there is no leader: a node requests votes, knows no leader, or has resigned.
-pub fn is_leaderless(facts: &Facts, quorum_message: &QuorumMessage, state: &State) -> bool {
+pub(crate) fn is_leaderless(facts: &Facts, quorum_message: &QuorumMessage, state: &State) -> bool {
     let knows_none = quorum_message.claim.is_some_and(|claim| claim.node.is_none());
     matches!(quorum_message.what, QuorumContent::Asks(_))
         || knows_none
@@ -61,7 +61,7 @@ pub fn is_leaderless(facts: &Facts, quorum_message: &QuorumMessage, state: &Stat
 /// The voters that have stopped fetching, if the remaining ones are not a majority, and the progress of the last one that
 /// stopped. Only messages from the leader prove that it is still running. Voters without any captured message are ignored,
 /// because their traffic may not be captured.
-pub fn silent_voters<'a>(
+pub(crate) fn silent_voters<'a>(
     quorum_message: &QuorumMessage,
     cluster: Name,
     now: Timestamp,
@@ -85,15 +85,15 @@ pub fn silent_voters<'a>(
 }
 
 /// A quorum that has lost its leader.
-pub struct LostLeader {
+pub(crate) struct LostLeader {
     /// The period without a leader.
-    pub since: Leaderless,
+    pub(crate) since: Leaderless,
     /// The voters without messages since then, if they are a majority.
-    pub silent: SmallVec<[i32; 8]>,
+    pub(crate) silent: SmallVec<[i32; 8]>,
 }
 
 /// Whether a message shows that there has been no leader for too long.
-pub fn lost(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state: &State) -> Option<LostLeader> {
+pub(crate) fn lost(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state: &State) -> Option<LostLeader> {
     let quorum = state.quorums.of(cluster)?;
     let since = quorum.leaderless().filter(|_| is_leaderless(facts, quorum_message, state))?;
     let lasted = facts.now - since.began;
@@ -116,7 +116,12 @@ pub fn lost(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state:
 }
 
 /// Whether a node that requests records is a second process with this `node.id`.
-pub fn is_second(facts: &Facts, quorum_message: &QuorumMessage, (cluster, node): (Name, i32), state: &State) -> bool {
+pub(crate) fn is_second(
+    facts: &Facts,
+    quorum_message: &QuorumMessage,
+    (cluster, node): (Name, i32),
+    state: &State,
+) -> bool {
     if !matches!(quorum_message.what, QuorumContent::Fetches { .. }) {
         return false;
     }
@@ -134,7 +139,7 @@ pub fn is_second(facts: &Facts, quorum_message: &QuorumMessage, (cluster, node):
 }
 
 /// Whether a node asks the controller with this `node.id`. No controller asks itself.
-pub fn asks_itself(facts: &Facts, (cluster, node): (Name, i32), state: &State) -> bool {
+pub(crate) fn asks_itself(facts: &Facts, (cluster, node): (Name, i32), state: &State) -> bool {
     let controller = state.servers.get(facts.server).node.and_then(|server| state.members.get(server));
     controller == Some(Member { cluster, node, is_second: false })
 }
@@ -167,12 +172,12 @@ fn runs_beside(facts: &Facts, (cluster, node): (Name, i32), state: &State) -> bo
 }
 
 /// Whether a voter refuses a vote because it follows another leader than the candidate.
-pub fn follows_another(quorum_message: &QuorumMessage, vote: Vote) -> bool {
+pub(crate) fn follows_another(quorum_message: &QuorumMessage, vote: Vote) -> bool {
     quorum_message.claim.and_then(|claim| claim.node).is_some_and(|leader| leader != vote.candidate)
 }
 
 /// What a Fetch request reveals about its process.
-pub fn turn(facts: &Facts) -> Option<LogFetch> {
+pub(crate) fn turn(facts: &Facts) -> Option<LogFetch> {
     let Facts { connection, id: request, .. } = *facts;
     facts.correlation_id.map(|correlation_id| LogFetch { connection, correlation_id, request })
 }

@@ -14,34 +14,34 @@ const LEADS: Span = Span::secs(20);
 
 /// A server.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Server {
+pub(crate) struct Server {
     /// It has accepted connections.
-    pub is_up: bool,
+    pub(crate) is_up: bool,
     /// The number of connections that it has accepted since it is known.
-    pub accepted: u32,
+    pub(crate) accepted: u32,
     /// The last frame in which it has accepted one.
-    pub accepted_frame: u32,
+    pub(crate) accepted_frame: u32,
     /// The last frame in which it has refused one, or not answered the attempt.
-    pub unreached_frame: u32,
+    pub(crate) unreached_frame: u32,
     /// Since when connections to it fail, without an answer like a controller's in between.
     failing_since: Option<Timestamp>,
     /// It has answered a request.
-    pub is_kafka: bool,
+    pub(crate) is_kafka: bool,
     /// It has answered like a controller.
-    pub is_controller: bool,
+    pub(crate) is_controller: bool,
     /// It has answered without TLS.
-    pub is_plain: bool,
+    pub(crate) is_plain: bool,
     /// The last cluster id that it accepted, and the response.
-    pub cluster: Option<(Name, PduId)>,
+    pub(crate) cluster: Option<(Name, PduId)>,
     /// The last node that has answered from it.
-    pub node: Option<MemberNumber>,
+    pub(crate) node: Option<MemberNumber>,
     /// The lowest and the highest id of the voters that requests to it were meant for.
-    pub voters: Option<[i32; 2]>,
+    pub(crate) voters: Option<[i32; 2]>,
 }
 
 /// Why a server may be a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ServerKind {
+pub(crate) enum ServerKind {
     /// It has answered like a controller.
     Controller,
     /// The user has configured its port as a controller port.
@@ -60,23 +60,23 @@ pub enum ServerKind {
 #[derive(Debug, Default)]
 pub struct Servers {
     /// By address.
-    pub all: BoundedMap<Machine, Server, MAX_SERVERS>,
+    pub(crate) all: BoundedMap<Machine, Server, MAX_SERVERS>,
     /// For each host, the port that has answered like a controller.
     controllers: BoundedMap<Name, u16, MAX_SERVERS>,
     /// When the first controller responded.
-    pub controllers_since: Option<Timestamp>,
+    pub(crate) controllers_since: Option<Timestamp>,
     /// The last two servers that answered like controllers, the newest first, and when. Two are enough to know when any server
     /// other than a given one has last answered.
     answering: [Option<(Machine, Timestamp)>; 2],
     /// Whether any server has answered in Kafka's protocol.
-    pub is_any_served: bool,
+    pub(crate) is_any_served: bool,
     /// When a connection to a controller last failed while no other controller responded.
-    pub cut_off_at: Option<Timestamp>,
+    pub(crate) cut_off_at: Option<Timestamp>,
 }
 
 impl Servers {
     /// What is known of a server.
-    pub fn get(&self, server: Machine) -> Server {
+    pub(crate) fn get(&self, server: Machine) -> Server {
         self.all.get(&server).copied().unwrap_or_default()
     }
 
@@ -102,13 +102,13 @@ impl Servers {
     }
 
     /// A server accepts a connection.
-    pub fn accepts(&mut self, server: Machine, frame: u32) {
+    pub(crate) fn accepts(&mut self, server: Machine, frame: u32) {
         let known = self.all.entry(server);
         (known.is_up, known.accepted_frame, known.accepted) = (true, frame, known.accepted.saturating_add(1));
     }
 
     /// A connection to a server fails.
-    pub fn fails(&mut self, server: Machine, now: Timestamp) {
+    pub(crate) fn fails(&mut self, server: Machine, now: Timestamp) {
         let Some(known) = self.all.get_mut(&server).filter(|known| known.is_controller) else { return };
         let since = *known.failing_since.get_or_insert(now);
         if !self.another_answers(server, since, now) {
@@ -117,18 +117,18 @@ impl Servers {
     }
 
     /// Whether another server has answered like a controller since a time, and lately.
-    pub fn another_answers(&self, server: Machine, since: Timestamp, now: Timestamp) -> bool {
+    pub(crate) fn another_answers(&self, server: Machine, since: Timestamp, now: Timestamp) -> bool {
         self.answering.iter().flatten().any(|(other, time)| *other != server && *time > since && now - *time < LEADS)
     }
 
     /// Whether any server has answered like a controller.
-    pub const fn has_controllers(&self) -> bool {
+    pub(crate) const fn has_controllers(&self) -> bool {
         self.controllers_since.is_some()
     }
 
     /// Why a server may be a controller, if it may. Port 9092 and the like are ignored, because brokers use them. The host is `None` if
     /// nothing is known of it.
-    pub fn kind(&self, host: Option<Name>, port: u16, is_controllers_port: bool) -> Option<ServerKind> {
+    pub(crate) fn kind(&self, host: Option<Name>, port: u16, is_controllers_port: bool) -> Option<ServerKind> {
         if host.is_some_and(|host| self.get(Machine { host, port }).is_controller) {
             return Some(ServerKind::Controller);
         }

@@ -24,7 +24,7 @@ const SEARCH: Span = Span::secs(1);
 
 /// The state of a process of a broker at the end of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BrokerState {
+pub(crate) enum BrokerState {
     /// It has requested registration, and the controller has neither accepted nor refused it.
     Registering,
     /// The controller has refused it.
@@ -39,7 +39,7 @@ pub enum BrokerState {
 
 impl State {
     /// The state of a process at the end of the capture.
-    pub fn standing(&self, process: ProcessNumber) -> BrokerState {
+    pub(crate) fn standing(&self, process: ProcessNumber) -> BrokerState {
         let Some(process) = self.processes.get(process) else { return BrokerState::Is(Standing::Unknown) };
         match process.registration {
             Admission::Requested => return BrokerState::Registering,
@@ -59,7 +59,7 @@ impl State {
     }
 
     /// The time of the first attempt, if a broker has tried to register several times without a decision, and still does.
-    pub fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
+    pub(crate) fn retrying_since(&self, cluster: Name, id: i32) -> Option<Timestamp> {
         let last = self.broker(cluster, id)?.last?;
         let tried = last.time - last.began;
         let is_stuck = last.retries > SEARCH_RETRIES || tried >= SEARCH;
@@ -69,13 +69,13 @@ impl State {
     }
 
     /// The state of a broker on its last connection, if its heartbeats do not reveal its cluster.
-    pub fn nameless_state(&self, id: i32, epoch: i64) -> Option<Standing> {
+    pub(crate) fn nameless_state(&self, id: i32, epoch: i64) -> Option<Standing> {
         let broker = self.broker(self.nameless.get(&id)?.newest, id)?;
         broker.heartbeat.filter(|beat| beat.pulse.last.epoch == epoch).map(|_| broker.standing)
     }
 
     /// The cluster under which a broker is stored. If its heartbeats do not reveal it, that is a placeholder.
-    pub fn sending(&self, cluster: Option<Name>, id: i32) -> Option<Name> {
+    pub(crate) fn sending(&self, cluster: Option<Name>, id: i32) -> Option<Name> {
         match cluster {
             Some(cluster) => self.logged(cluster, id).map(|(of, _)| of),
             None => {
@@ -122,7 +122,7 @@ fn is_replaced(process: &Process, broker: &Broker) -> bool {
 
 impl State {
     /// What a member is at the end of the capture.
-    pub fn member_state(&self, number: MemberNumber) -> MemberState {
+    pub(crate) fn member_state(&self, number: MemberNumber) -> MemberState {
         if let Some(SecondProgress { epoch, offset, end }) = self.members.second(number) {
             let lag = end.map(|end| end.saturating_sub(offset).max(0));
             return MemberState { role: Role::Duplicate, epoch: Some(epoch), end: Some(offset), lag };

@@ -10,11 +10,11 @@ use crate::schema::values::code;
 const MAX_TOPICS: usize = 100_000;
 
 /// The topic does not exist.
-pub const MISSING: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
+pub(crate) const MISSING: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
 /// A partition has no leader.
-pub const LEADERLESS: i64 = code("LEADER_NOT_AVAILABLE");
+pub(crate) const LEADERLESS: i64 = code("LEADER_NOT_AVAILABLE");
 /// The errors in Metadata responses that last.
-pub const LASTING: &[i64] = &[MISSING, LEADERLESS];
+pub(crate) const LASTING: &[i64] = &[MISSING, LEADERLESS];
 
 /// For each topic and error in [`LASTING`]: since when it has had it, and the first response that says so.
-pub type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;
+pub(crate) type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;

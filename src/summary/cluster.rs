@@ -11,7 +11,7 @@ use crate::schema::messages::*;
 use crate::schema::values::{Names, UPGRADE_TYPES};
 
 /// `, controller 2, CONTROLLER://host:9093 (PLAINTEXT)`.
-pub fn controller(request: &View, out: &mut String) {
+pub(crate) fn controller(request: &View, out: &mut String) {
     const ID: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("ControllerId");
     const LISTENERS: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners");
     const NAME: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners.Listener.Name");
@@ -37,7 +37,7 @@ const ALTER: PartitionFields = PartitionFields {
 };
 
 /// `, broker 3, orders-3 ISR 1, 2 and 4 more partitions`.
-pub fn alter_request(request: &View, out: &mut String) {
+pub(crate) fn alter_request(request: &View, out: &mut String) {
     const BROKER: u16 = ALTER_PARTITION_REQUEST.ord("BrokerId");
     const ISR: u16 = ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsr");
     const STATES: u16 = ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsrWithEpochs");
@@ -62,7 +62,7 @@ const ALTERED: PartitionFields = PartitionFields {
 };
 
 /// `, orders-3 ISR 1, 2, leader 1 in epoch 7`, or the first error.
-pub fn alter_response(response: &View, out: &mut String) {
+pub(crate) fn alter_response(response: &View, out: &mut String) {
     const ISR: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.Isr");
     const LEADER: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
@@ -80,7 +80,7 @@ pub fn alter_response(response: &View, out: &mut String) {
 }
 
 /// `, broker 3, epoch 6001`.
-pub fn ids_request(request: &View, out: &mut String) {
+pub(crate) fn ids_request(request: &View, out: &mut String) {
     const BROKER: u16 = ALLOCATE_PRODUCER_IDS_REQUEST.ord("BrokerId");
     const EPOCH: u16 = ALLOCATE_PRODUCER_IDS_REQUEST.ord("BrokerEpoch");
     words::number("broker", request.int(BROKER), out);
@@ -88,7 +88,7 @@ pub fn ids_request(request: &View, out: &mut String) {
 }
 
 /// `, producer ids 1000-1999`.
-pub fn ids_response(response: &View, out: &mut String) {
+pub(crate) fn ids_response(response: &View, out: &mut String) {
     const START: u16 = ALLOCATE_PRODUCER_IDS_RESPONSE.ord("ProducerIdStart");
     const LEN: u16 = ALLOCATE_PRODUCER_IDS_RESPONSE.ord("ProducerIdLen");
     if write_errors(&ALLOCATE_PRODUCER_IDS_RESPONSE, response, out) {
@@ -100,7 +100,7 @@ pub fn ids_response(response: &View, out: &mut String) {
 }
 
 /// `, metadata.version to 25 (4.0-IV3), UPGRADE, validate only`.
-pub fn features_request(request: &View, out: &mut String) {
+pub(crate) fn features_request(request: &View, out: &mut String) {
     const UPDATES: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates");
     const NAME: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates.FeatureUpdate.Feature");
     const LEVEL: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates.FeatureUpdate.MaxVersionLevel");
@@ -120,7 +120,7 @@ pub fn features_request(request: &View, out: &mut String) {
 }
 
 /// The error, and the first feature that it is about.
-pub fn features_response(response: &View, out: &mut String) {
+pub(crate) fn features_response(response: &View, out: &mut String) {
     const RESULTS: u16 = UPDATE_FEATURES_RESPONSE.ord("Results");
     const NAME: u16 = UPDATE_FEATURES_RESPONSE.ord("Results.Result.Feature");
     const ERROR: u16 = UPDATE_FEATURES_RESPONSE.ord("Results.Result.ErrorCode");

@@ -8,7 +8,7 @@ use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, Names};
 
 /// `, BROKER 3: SET log.retention.ms and 2 more configs, validate only`. The values are only in the protocol tree, which hides
 /// passwords.
-pub fn alter_request(request: &View, out: &mut String) {
+pub(crate) fn alter_request(request: &View, out: &mut String) {
     const RESOURCES: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources");
     const TYPE: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.ResourceType");
     const NAME: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.ResourceName");
@@ -32,7 +32,7 @@ pub fn alter_request(request: &View, out: &mut String) {
 }
 
 /// `, BROKER 3 and 2 more resources`, after the first error.
-pub fn alter_response(response: &View, out: &mut String) {
+pub(crate) fn alter_response(response: &View, out: &mut String) {
     const RESOURCES: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses");
     const TYPE: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses.Response.ResourceType");
     const NAME: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses.Response.ResourceName");

@@ -7,7 +7,7 @@ use crate::bytes::text::write_number;
 use crate::schema::values::{Names, SECURITY_PROTOCOLS};
 
 /// `EXTERNAL://host:9092 (SASL_SSL)`, as in Kafka's `advertised.listeners`.
-pub fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &mut String) {
+pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &mut String) {
     if !name.is_empty() {
         write_short(name, out);
         out.push_str("://");
@@ -22,7 +22,7 @@ pub fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &m
 }
 
 /// `2 (host:9093)`, without the number if it is -1.
-pub fn write_node(node: Option<i64>, host: &[u8], port: i64, out: &mut String) {
+pub(crate) fn write_node(node: Option<i64>, host: &[u8], port: i64, out: &mut String) {
     match node.filter(|node| *node >= 0) {
         Some(node) => {
             write_number(node, out);

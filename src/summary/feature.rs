@@ -5,7 +5,7 @@ use crate::schema::feature::METADATA_VERSION;
 use crate::schema::values;
 
 /// `metadata.version 1-25 (3.0-IV1 to 4.0-IV3)`, `group.version 1`: the levels. For metadata.version, also the Kafka releases.
-pub fn write_range(name: Option<&[u8]>, min: Option<i64>, max: Option<i64>, out: &mut String) {
+pub(crate) fn write_range(name: Option<&[u8]>, min: Option<i64>, max: Option<i64>, out: &mut String) {
     let (Some(name), Some(min), Some(max)) = (name, min, max) else { return };
     write_text(name, out);
     out.push(' ');

@@ -19,7 +19,7 @@ const ASKED: PartitionFields = PartitionFields {
 };
 
 /// `, replica 2, __cluster_metadata-0 at 4000 epoch 3`. If the fetch session has not changed: `, session 77 epoch 5`.
-pub fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &View, out: &mut String) {
     const REPLICA: u16 = REQUEST.ord("ReplicaId");
     const STATE: u16 = REQUEST.ord("ReplicaState");
     const STATE_REPLICA: u16 = REQUEST.ord("ReplicaState.ReplicaId");
@@ -58,7 +58,7 @@ const ANSWERED: PartitionFields = PartitionFields {
 
 /// `, __cluster_metadata-0 from 4000: 12 records (RegisterBroker, 11 Partition)`; `, orders-0, high watermark 4012, 1234
 /// bytes`; `, 3 partitions, 1234 bytes`; or the error.
-pub fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &View, out: &mut String) {
     const SESSION: u16 = RESPONSE.ord("SessionId");
     let failed = write_errors(&RESPONSE, response, out);
     match ANSWERED.count(response) {
@@ -132,7 +132,7 @@ const SNAPSHOTS_ASKED: PartitionFields = PartitionFields {
 };
 
 /// `, replica 2, __cluster_metadata-0 snapshot 4000-3 from byte 0`.
-pub fn snapshot_request(request: &View, out: &mut String) {
+pub(crate) fn snapshot_request(request: &View, out: &mut String) {
     const REPLICA: u16 = SNAPSHOT_REQUEST.ord("ReplicaId");
     const ID: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
@@ -157,7 +157,7 @@ const SNAPSHOTS: PartitionFields = PartitionFields {
 };
 
 /// `, __cluster_metadata-0 snapshot 4000-3, 1234 of 5678 bytes from 0`; or the error and the leader.
-pub fn snapshot_response(response: &View, out: &mut String) {
+pub(crate) fn snapshot_response(response: &View, out: &mut String) {
     const ID: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
     const EPOCH: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");

@@ -59,7 +59,7 @@ static IDENTITY: [u8; schema::FIELDS.len()] = {
 const MOST: usize = 3;
 
 /// `, group orders, member m-1, orders and 2 more topics`, or the error of a response.
-pub fn line(message: &'static Message, view: &View, out: &mut String) {
+pub(crate) fn line(message: &'static Message, view: &View, out: &mut String) {
     let mut shown = 0;
     for (ord, found) in view.leaves() {
         let identity = IDENTITIES.get(usize::from(IDENTITY[schema::place_of(message.field_id(ord))]));
@@ -142,7 +142,7 @@ fn write_value(names: Names, found: &Found, out: &mut String) {
 }
 
 /// Writes a UUID in Kafka's text form. For the reserved id of the metadata topic, writes the name of the topic.
-pub fn write_id(id: [u8; 16], out: &mut String) {
+pub(crate) fn write_id(id: [u8; 16], out: &mut String) {
     if id == words::METADATA_TOPIC_ID {
         return out.push_str(words::METADATA_TOPIC);
     }
@@ -162,7 +162,7 @@ const MAX_ERROR_FIELDS: usize = 6;
 
 /// Writes the first error at any depth, and how often errors occur: `, 2 of 3 partitions: NOT_LEADER_OR_FOLLOWER (6)`. Returns
 /// whether there is an error.
-pub fn write_errors(message: &'static Message, view: &View, out: &mut String) -> bool {
+pub(crate) fn write_errors(message: &'static Message, view: &View, out: &mut String) -> bool {
     let mut counts = [Count { ord: 0, all: 0, failed: 0 }; MAX_ERROR_FIELDS];
     let mut first = None;
     for ErrorCode { ord, code, .. } in error_codes(message, view) {
@@ -355,7 +355,7 @@ const PARTITIONS: &[&str] = &["PartitionIndex", "Partition", "PartitionId", "Ind
 const PARTS: usize = 6;
 
 /// `orders-3`, `3`, `2 (host:9093)`, `orders-3, NOT_LEADER_OR_FOLLOWER (6)`. `above` is the surrounding topic.
-pub fn label(id: FieldId, view: &View, above: Option<Found>, out: &mut String) {
+pub(crate) fn label(id: FieldId, view: &View, above: Option<Found>, out: &mut String) {
     let Some(message) = schema::message(id.message) else { return };
     let empty = out.len();
     let parts = Parts::of(message, view);
@@ -517,7 +517,7 @@ impl<'a> Parts<'a> {
 }
 
 /// `user alice`, `client-id default`. In a query, with the type of match: `user EXACT alice`, `user SPECIFIED`.
-pub fn write_entity(kind: &[u8], matched: Option<i64>, name: Option<&[u8]>, out: &mut String) {
+pub(crate) fn write_entity(kind: &[u8], matched: Option<i64>, name: Option<&[u8]>, out: &mut String) {
     write_short(kind, out);
     if let Some(how) = matched.and_then(|matched| Names::Enumeration(values::MATCH_TYPES).of(matched)) {
         out.extend([" ", how]);
@@ -529,7 +529,7 @@ pub fn write_entity(kind: &[u8], matched: Option<i64>, name: Option<&[u8]>, out:
 }
 
 /// `orders-3`, or only the number if the topic is unknown.
-pub fn write_partition(topic: Option<Found>, partition: i64, out: &mut String) {
+pub(crate) fn write_partition(topic: Option<Found>, partition: i64, out: &mut String) {
     if let Some(topic) = topic {
         write_value(Names::None, &topic, out);
         out.push('-');

@@ -11,7 +11,7 @@ use crate::schema::messages::*;
 use crate::schema::values::{Names, STREAMS_STATUS, status};
 
 /// `, group billing, worker-2: consumer poll timeout has expired.`
-pub fn leave_request(request: &View, out: &mut String) {
+pub(crate) fn leave_request(request: &View, out: &mut String) {
     const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
     const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
     general::line(&LEAVE_GROUP_REQUEST, request, out);
@@ -30,7 +30,7 @@ const COMMITTED: PartitionFields = PartitionFields {
 };
 
 /// `, group billing, orders-3 at 17 and 2 more partitions, member worker-2`.
-pub fn commit_request(request: &View, out: &mut String) {
+pub(crate) fn commit_request(request: &View, out: &mut String) {
     const GROUP: u16 = OFFSET_COMMIT_REQUEST.ord("GroupId");
     const MEMBER: u16 = OFFSET_COMMIT_REQUEST.ord("MemberId");
     const OFFSET: u16 = OFFSET_COMMIT_REQUEST.ord("Topics.Topic.Partitions.Partition.CommittedOffset");
@@ -53,17 +53,17 @@ fn write_named(word: &str, name: Option<&[u8]>, out: &mut String) {
 }
 
 /// `, group billing, member 7Kc..., joins`.
-pub fn consumer_heartbeat(request: &View, out: &mut String) {
+pub(crate) fn consumer_heartbeat(request: &View, out: &mut String) {
     heartbeat(&CONSUMER_GROUP_HEARTBEAT_REQUEST, request, out);
 }
 
 /// The same for a share group.
-pub fn share_heartbeat(request: &View, out: &mut String) {
+pub(crate) fn share_heartbeat(request: &View, out: &mut String) {
     heartbeat(&SHARE_GROUP_HEARTBEAT_REQUEST, request, out);
 }
 
 /// The same for a streams group.
-pub fn streams_heartbeat(request: &View, out: &mut String) {
+pub(crate) fn streams_heartbeat(request: &View, out: &mut String) {
     heartbeat(&STREAMS_GROUP_HEARTBEAT_REQUEST, request, out);
 }
 
@@ -79,7 +79,7 @@ fn heartbeat(message: &'static Message, request: &View, out: &mut String) {
 }
 
 /// `, member 7Kc..., MISSING_SOURCE_TOPICS: Source topics orders are missing.` Of several states, the first one that is an error.
-pub fn streams_response(response: &View, out: &mut String) {
+pub(crate) fn streams_response(response: &View, out: &mut String) {
     const MEMBER: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("MemberId");
     const ALL: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status");
     const CODE: u16 = STREAMS_GROUP_HEARTBEAT_RESPONSE.ord("Status.GroupStatus.StatusCode");

@@ -15,7 +15,7 @@ const IS_FENCED: u16 = RESPONSE.ord("IsFenced");
 const SHOULD_SHUT_DOWN: u16 = RESPONSE.ord("ShouldShutDown");
 
 /// `, broker 3, epoch 6001, wants to shut down`.
-pub fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &View, out: &mut String) {
     if let (Some(broker), Some(epoch)) = (request.int(BROKER_ID), request.int(BROKER_EPOCH)) {
         let _ = write!(out, ", broker {broker}, epoch {epoch}");
     }
@@ -27,7 +27,7 @@ pub fn request(request: &View, out: &mut String) {
 }
 
 /// `, fenced`.
-pub fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &View, out: &mut String) {
     if write_error(response.int(ERROR_CODE), out) {
         return;
     }

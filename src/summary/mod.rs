@@ -2,23 +2,23 @@
 //!
 //! [`general`] works for all messages. A specific function replaces it if the result is not good enough.
 
-pub mod cluster;
-pub mod configs;
-pub mod endpoint;
-pub mod feature;
-pub mod fetch;
+pub(crate) mod cluster;
+pub(crate) mod configs;
+pub(crate) mod endpoint;
+pub(crate) mod feature;
+pub(crate) mod fetch;
 pub mod general;
-pub mod groups;
-pub mod heartbeat;
-pub mod partitions;
-pub mod quorum;
-pub mod quotas;
+pub(crate) mod groups;
+pub(crate) mod heartbeat;
+pub(crate) mod partitions;
+pub(crate) mod quorum;
+pub(crate) mod quotas;
 pub mod records;
-pub mod registration;
-pub mod sasl;
-pub mod topics;
-pub mod versions;
-pub mod words;
+pub(crate) mod registration;
+pub(crate) mod sasl;
+pub(crate) mod topics;
+pub(crate) mod versions;
+pub(crate) mod words;
 
 use std::fmt::Write;
 
@@ -29,7 +29,7 @@ use crate::schema::values::{self, Names};
 use crate::schema::{self, Field, Message, Style};
 
 /// Writes a short summary of a message or struct after the existing text.
-pub type Label = fn(&View<'_>, &mut String);
+pub(crate) type Label = fn(&View<'_>, &mut String);
 
 /// Messages with a specific summary: what identifies them, or their result.
 const LINES: &[(&Message, Label)] = &[
@@ -142,7 +142,7 @@ pub fn write_line(message: &'static Message, view: &View, out: &mut String) {
 }
 
 /// `, throttled for 1072 ms`: the broker asks the client for a pause, because of a quota.
-pub fn write_throttle(message: &Message, view: &View, out: &mut String) {
+pub(crate) fn write_throttle(message: &Message, view: &View, out: &mut String) {
     if let Some(ms @ 1..) = schema::throttle_time(message).filter(|_| view.refuses()).and_then(|time| view.int(time)) {
         out.push_str(", throttled for ");
         write_number(ms, out);
@@ -163,7 +163,7 @@ pub fn write_label(id: FieldId, view: &View, above: Option<Found>, out: &mut Str
 }
 
 /// Writes the summary of a struct within a text.
-pub fn write_name(id: FieldId, view: &View, above: Option<Found>, out: &mut String) {
+pub(crate) fn write_name(id: FieldId, view: &View, above: Option<Found>, out: &mut String) {
     match LABEL_OF.get(schema::place_of(id)).copied().flatten() {
         Some(label) => label(view, out),
         None => general::label(id, view, above, out),
@@ -171,12 +171,12 @@ pub fn write_name(id: FieldId, view: &View, above: Option<Found>, out: &mut Stri
 }
 
 /// Whether a number needs an explanation that Wireshark's tables of names cannot give.
-pub fn means_more(field: &Field) -> bool {
+pub(crate) fn means_more(field: &Field) -> bool {
     matches!(field.names, Names::Special(_)) || matches!(field.style, Style::Time | Style::Operations)
 }
 
 /// Writes the explanation of a number: ` (2023-11-14 22:13:20.000 UTC)`.
-pub fn write_meaning(field: &Field, n: i64, out: &mut String) {
+pub(crate) fn write_meaning(field: &Field, n: i64, out: &mut String) {
     match (field.names.of(n), field.style) {
         (Some(name), _) => out.extend([" (", name, ")"]),
         (None, Style::Time) => write_time(n, out),
@@ -212,7 +212,7 @@ fn write_time(ms: i64, out: &mut String) {
 }
 
 /// Writes the error of a response: `, DUPLICATE_BROKER_REGISTRATION (101)`. Returns whether there is one.
-pub fn write_error(code: Option<i64>, out: &mut String) -> bool {
+pub(crate) fn write_error(code: Option<i64>, out: &mut String) -> bool {
     let Some(code) = code.filter(|code| *code != 0) else { return false };
     out.push_str(", ");
     write_error_name(code, out);
@@ -220,7 +220,7 @@ pub fn write_error(code: Option<i64>, out: &mut String) -> bool {
 }
 
 /// Writes an error: `DUPLICATE_BROKER_REGISTRATION (101)`.
-pub fn write_error_name(code: i64, out: &mut String) {
+pub(crate) fn write_error_name(code: i64, out: &mut String) {
     match Names::ErrorCodes.of(code) {
         Some(name) => {
             out.extend([name, " ("]);

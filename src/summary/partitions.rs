@@ -5,45 +5,45 @@ use super::words;
 use crate::bytes::tape::{Found, View};
 
 /// The position of topics and partitions in a message, as `ord`s.
-pub struct PartitionFields {
+pub(crate) struct PartitionFields {
     /// The array of topics.
-    pub topics: u16,
+    pub(crate) topics: u16,
     /// The name and the id of a topic, as far as the message has them.
-    pub names: &'static [u16],
+    pub(crate) names: &'static [u16],
     /// The array of partitions in a topic.
-    pub partitions: u16,
+    pub(crate) partitions: u16,
     /// The partition number.
-    pub index: u16,
+    pub(crate) index: u16,
 }
 
 /// A partition and its topic.
 #[derive(Clone, Copy)]
-pub struct Partition<'a> {
+pub(crate) struct Partition<'a> {
     topic: View<'a>,
     /// The partition itself.
-    pub view: View<'a>,
+    pub(crate) view: View<'a>,
 }
 
 impl PartitionFields {
     /// The first partition of a message.
-    pub fn first<'a>(&self, view: &View<'a>) -> Option<Partition<'a>> {
+    pub(crate) fn first<'a>(&self, view: &View<'a>) -> Option<Partition<'a>> {
         view.structs(self.topics)
             .find_map(|topic| Some(Partition { topic, view: topic.structs(self.partitions).next()? }))
     }
 
     /// The number of partitions.
-    pub fn count(&self, view: &View) -> u64 {
+    pub(crate) fn count(&self, view: &View) -> u64 {
         view.structs(self.topics).filter_map(|topic| topic.count(self.partitions)).map(|(n, _)| u64::from(n)).sum()
     }
 
     /// `orders-3`.
-    pub fn write(&self, partition: &Partition, out: &mut String) {
+    pub(crate) fn write(&self, partition: &Partition, out: &mut String) {
         let index = partition.view.int(self.index).unwrap_or(-1);
         write_partition(name(&partition.topic, self.names), index, out);
     }
 
     /// Writes `, orders-3` and returns the partition, so that the caller can add details.
-    pub fn write_first<'a>(&self, view: &View<'a>, out: &mut String) -> Option<View<'a>> {
+    pub(crate) fn write_first<'a>(&self, view: &View<'a>, out: &mut String) -> Option<View<'a>> {
         let first = self.first(view)?;
         out.push_str(", ");
         self.write(&first, out);
@@ -51,7 +51,7 @@ impl PartitionFields {
     }
 
     /// ` and 4 more partitions`.
-    pub fn write_more(&self, view: &View, out: &mut String) {
+    pub(crate) fn write_more(&self, view: &View, out: &mut String) {
         words::and_more(self.count(view), "partition", "partitions", out);
     }
 }
@@ -67,7 +67,7 @@ fn name<'a>(topic: &View<'a>, names: &[u16]) -> Option<Found<'a>> {
 }
 
 /// Writes `, orders and 2 more topics`, for an array of structs with a name or an id.
-pub fn write_topics(view: &View, topics: u16, names: &[u16], out: &mut String) {
+pub(crate) fn write_topics(view: &View, topics: u16, names: &[u16], out: &mut String) {
     let Some((count, _)) = view.count(topics) else { return };
     let Some(first) = view.structs(topics).next() else { return };
     out.push_str(", ");

@@ -17,7 +17,7 @@ const VOTE: PartitionFields = PartitionFields {
 };
 
 /// `, candidate 3, epoch 7, log end 120 (epoch 6), pre-vote`.
-pub fn vote_request(request: &View, out: &mut String) {
+pub(crate) fn vote_request(request: &View, out: &mut String) {
     const EPOCH: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.ReplicaEpoch");
     const CANDIDATE: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.ReplicaId");
     const LAST_EPOCH: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.LastOffsetEpoch");
@@ -43,7 +43,7 @@ const VOTED: PartitionFields = PartitionFields {
 };
 
 /// `, granted`; `, refused, leader 1 in epoch 7`.
-pub fn vote_response(response: &View, out: &mut String) {
+pub(crate) fn vote_response(response: &View, out: &mut String) {
     const LEADER: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     const GRANTED: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.VoteGranted");
@@ -66,7 +66,7 @@ const BEGIN: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7, to voter 2`.
-pub fn begin_request(request: &View, out: &mut String) {
+pub(crate) fn begin_request(request: &View, out: &mut String) {
     const VOTER: u16 = BEGIN_QUORUM_EPOCH_REQUEST.ord("VoterId");
     const LEADER: u16 = BEGIN_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = BEGIN_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
@@ -84,7 +84,7 @@ const BEGUN: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7`, after the error if there is one.
-pub fn begin_response(response: &View, out: &mut String) {
+pub(crate) fn begin_response(response: &View, out: &mut String) {
     const LEADER: u16 = BEGIN_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = BEGIN_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     write_errors(&BEGIN_QUORUM_EPOCH_RESPONSE, response, out);
@@ -101,7 +101,7 @@ const END: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7 resigns, successors 2, 3`.
-pub fn end_request(request: &View, out: &mut String) {
+pub(crate) fn end_request(request: &View, out: &mut String) {
     const LEADER: u16 = END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     const SUCCESSORS: u16 = END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PreferredSuccessors");
@@ -127,7 +127,7 @@ const ENDED: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7`, after the error if there is one.
-pub fn end_response(response: &View, out: &mut String) {
+pub(crate) fn end_response(response: &View, out: &mut String) {
     const LEADER: u16 = END_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = END_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     write_errors(&END_QUORUM_EPOCH_RESPONSE, response, out);
@@ -144,7 +144,7 @@ const DESCRIBE: PartitionFields = PartitionFields {
 };
 
 /// `, __cluster_metadata-0`.
-pub fn describe_request(request: &View, out: &mut String) {
+pub(crate) fn describe_request(request: &View, out: &mut String) {
     if DESCRIBE.write_first(request, out).is_some() {
         DESCRIBE.write_more(request, out);
     }
@@ -158,7 +158,7 @@ const DESCRIBED: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 4, high watermark 123, 3 voters, 2 observers`.
-pub fn describe_response(response: &View, out: &mut String) {
+pub(crate) fn describe_response(response: &View, out: &mut String) {
     const LEADER: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     const HIGH_WATERMARK: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.HighWatermark");
@@ -198,7 +198,7 @@ fn listener(view: Option<View>, [name, host, port]: [u16; 3], out: &mut String) 
 }
 
 /// `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ), CONTROLLER://host:9093`.
-pub fn add_request(request: &View, out: &mut String) {
+pub(crate) fn add_request(request: &View, out: &mut String) {
     const VOTER: u16 = ADD_RAFT_VOTER_REQUEST.ord("VoterId");
     const DIRECTORY: u16 = ADD_RAFT_VOTER_REQUEST.ord("VoterDirectoryId");
     const LISTENERS: u16 = ADD_RAFT_VOTER_REQUEST.ord("Listeners");
@@ -212,14 +212,14 @@ pub fn add_request(request: &View, out: &mut String) {
 }
 
 /// `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ)`.
-pub fn remove_request(request: &View, out: &mut String) {
+pub(crate) fn remove_request(request: &View, out: &mut String) {
     const VOTER: u16 = REMOVE_RAFT_VOTER_REQUEST.ord("VoterId");
     const DIRECTORY: u16 = REMOVE_RAFT_VOTER_REQUEST.ord("VoterDirectoryId");
     voter(request.int(VOTER), request.uuid(DIRECTORY), out);
 }
 
 /// `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ), CONTROLLER://host:9093, kraft.version 0-1`.
-pub fn update_request(request: &View, out: &mut String) {
+pub(crate) fn update_request(request: &View, out: &mut String) {
     const VOTER: u16 = UPDATE_RAFT_VOTER_REQUEST.ord("VoterId");
     const DIRECTORY: u16 = UPDATE_RAFT_VOTER_REQUEST.ord("VoterDirectoryId");
     const LISTENERS: u16 = UPDATE_RAFT_VOTER_REQUEST.ord("Listeners");
@@ -240,7 +240,7 @@ pub fn update_request(request: &View, out: &mut String) {
 }
 
 /// `, leader 1 in epoch 7`, after the error if there is one.
-pub fn update_response(response: &View, out: &mut String) {
+pub(crate) fn update_response(response: &View, out: &mut String) {
     const LEADER: u16 = UPDATE_RAFT_VOTER_RESPONSE.ord("CurrentLeader");
     const ID: u16 = UPDATE_RAFT_VOTER_RESPONSE.ord("CurrentLeader.LeaderId");
     const EPOCH: u16 = UPDATE_RAFT_VOTER_RESPONSE.ord("CurrentLeader.LeaderEpoch");
@@ -251,7 +251,7 @@ pub fn update_response(response: &View, out: &mut String) {
 }
 
 /// `2 (host:9093)`: a node of the quorum with its first listener.
-pub fn node(node: &View, out: &mut String) {
+pub(crate) fn node(node: &View, out: &mut String) {
     const ID: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Nodes.Node.NodeId");
     const LISTENERS: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Nodes.Node.Listeners");
     const HOST: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Nodes.Node.Listeners.Listener.Host");
@@ -260,7 +260,7 @@ pub fn node(node: &View, out: &mut String) {
 }
 
 /// `2 (host:9093)`: a voter in a KRAFT_VOTERS record.
-pub fn voter_of_record(voter: &View, out: &mut String) {
+pub(crate) fn voter_of_record(voter: &View, out: &mut String) {
     const ID: u16 = VOTERS_RECORD.ord("Voters.Voter.VoterId");
     const ENDPOINTS: u16 = VOTERS_RECORD.ord("Voters.Voter.Endpoints");
     const HOST: u16 = VOTERS_RECORD.ord("Voters.Voter.Endpoints.Endpoint.Host");
@@ -284,7 +284,7 @@ fn replica([id, end]: [u16; 2], replica: &View, out: &mut String) {
 }
 
 /// See `replica`.
-pub fn voter_state(voter: &View, out: &mut String) {
+pub(crate) fn voter_state(voter: &View, out: &mut String) {
     const ID: u16 =
         DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentVoters.CurrentVoter.ReplicaId");
     const LOG: u16 =
@@ -293,7 +293,7 @@ pub fn voter_state(voter: &View, out: &mut String) {
 }
 
 /// See `replica`.
-pub fn observer_state(observer: &View, out: &mut String) {
+pub(crate) fn observer_state(observer: &View, out: &mut String) {
     const ID: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.ReplicaId");
     const LOG: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.LogEndOffset");
     replica([ID, LOG], observer, out);

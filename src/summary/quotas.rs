@@ -16,7 +16,7 @@ fn entities([array, kind, name]: [u16; 3], entry: &View, out: &mut String) {
 }
 
 /// An entry of a DescribeClientQuotas response.
-pub fn described(entry: &View, out: &mut String) {
+pub(crate) fn described(entry: &View, out: &mut String) {
     const ENTITY: [u16; 3] = [
         DESCRIBE_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.Entity"),
         DESCRIBE_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.Entity.EntityData.EntityType"),
@@ -26,7 +26,7 @@ pub fn described(entry: &View, out: &mut String) {
 }
 
 /// An entry of an AlterClientQuotas request.
-pub fn altered(entry: &View, out: &mut String) {
+pub(crate) fn altered(entry: &View, out: &mut String) {
     const ENTITY: [u16; 3] = [
         ALTER_CLIENT_QUOTAS_REQUEST.ord("Entries.Entry.Entity"),
         ALTER_CLIENT_QUOTAS_REQUEST.ord("Entries.Entry.Entity.EntityData.EntityType"),
@@ -36,7 +36,7 @@ pub fn altered(entry: &View, out: &mut String) {
 }
 
 /// An entry of an AlterClientQuotas response, with its error.
-pub fn answered(entry: &View, out: &mut String) {
+pub(crate) fn answered(entry: &View, out: &mut String) {
     const ERROR: u16 = ALTER_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.ErrorCode");
     const ENTITY: [u16; 3] = [
         ALTER_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.Entity"),

@@ -107,7 +107,7 @@ fn short_name(message: &'static Message) -> &'static str {
 
 /// Writes the types of the metadata or control records in these events: ` (RegisterBroker, 11 Partition)`. Writes nothing if
 /// there are none.
-pub fn write_kinds(events: &[Event], out: &mut String) {
+pub(crate) fn write_kinds(events: &[Event], out: &mut String) {
     let mut kinds: [Option<(RecordKind, u32)>; KINDS] = [None; KINDS];
     let mut others = 0;
     for sort in events.iter().filter_map(RecordKind::of) {
@@ -137,7 +137,7 @@ pub fn write_kinds(events: &[Event], out: &mut String) {
 
 /// Writes the number and types of metadata or control records in a message: `: 12 records (RegisterBroker, 11 Partition)`.
 /// Returns whether there are any.
-pub fn write_summary(view: &View, out: &mut String) -> bool {
+pub(crate) fn write_summary(view: &View, out: &mut String) -> bool {
     let sorts = || view.events().iter().filter_map(RecordKind::of);
     // Transaction markers belong to normal topics and are not interesting here.
     let count = if sorts().any(|sort| matches!(sort, RecordKind::Control(0 | 1))) { 0 } else { sorts().count() };
@@ -150,7 +150,7 @@ pub fn write_summary(view: &View, out: &mut String) -> bool {
 }
 
 /// The same, after the first offset: ` from 4000: 12 records (RegisterBroker, 11 Partition)`.
-pub fn write_log(view: &View, out: &mut String) -> bool {
+pub(crate) fn write_log(view: &View, out: &mut String) -> bool {
     const BASE: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
     let first = view.events().iter().find_map(|event| match *event {
         Event::Leaf { field: BASE, value: Value::Int(base), .. } => Some(base),
@@ -233,13 +233,13 @@ fn key_and_value(view: &View, key: u16, value: u16, out: &mut String) {
 }
 
 /// Whether a field contains data of a client: a key, a value or the value of a header.
-pub fn is_payload(id: FieldId) -> bool {
+pub(crate) fn is_payload(id: FieldId) -> bool {
     use records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
     [RECORD_KEY, RECORD_VALUE, RECORD_HEADER_VALUE, SET_KEY, SET_VALUE].contains(&id)
 }
 
 /// The first bytes as text, if they are printable.
-pub fn as_text(bytes: &[u8]) -> Option<&str> {
+pub(crate) fn as_text(bytes: &[u8]) -> Option<&str> {
     // The limit may be in the middle of a character.
     let beginning = &bytes[..bytes.len().min(MOST_TEXT)];
     let text = match std::str::from_utf8(beginning) {

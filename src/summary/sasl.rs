@@ -15,7 +15,7 @@ use crate::schema::messages::{
 const MOST: usize = 8;
 
 /// `, mechanism SCRAM-SHA-512`.
-pub fn handshake(request: &View, out: &mut String) {
+pub(crate) fn handshake(request: &View, out: &mut String) {
     if let Some(mechanism) = request.text(SASL_HANDSHAKE_REQUEST.ord("Mechanism")) {
         out.push_str(", mechanism ");
         write_text(mechanism, out);
@@ -23,7 +23,7 @@ pub fn handshake(request: &View, out: &mut String) {
 }
 
 /// `, UNSUPPORTED_SASL_MECHANISM (33), server has PLAIN, SCRAM-SHA-512`.
-pub fn enabled(response: &View, out: &mut String) {
+pub(crate) fn enabled(response: &View, out: &mut String) {
     if !write_error(response.int(SASL_HANDSHAKE_RESPONSE.ord("ErrorCode")), out) {
         return;
     }
@@ -36,14 +36,14 @@ pub fn enabled(response: &View, out: &mut String) {
 }
 
 /// `, user alice`.
-pub fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &View, out: &mut String) {
     if let Some(token) = request.find(REQUEST.ord("AuthBytes")) {
         write_told(token.bytes_even_if_hidden(), out);
     }
 }
 
 /// `, SASL_AUTHENTICATION_FAILED (58): Authentication failed: Invalid username or password`.
-pub fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &View, out: &mut String) {
     let is_refused = write_error(response.int(RESPONSE.ord("ErrorCode")), out);
     if let Some(text) = response.text(RESPONSE.ord("ErrorMessage")).filter(|text| is_refused && !text.is_empty()) {
         out.push_str(": ");
@@ -58,7 +58,7 @@ pub fn response(response: &View, out: &mut String) {
 }
 
 /// Writes the visible content of a SASL token.
-pub fn write_told(token: &[u8], out: &mut String) {
+pub(crate) fn write_told(token: &[u8], out: &mut String) {
     let (word, said) = match token_claims(token) {
         Some(TokenClaims::User(name)) => (", user ", name),
         Some(TokenClaims::Error(error)) => (", error ", error),

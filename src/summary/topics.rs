@@ -17,7 +17,7 @@ const BEFORE_FIRST_ID: usize = 64;
 
 /// Replaces the id of the first topic by the name of the topic in the summary of a message, which begins at `start`. The capture must
 /// contain the name. Newer versions of Fetch and Produce send only ids.
-pub fn write_name(events: &[Event], pdu: &[u8], state: &State, start: usize, out: &mut String) {
+pub(crate) fn write_name(events: &[Event], pdu: &[u8], state: &State, start: usize, out: &mut String) {
     if !state.names.has_topics() {
         return;
     }
@@ -42,7 +42,7 @@ fn first_id(events: &[Event], pdu: &[u8]) -> Option<[u8; 16]> {
 }
 
 /// `, orders (3 partitions, replication 2) and 2 more topics, validate only`.
-pub fn create_request(request: &View, out: &mut String) {
+pub(crate) fn create_request(request: &View, out: &mut String) {
     const TOPICS: u16 = CREATE_TOPICS_REQUEST.ord("Topics");
     const DRY: u16 = CREATE_TOPICS_REQUEST.ord("validateOnly");
     let Some(first) = request.structs(TOPICS).next() else { return };
@@ -53,7 +53,7 @@ pub fn create_request(request: &View, out: &mut String) {
 }
 
 /// `orders (3 partitions, replication 2)`: a topic in the request.
-pub fn wanted(topic: &View, out: &mut String) {
+pub(crate) fn wanted(topic: &View, out: &mut String) {
     const NAME: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.Name");
     const PARTITIONS: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.NumPartitions");
     const REPLICATION: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.ReplicationFactor");
@@ -61,7 +61,7 @@ pub fn wanted(topic: &View, out: &mut String) {
 }
 
 /// `orders (3 partitions, replication 2)`: a created topic, or its error.
-pub fn created_topic(topic: &View, out: &mut String) {
+pub(crate) fn created_topic(topic: &View, out: &mut String) {
     const NAME: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name");
     const PARTITIONS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.NumPartitions");
     const REPLICATION: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.ReplicationFactor");
@@ -83,7 +83,7 @@ fn write_created([name, partitions, replication]: [u16; 3], topic: &View, out: &
 }
 
 /// `, orders and 2 more topics`, after the first error.
-pub fn create_response(response: &View, out: &mut String) {
+pub(crate) fn create_response(response: &View, out: &mut String) {
     const TOPICS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics");
     const NAMES: [u16; 1] = [CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name")];
     write_errors(&CREATE_TOPICS_RESPONSE, response, out);
@@ -91,7 +91,7 @@ pub fn create_response(response: &View, out: &mut String) {
 }
 
 /// `, orders and 2 more topics`.
-pub fn delete_request(request: &View, out: &mut String) {
+pub(crate) fn delete_request(request: &View, out: &mut String) {
     const TOPICS: u16 = DELETE_TOPICS_REQUEST.ord("Topics");
     const NAMES: [u16; 2] =
         [DELETE_TOPICS_REQUEST.ord("Topics.Topic.Name"), DELETE_TOPICS_REQUEST.ord("Topics.Topic.TopicId")];
@@ -105,7 +105,7 @@ pub fn delete_request(request: &View, out: &mut String) {
 }
 
 /// `, orders and 2 more topics`, after the first error.
-pub fn delete_response(response: &View, out: &mut String) {
+pub(crate) fn delete_response(response: &View, out: &mut String) {
     const TOPICS: u16 = DELETE_TOPICS_RESPONSE.ord("Responses");
     const NAMES: [u16; 2] = [
         DELETE_TOPICS_RESPONSE.ord("Responses.Response.Name"),
@@ -116,7 +116,7 @@ pub fn delete_response(response: &View, out: &mut String) {
 }
 
 /// `, all topics`, `, no topics`, `, orders and 2 more topics`.
-pub fn metadata_request(request: &View, out: &mut String) {
+pub(crate) fn metadata_request(request: &View, out: &mut String) {
     const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
     const NAMES: [u16; 2] = [METADATA_REQUEST.ord("Topics.Topic.Name"), METADATA_REQUEST.ord("Topics.Topic.TopicId")];
     const CREATION: u16 = METADATA_REQUEST.ord("AllowAutoTopicCreation");
@@ -131,7 +131,7 @@ pub fn metadata_request(request: &View, out: &mut String) {
 
 /// `, orders and 4 more topics, brokers 1 (kafka-1:9092), 2 (kafka-2:9092)`, after the first error. Clients connect to these addresses.
 /// The controller is left out: in KRaft mode, brokers name any broker.
-pub fn metadata_response(response: &View, out: &mut String) {
+pub(crate) fn metadata_response(response: &View, out: &mut String) {
     const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
     const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
     const NAMES: [u16; 2] = [METADATA_RESPONSE.ord("Topics.Topic.Name"), METADATA_RESPONSE.ord("Topics.Topic.TopicId")];
@@ -178,7 +178,7 @@ const PRODUCED: PartitionFields = PartitionFields {
 };
 
 /// `, orders-3 and 2 more partitions, 1234 bytes, acks all`.
-pub fn produce_request(request: &View, out: &mut String) {
+pub(crate) fn produce_request(request: &View, out: &mut String) {
     const TRANSACTION: u16 = PRODUCE_REQUEST.ord("TransactionalId");
     const ACKNOWLEDGED: u16 = PRODUCE_REQUEST.ord("Acks");
     const RECORDS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
@@ -209,7 +209,7 @@ const STORED: PartitionFields = PartitionFields {
 };
 
 /// `, orders-3 at 17 and 2 more partitions`, or the first error.
-pub fn produce_response(response: &View, out: &mut String) {
+pub(crate) fn produce_response(response: &View, out: &mut String) {
     const OFFSET: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
     const LEADER: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader");
     const ID: u16 =

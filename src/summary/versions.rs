@@ -12,7 +12,7 @@ use crate::schema::values::Names;
 const MAX_FEATURES: usize = 64;
 
 /// `, apache-kafka-java 4.4.0`.
-pub fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &View, out: &mut String) {
     const NAME: u16 = REQUEST.ord("ClientSoftwareName");
     const VERSION: u16 = REQUEST.ord("ClientSoftwareVersion");
     if let (Some(name), Some(version)) = (request.text(NAME), request.text(VERSION)) {
@@ -24,7 +24,7 @@ pub fn request(request: &View, out: &mut String) {
 }
 
 /// `BrokerRegistration v0-v4`.
-pub fn api(api: &View, out: &mut String) {
+pub(crate) fn api(api: &View, out: &mut String) {
     const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
     const MIN: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
     const MAX: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MaxVersion");
@@ -37,7 +37,7 @@ pub fn api(api: &View, out: &mut String) {
 }
 
 /// `group.version 0-1`.
-pub fn supported(supported: &View, out: &mut String) {
+pub(crate) fn supported(supported: &View, out: &mut String) {
     const NAME: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.Name");
     const MIN: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MinVersion");
     const MAX: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MaxVersion");
@@ -45,7 +45,7 @@ pub fn supported(supported: &View, out: &mut String) {
 }
 
 /// `metadata.version 21 (3.9-IV0)`.
-pub fn finalized(finalized: &View, out: &mut String) {
+pub(crate) fn finalized(finalized: &View, out: &mut String) {
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
     const MAX: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
     const MIN: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MinVersionLevel");
@@ -53,7 +53,7 @@ pub fn finalized(finalized: &View, out: &mut String) {
 }
 
 /// `, metadata.version 21 (3.9-IV0)`: the finalized metadata.version. It decides which brokers may register.
-pub fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &View, out: &mut String) {
     const ERROR_CODE: u16 = RESPONSE.ord("ErrorCode");
     const FINALIZED: u16 = RESPONSE.ord("FinalizedFeatures");
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");

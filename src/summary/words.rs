@@ -4,15 +4,15 @@ use crate::bytes::tape::View;
 use crate::bytes::text::{write_number, write_text};
 
 /// The topic of the metadata log.
-pub const METADATA_TOPIC: &str = "__cluster_metadata";
+pub(crate) const METADATA_TOPIC: &str = "__cluster_metadata";
 /// Its reserved id (Kafka's `Uuid.METADATA_TOPIC_ID`).
-pub const METADATA_TOPIC_ID: [u8; 16] = 1u128.to_be_bytes();
+pub(crate) const METADATA_TOPIC_ID: [u8; 16] = 1u128.to_be_bytes();
 
 /// The maximum length of a text in a summary, in bytes.
 const SHORT: usize = 80;
 
 /// Writes a text. If it is too long, the end is replaced by three dots.
-pub fn write_short(text: &[u8], out: &mut String) {
+pub(crate) fn write_short(text: &[u8], out: &mut String) {
     if text.len() <= SHORT {
         return write_text(text, out);
     }
@@ -23,7 +23,7 @@ pub fn write_short(text: &[u8], out: &mut String) {
 }
 
 /// `, broker 3`. Writes nothing for a missing or negative number, which means "none" in Kafka.
-pub fn number(word: &str, number: Option<i64>, out: &mut String) {
+pub(crate) fn number(word: &str, number: Option<i64>, out: &mut String) {
     if let Some(number) = number.filter(|number| *number >= 0) {
         out.extend([", ", word, " "]);
         write_number(number, out);
@@ -31,7 +31,7 @@ pub fn number(word: &str, number: Option<i64>, out: &mut String) {
 }
 
 /// `, leader 1 in epoch 7`, `, no leader in epoch 7`.
-pub fn leader(leader: Option<i64>, epoch: Option<i64>, out: &mut String) {
+pub(crate) fn leader(leader: Option<i64>, epoch: Option<i64>, out: &mut String) {
     match leader {
         Some(leader) if leader >= 0 => number("leader", Some(leader), out),
         Some(_) => out.push_str(", no leader"),
@@ -44,13 +44,13 @@ pub fn leader(leader: Option<i64>, epoch: Option<i64>, out: &mut String) {
 }
 
 /// `3 voters`, `1 voter`.
-pub fn count(count: u64, one: &str, many: &str, out: &mut String) {
+pub(crate) fn count(count: u64, one: &str, many: &str, out: &mut String) {
     write_number(count, out);
     out.extend([" ", if count == 1 { one } else { many }]);
 }
 
 /// ` and 4 more topics`, where `all` includes the first one.
-pub fn and_more(all: u64, one: &str, many: &str, out: &mut String) {
+pub(crate) fn and_more(all: u64, one: &str, many: &str, out: &mut String) {
     if let Some(rest @ 1..) = all.checked_sub(1) {
         out.push_str(" and ");
         write_number(rest, out);
@@ -63,19 +63,19 @@ pub fn and_more(all: u64, one: &str, many: &str, out: &mut String) {
 }
 
 /// The same for titles in plural form: ` and 4 more topics`.
-pub fn and_more_titles(all: u64, one: &str, many: &str, out: &mut String) {
+pub(crate) fn and_more_titles(all: u64, one: &str, many: &str, out: &mut String) {
     let start = out.len();
     and_more(all, one, many, out);
     out[start..].make_ascii_lowercase();
 }
 
 /// `1, 2, 3`: the numbers in an array, up to ten.
-pub fn numbers(view: &View, array: u16, out: &mut String) {
+pub(crate) fn numbers(view: &View, array: u16, out: &mut String) {
     list(view.values(array).filter_map(|found| found.int()), out);
 }
 
 /// `1, 2, 3`, up to ten numbers.
-pub fn list(numbers: impl Iterator<Item = i64>, out: &mut String) {
+pub(crate) fn list(numbers: impl Iterator<Item = i64>, out: &mut String) {
     for (i, number) in numbers.take(11).enumerate() {
         if i > 0 {
             out.push_str(", ");
@@ -88,14 +88,14 @@ pub fn list(numbers: impl Iterator<Item = i64>, out: &mut String) {
 }
 
 /// `, validate only`, if the field is true.
-pub fn flag(view: &View, ord: u16, word: &str, out: &mut String) {
+pub(crate) fn flag(view: &View, ord: u16, word: &str, out: &mut String) {
     if view.boolean(ord) == Some(true) {
         out.extend([", ", word]);
     }
 }
 
 /// The length of a bytes field without its length prefix; 0 for null.
-pub fn length(view: &View, ord: u16) -> u64 {
+pub(crate) fn length(view: &View, ord: u16) -> u64 {
     view.length(ord).into()
 }
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use kraft::bytes::text::kafka_uuid;
-use kraft::schema;
-use kraft::schema::Direction;
+use kraft::internals::bytes::text::kafka_uuid;
+use kraft::internals::schema;
+use kraft::internals::schema::Direction;
 use serde_json::{Map, Value, json};
 
 use crate::support::conversation::{Dissected, pdus_of};

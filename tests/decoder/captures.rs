@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use kraft::bytes::expert::Severity;
-use kraft::bytes::tape::{Event, Tape};
-use kraft::schema::Direction;
+use kraft::internals::bytes::expert::Severity;
+use kraft::internals::bytes::tape::{Event, Tape};
+use kraft::internals::schema::Direction;
 
 use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, files, is_capture, name};

@@ -3,8 +3,8 @@
 use std::process::Command;
 use std::{env, fs};
 
-use kraft::bytes::tape::Tape;
-use kraft::schema::Direction;
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::schema::Direction;
 
 use crate::support::instructions::{Folder, Valgrind, Verdict, compare, judge, rust_version};
 use crate::support::work::{Exchange, to_tape};

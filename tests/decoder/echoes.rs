@@ -6,7 +6,7 @@ use kafka_protocol::messages::{
     EnvelopeRequest, EnvelopeResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     SaslAuthenticateRequest, SaslAuthenticateResponse,
 };
-use kraft::bytes::tape::{Event, Value};
+use kraft::internals::bytes::tape::{Event, Value};
 
 use crate::support::talk::{HOST_1, Line, Talk};
 

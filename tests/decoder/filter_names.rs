@@ -8,7 +8,7 @@ use std::env;
 use std::fs;
 use std::path::PathBuf;
 
-use kraft::schema::{Class, FILTERS};
+use kraft::internals::schema::{Class, FILTERS};
 
 #[test]
 fn every_name_keeps_its_type() {

@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::tape::{Event, MOST_EVENTS, Tape};
-use kraft::net::recognize::Side;
-use kraft::schema::{self, Direction, Message};
+use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::tape::{Event, MOST_EVENTS, Tape};
+use kraft::internals::net::recognize::Side;
+use kraft::internals::schema::{self, Direction, Message};
 
 use crate::support::alone::pdu;
 use crate::support::conversation::{Dissected, pdus_of};
@@ -176,8 +176,8 @@ fn begins(event: &Event) -> Option<usize> {
 fn all_kinds() -> impl Iterator<Item = KindOfMessage> {
     let of = |message: &'static Message| (0..i16::from(u8::MAX)).filter(|version| message.versions.has(*version));
     (0..i16::from(u8::MAX)).filter_map(schema::api).flat_map(move |api| {
-        let requests = of(api.request).map(|version| (api.key, version, false));
-        requests.chain(of(api.response).map(|version| (api.key, version, true)))
+        let requests = of(api.request).map(|version| (api.request.key, version, false));
+        requests.chain(of(api.response).map(|version| (api.request.key, version, true)))
     })
 }
 

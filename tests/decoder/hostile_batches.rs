@@ -3,16 +3,16 @@
 
 use std::time::{Duration, Instant};
 
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::expert::Severity;
-use kraft::bytes::fault::Fault;
-use kraft::bytes::tape::{Event, FieldId, Tape};
-use kraft::decode::compression::{Bound, Codec, Limit, Outcome, ZSTD_WINDOW, decompress};
-use kraft::decode::message::MAX_EVENTS;
-use kraft::decode::records::RECORD_BATCH;
-use kraft::net::recognize::Side;
-use kraft::schema::Direction;
-use kraft::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
+use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::expert::Severity;
+use kraft::internals::bytes::fault::Fault;
+use kraft::internals::bytes::tape::MAX_EVENTS;
+use kraft::internals::bytes::tape::{Event, FieldId, Tape};
+use kraft::internals::decode::compression::{Bound, Codec, Limit, Outcome, ZSTD_WINDOW, decompress};
+use kraft::internals::decode::records::RECORD_BATCH;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::schema::Direction;
+use kraft::internals::schema::messages::{FETCH_SNAPSHOT_REQUEST, MESSAGE_SETS};
 
 use crate::support::alone::pdu;
 use crate::support::batches::{batch, counted, fence, level, record};

@@ -3,20 +3,20 @@
 use std::collections::HashMap;
 use std::iter;
 
-use kraft::analysis::{Pass, Pdu, Summary};
-use kraft::bytes::fault::StopReason;
-use kraft::bytes::pdu::ConnectionId;
-use kraft::bytes::tape::{Event, Tape, Value};
-use kraft::bytes::time::Timestamp;
-use kraft::decode::message::MAX_EVENTS;
-use kraft::net::recognize::Side;
-use kraft::report::dump;
-use kraft::schema::{Direction, header};
+use kraft::internals::analysis::{Pass, Pdu, Summary};
+use kraft::internals::bytes::fault::StopReason;
+use kraft::internals::bytes::pdu::ConnectionId;
+use kraft::internals::bytes::tape::MAX_EVENTS;
+use kraft::internals::bytes::tape::{Event, Tape, Value};
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::schema::{Direction, header};
 
 use crate::support::captured::{Captured, as_sent};
 use crate::support::conversation::{Conversation, Dissected, conversation, look, pdus_of, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
 use crate::support::damage::damaged;
+use crate::support::dump;
 use crate::support::random::Random;
 use crate::support::tiling::tiled;
 

@@ -10,9 +10,9 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use kraft::bytes::expert::Severity;
-use kraft::bytes::tape::Event;
-use kraft::schema::{APIS, Direction, METADATA_RECORDS, Versions};
+use kraft::internals::bytes::expert::Severity;
+use kraft::internals::bytes::tape::Event;
+use kraft::internals::schema::{APIS, Direction, METADATA_RECORDS, Versions};
 use serde_json::Value;
 
 use crate::support::conversation::{Dissected, conversation, pdus_of};
@@ -63,7 +63,8 @@ fn every_version_of_every_message_is_among_them() {
         missing.map(|version| format!("{name} v{version}")).collect::<Vec<_>>()
     };
     let apis = APIS.iter().flat_map(|api| {
-        let is_there = |version| [true, false].iter().all(|asked| messages.contains(&(api.key, version, *asked)));
+        let is_there =
+            |version| [true, false].iter().all(|asked| messages.contains(&(api.request.key, version, *asked)));
         missing_of(api.name, api.versions(), &is_there)
     });
     let log = METADATA_RECORDS.iter().flatten().flat_map(|message| {

@@ -3,12 +3,12 @@
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::bytes::reader::Reader;
-use kraft::bytes::tape::{Event, Found, Tape, View, node};
-use kraft::decode::message::decode;
-use kraft::schema::messages as schema;
-use kraft::schema::{self as tables, Kind, Message};
-use kraft::summary;
+use kraft::internals::bytes::reader::Reader;
+use kraft::internals::bytes::tape::{Event, Found, Tape, View, node};
+use kraft::internals::decode::message::decode;
+use kraft::internals::schema::messages as schema;
+use kraft::internals::schema::{self as tables, Kind, Message};
+use kraft::internals::summary;
 use uuid::Uuid;
 
 /// The bytes of a message and what was read of them.

@@ -16,8 +16,8 @@ use std::fs;
 use std::iter;
 use std::path::{Path, PathBuf};
 
-use kraft::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
-use kraft::schema::{Message, metadata_record};
+use kraft::internals::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
+use kraft::internals::schema::{Message, metadata_record};
 use serde_json::Value;
 
 use crate::support::conversation::{Dissected, pdus_of};

@@ -11,13 +11,13 @@ use kafka_protocol::messages::{
     JoinGroupRequest, RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::analysis::{Analysis, Pass, Summary};
-use kraft::bytes::pdu::ConnectionId;
-use kraft::bytes::tape::Tape;
-use kraft::net::recognize::Side;
-use kraft::report::dump;
+use kraft::internals::analysis::{Analysis, Pass, Summary};
+use kraft::internals::bytes::pdu::ConnectionId;
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::net::recognize::Side;
 
 use crate::support::alone::pdu;
+use crate::support::dump;
 use crate::support::rows::{Is, rows};
 
 const ENVELOPE: i16 = 58;

@@ -8,12 +8,12 @@ use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use kraft::bytes::reader::Reader;
-use kraft::bytes::tape::{Event, Tape, Value};
-use kraft::decode::message::decode;
-use kraft::net::recognize::{Sender, opens_connection};
-use kraft::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
-use kraft::schema::{APIS, Api, header};
+use kraft::internals::bytes::reader::Reader;
+use kraft::internals::bytes::tape::{Event, Tape, Value};
+use kraft::internals::decode::message::decode;
+use kraft::internals::net::recognize::{Sender, opens_connection};
+use kraft::internals::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
+use kraft::internals::schema::{APIS, Api, header};
 
 use crate::support::captured::Captured;
 use crate::support::conversation::pdus_of;
@@ -47,7 +47,8 @@ fn other_protocols_are_left_alone() {
 fn responses_do_not_open_connections_for_any_correlation_id() {
     let responses = responses_of_kafkas_classes();
     assert!(responses.len() > 300, "{} responses", responses.len());
-    let versions = |api: &Api| (0..=api.request.versions.last).map(|version| (api.key, version)).collect::<Vec<_>>();
+    let versions =
+        |api: &Api| (0..=api.request.versions.last).map(|version| (api.request.key, version)).collect::<Vec<_>>();
     let named: Vec<(i16, i16)> = APIS.iter().flat_map(versions).collect();
     let mut claims = Vec::new();
     for response in &responses {

@@ -1,10 +1,10 @@
 //! Tests how responses find their requests. The calls of a single connection are tested in `src/net/call.rs`.
 
-use kraft::analysis::{Analysis, Pass};
-use kraft::bytes::pdu::{ConnectionId, PduId};
-use kraft::bytes::tape::Tape;
-use kraft::net::pdus::NamedBroker;
-use kraft::net::recognize::Side;
+use kraft::internals::analysis::{Analysis, Pass};
+use kraft::internals::bytes::pdu::{ConnectionId, PduId};
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::net::pdus::NamedBroker;
+use kraft::internals::net::recognize::Side;
 
 use crate::support::alone::pdu;
 use crate::support::floods::sized;

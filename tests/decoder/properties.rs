@@ -12,13 +12,13 @@ use kafka_protocol::messages::{
     RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::pdu::ConnectionId;
-use kraft::bytes::reader::Reader;
-use kraft::bytes::tape::{Event, FieldId, Tape};
-use kraft::decode::message::{Stopped, decode};
-use kraft::net::recognize::Side;
-use kraft::schema::{self, Api, Direction, Message, header};
+use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::pdu::ConnectionId;
+use kraft::internals::bytes::reader::Reader;
+use kraft::internals::bytes::tape::{Event, FieldId, Tape};
+use kraft::internals::decode::message::{Stopped, decode};
+use kraft::internals::net::recognize::Side;
+use kraft::internals::schema::{self, Api, Direction, Message, header};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 
@@ -103,7 +103,7 @@ fn every_api_has_its_name_and_the_versions_that_kafka_gives_it() {
 
 /// The newest version that kafka-protocol encodes. What is newer is held against real brokers (`captures.rs`).
 fn known_to_the_encoder(api: &Api, message: &Message) -> i16 {
-    let encoder = ApiKey::try_from(api.key).expect("a key that kafka-protocol knows").valid_versions();
+    let encoder = ApiKey::try_from(api.request.key).expect("a key that kafka-protocol knows").valid_versions();
     message.versions.last.min(encoder.max)
 }
 
@@ -132,7 +132,7 @@ fn is_about(event: &Event, id: FieldId) -> bool {
 /// A message without anything empty or null. Each API has one; an API that has none here fails its test.
 fn filled(api: &Api, direction: Direction, version: i16) -> Bytes {
     let mut out = BytesMut::new();
-    match (api.key, direction) {
+    match (api.request.key, direction) {
         (KEY, Direction::Request) => in_version(filled_registration(), version).encode(&mut out, version),
         (KEY, Direction::Response) => {
             let response = BrokerRegistrationResponse::default().with_error_code(101).with_broker_epoch(7);

@@ -1,6 +1,6 @@
 //! Compares the state of the quorum at the end of a recording with its messages.
 
-use kraft::state::quorum::Role;
+use kraft::internals::state::quorum::Role;
 
 use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{captures, name};
@@ -16,7 +16,9 @@ fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
     let cluster = quorums.only().expect("there is one cluster");
     assert_eq!(analysis.state.names.bytes(cluster).len(), 22, "{capture} names its cluster");
     let quorum = quorums.of(cluster).expect("it is known");
-    let node = |(id, node): (i32, &kraft::state::quorum::Node)| (id, quorums.role(cluster, id), node.end, node.lag());
+    let node = |(id, node): (i32, &kraft::internals::state::quorum::Node)| {
+        (id, quorums.role(cluster, id), node.end, node.lag())
+    };
     let nodes = (0..4000).filter_map(|id| Some((id, quorums.node(cluster, id)?))).map(node).collect();
     let leaders = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     (leaders, quorum.voters().0.to_vec(), nodes)

@@ -6,19 +6,19 @@ use std::io::Write;
 
 use crate::support::alone;
 use crate::support::batches;
+use crate::support::dump;
 use crate::support::encoder::{encoded, varint};
 use crate::support::told::told;
 use data_encoding::HEXLOWER;
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::pdu::ConnectionId;
-use kraft::bytes::tape::{Event, Tape, Value, View, hides, node};
-use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, Wanted};
-use kraft::net::recognize::Side;
-use kraft::report::dump;
-use kraft::report::message::Message;
-use kraft::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::schema::{self, APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, Style, header};
-use kraft::summary;
+use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::pdu::ConnectionId;
+use kraft::internals::bytes::tape::{Event, Tape, Value, View, hides, node};
+use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, Wanted};
+use kraft::internals::net::recognize::Side;
+use kraft::internals::report::message::Message;
+use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
+use kraft::internals::schema::{self, APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, Style, header};
+use kraft::internals::summary;
 
 const SECRET: &str = "hunter2qz";
 /// The name of a config that is secret by its name.
@@ -88,11 +88,11 @@ impl Filling<'_> {
     /// Header and body.
     fn message(&self, api: &'static Api, direction: Direction, version: i16) -> Vec<u8> {
         let (header, header_version) = match direction {
-            Direction::Request => (&REQUEST_HEADER, header::request_version(api.key, version)),
-            Direction::Response => (&RESPONSE_HEADER, header::response_version(api.key, version)),
+            Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
+            Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
         };
         let of_header = |field: &'static Field| match field.name {
-            "RequestApiKey" => Some(api.key.to_be_bytes().to_vec()),
+            "RequestApiKey" => Some(api.request.key.to_be_bytes().to_vec()),
             "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
             _ => None,
         };
@@ -149,7 +149,7 @@ fn cases(filling: &Filling, api: &'static Api, direction: Direction, version: i1
     for (what, bytes) in damaged {
         add(what, before, bytes);
     }
-    for (what, key, version) in [("of an unknown version", api.key, 99), ("of an unknown API", 999, 0)] {
+    for (what, key, version) in [("of an unknown version", api.request.key, 99), ("of an unknown API", 999, 0)] {
         match is_request {
             true => add(what, None, other(&whole, key, version)),
             false => add(what, Some(&other(&asked, key, version)), whole.clone()),

@@ -5,13 +5,13 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest, RequestHeader, TopicName};
 use kafka_protocol::protocol::{Encodable, Request, StrBytes};
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::pdu::ConnectionId;
-use kraft::bytes::tape::Tape;
-use kraft::net::recognize::Side;
-use kraft::report::dump;
+use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::pdu::ConnectionId;
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::net::recognize::Side;
 
 use crate::support::alone;
+use crate::support::dump;
 
 pub const PASSWORD: &str = "hunter2-is-secret";
 pub const SIZE: &str = "1073741824";

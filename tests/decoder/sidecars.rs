@@ -7,10 +7,10 @@ use std::iter;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use kraft::bytes::expert::Severity;
-use kraft::bytes::fault::Fault;
-use kraft::bytes::tape::Event;
-use kraft::schema::Direction;
+use kraft::internals::bytes::expert::Severity;
+use kraft::internals::bytes::fault::Fault;
+use kraft::internals::bytes::tape::Event;
+use kraft::internals::schema::Direction;
 use serde_json::Value;
 
 use crate::support::conversation::{Dissected, pdus_of};

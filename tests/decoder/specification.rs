@@ -1,13 +1,13 @@
 //! Golden test: the two sample messages on the specification page of API key 62 must result in exactly the object tree on that
 //! page, including all offsets.
 
-use kraft::analysis::{Analysis, Pass};
-use kraft::bytes::pdu::ConnectionId;
-use kraft::bytes::tape::Tape;
-use kraft::net::recognize::Side;
-use kraft::report::dump;
+use kraft::internals::analysis::{Analysis, Pass};
+use kraft::internals::bytes::pdu::ConnectionId;
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::net::recognize::Side;
 
 use crate::support::alone::pdu;
+use crate::support::dump;
 
 /// The smallest legal request: zero numbers, empty strings, one element an array (79 bytes).
 const REQUEST: &str = "0000004b 003e0004 00000000 0000 00 00000000 01 00000000000000000000000000000000 \

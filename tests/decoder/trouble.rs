@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::bytes::expert::Severity;
-use kraft::schema::Direction;
+use kraft::internals::bytes::expert::Severity;
+use kraft::internals::schema::Direction;
 use serde_json::Value;
 
 use crate::support::conversation::{Conversation, Dissected, conversation};

@@ -2,10 +2,10 @@
 
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
-use kraft::findings::sentence::Certainty;
-use kraft::net::recognize::Side;
-use kraft::net::tcp::seen;
-use kraft::report::{Reason, Report, Verdict};
+use kraft::internals::findings::sentence::Certainty;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::seen;
+use kraft::internals::report::{Reason, Report, Verdict};
 
 use super::findings::messages::{accepted, registration};
 use super::tables::report;

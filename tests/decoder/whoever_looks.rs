@@ -4,10 +4,10 @@
 use crate::support::captured::as_sent;
 use crate::support::conversation::{pdus_of, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
-use kraft::analysis::{Analysis, Pass, Pdu};
-use kraft::bytes::tape::Tape;
-use kraft::decode::message::Wanted;
-use kraft::findings::trouble::Finding;
+use kraft::internals::analysis::{Analysis, Pass, Pdu};
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::decode::message::Wanted;
+use kraft::internals::findings::trouble::Finding;
 
 #[test]
 fn lines_and_findings_are_the_same_whoever_looks() {

@@ -1,5 +1,6 @@
 //! Tests of the library and of the command `kraft-story`, as their users call them.
 
+mod api;
 mod command;
 mod files;
 mod memory;

@@ -1,8 +1,8 @@
 //! Tests that the passwords and the session key of Kafka Connect are not shown, and that other records are.
 
 use data_encoding::HEXLOWER;
-use kraft::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::schema::{APIS, Direction, Field, Kind, header};
+use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
+use kraft::internals::schema::{APIS, Direction, Field, Kind, header};
 
 use crate::support::batches::{batch, counted, keyed};
 use crate::support::bombs::Form;

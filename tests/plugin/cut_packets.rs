@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-use kraft::schema::{FIELDS, Kind};
+use kraft::internals::schema::{FIELDS, Kind};
 
 use crate::support::corpus::{captures, in_parallel, name, some_of};
 use crate::support::pdml::{self, Item, Pdus};

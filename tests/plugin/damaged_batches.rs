@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use etherparse::PacketBuilder;
-use kraft::analysis::Summary;
-use kraft::bytes::tape::{Event, FieldId, Value};
-use kraft::schema::Direction;
-use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft::internals::analysis::Summary;
+use kraft::internals::bytes::tape::{Event, FieldId, Value};
+use kraft::internals::schema::Direction;
+use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use crate::support::conversation::{Dissected, pdus_of};

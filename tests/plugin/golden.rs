@@ -10,8 +10,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
-use kraft::report::Report;
-use kraft::report::listeners::{Listener, STORY};
+use kraft::internals::report::Report;
+use kraft::internals::report::listeners::{Listener, STORY};
 
 use super::report::read_back;
 use super::text::table_of;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::report::rows::Cell;
-use kraft::report::story;
+use kraft::internals::report::rows::Cell;
+use kraft::internals::report::story;
 use serde_json::{Value, json};
 
 use super::report::read;

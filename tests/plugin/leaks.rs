@@ -11,9 +11,9 @@ use crate::support::tshark::{statistics, tshark};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::bytes::tape::{Event, Value};
-use kraft::schema;
-use kraft::schema::values::Names;
+use kraft::internals::bytes::tape::{Event, Value};
+use kraft::internals::schema;
+use kraft::internals::schema::values::Names;
 
 /// Only leaks are read of its report, so it need not follow undefined values.
 const VALGRIND: &[&str] = &[

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::catch_unwind;
 use std::path::Path;
 
-use kraft::bytes::text::rfc4122;
-use kraft::report::message::Message;
-use kraft::report::value::Value;
+use kraft::internals::bytes::text::rfc4122;
+use kraft::internals::report::message::Message;
+use kraft::internals::report::value::Value;
 
 use super::tshark::{UNFRAMED, hex, in_two_passes, read_alike};
 use crate::support::captured::as_sent;

@@ -1,7 +1,7 @@
 //! Tests that no text from the wire can control a terminal, forge a line or reverse one.
 
-use kraft::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::schema::{APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, header};
+use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
+use kraft::internals::schema::{APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, header};
 
 use crate::support::batches;
 use crate::support::capture_writer::{CaptureWriter, End};
@@ -53,11 +53,11 @@ fn capture(name: &str) -> Vec<u8> {
 
 fn message(api: &'static Api, direction: Direction, version: i16, name: &str) -> Vec<u8> {
     let (header, header_version) = match direction {
-        Direction::Request => (&REQUEST_HEADER, header::request_version(api.key, version)),
-        Direction::Response => (&RESPONSE_HEADER, header::response_version(api.key, version)),
+        Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
+        Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
     };
     let choose = |field: &'static Field| match (field.name, field.kind) {
-        ("RequestApiKey", _) => Some(api.key.to_be_bytes().to_vec()),
+        ("RequestApiKey", _) => Some(api.request.key.to_be_bytes().to_vec()),
         ("RequestApiVersion", _) => Some(version.to_be_bytes().to_vec()),
         ("AuthBytes", _) => Some(format!("\0{name}\0hunter2").into_bytes()),
         // Only the records of a snapshot belong to the metadata log.

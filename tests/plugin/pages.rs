@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 use std::{env, fs, iter};
 
-use kraft::bytes::expert::ExpertInfo;
-use kraft::bytes::expert::{Group, Severity};
-use kraft::bytes::fault;
-use kraft::report::entry::{Entry, bare};
-use kraft::schema::{self, Class, Filter, Message, Versions, header};
+use kraft::internals::bytes::expert::ExpertInfo;
+use kraft::internals::bytes::expert::{Group, Severity};
+use kraft::internals::bytes::fault;
+use kraft::internals::report::entry::{Entry, bare};
+use kraft::internals::schema::model::Filter;
+use kraft::internals::schema::{self, Class, Message, Versions, header};
 
 use super::report::read_back;
 use crate::decoder::findings::pairs;
@@ -246,7 +247,7 @@ fn fields(out: &mut String) {
         schema::MESSAGES.iter().filter(|message| header::is_around(message.id)).map(|m| ("", *m)).collect();
     section("Headers and records", &around, out);
     for api in &schema::APIS {
-        let title = format!("{} ({})", api.name, api.key);
+        let title = format!("{} ({})", api.name, api.request.key);
         section(&title, &[("request ", api.request), ("response ", api.response)], out);
     }
     let is_of_api = |message: &Message| ["Request", "Response"].iter().any(|end| message.name().ends_with(end));
@@ -365,7 +366,9 @@ fn findings(out: &mut String) {
 /// The rules for the end of the capture.
 fn conclusions(out: &mut String) {
     head(out, &["rule", "meaning"]);
-    kraft::rules::AT_THE_END.iter().for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
+    kraft::internals::rules::AT_THE_END
+        .iter()
+        .for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
 }
 
 fn filter(rule: &ExpertInfo) -> String {
@@ -380,7 +383,7 @@ fn rules() -> Vec<&'static ExpertInfo> {
         Group::Undecoded,
         "A bug of this dissector: please report it with the capture",
     );
-    let all = kraft::rules::rules().map(|rule| &rule.info).chain(&fault::RULES).chain([&INTERNAL_ERROR]);
+    let all = kraft::internals::rules::rules().map(|rule| &rule.info).chain(&fault::RULES).chain([&INTERNAL_ERROR]);
     // Some rules are about several messages.
     let mut names = BTreeSet::new();
     let rules: Vec<&ExpertInfo> = all.filter(|rule| names.insert(filter(rule))).collect();

@@ -7,8 +7,8 @@ use std::path::Path;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::report::rows::{Cell, Section};
-use kraft::report::{Report, story};
+use kraft::internals::report::rows::{Cell, Section};
+use kraft::internals::report::{Report, story};
 use serde_json::{Value, json};
 
 use crate::support::batches::counted;

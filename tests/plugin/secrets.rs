@@ -1,6 +1,6 @@
 //! Tests that tshark shows and exports no secret, in any form of output.
 
-use kraft::net::recognize::Side;
+use kraft::internals::net::recognize::Side;
 
 use crate::decoder::secret_places::{everything, leak};
 use crate::decoder::secrets::{PASSWORD, SIZE, alter_configs, create_topics, of_an_unknown_version};

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use expect_test::expect_file;
-use kraft::bytes::fault;
-use kraft::rules::OF_EVENTS;
-use kraft::rules::network::protocol::FOREIGN;
-use kraft::schema;
-use kraft::schema::values::{Names, is_ordinary};
+use kraft::internals::bytes::fault;
+use kraft::internals::rules::OF_EVENTS;
+use kraft::internals::rules::network::protocol::FOREIGN;
+use kraft::internals::schema;
+use kraft::internals::schema::values::{Names, is_ordinary};
 
 use crate::support::corpus::{all_captures, captures, in_parallel, name};
 use crate::support::pdml::Item;
@@ -381,13 +381,13 @@ fn brokers(shown: &[Pdu]) -> HashMap<(Option<u32>, Option<i32>), i32> {
 
 /// The row of each rule: what Wireshark calls its severity, and its summary.
 fn findings() -> HashMap<&'static str, (&'static str, &'static str)> {
-    let named = |rule: &kraft::bytes::expert::ExpertInfo| match rule.severity {
-        kraft::bytes::expert::Severity::Chat => "Chat",
-        kraft::bytes::expert::Severity::Note => "Note",
-        kraft::bytes::expert::Severity::Warn => "Warning",
-        kraft::bytes::expert::Severity::Error => "Error",
+    let named = |rule: &kraft::internals::bytes::expert::ExpertInfo| match rule.severity {
+        kraft::internals::bytes::expert::Severity::Chat => "Chat",
+        kraft::internals::bytes::expert::Severity::Note => "Note",
+        kraft::internals::bytes::expert::Severity::Warn => "Warning",
+        kraft::internals::bytes::expert::Severity::Error => "Error",
     };
-    kraft::rules::rules()
+    kraft::internals::rules::rules()
         .map(|rule| &rule.info)
         .chain(&fault::RULES)
         .map(|rule| (rule.name, (named(rule), rule.summary)))

@@ -4,11 +4,11 @@ use std::io;
 use std::path::Path;
 
 use expect_test::expect;
-use kraft::bytes::time::Span;
-use kraft::report::entry::Entry;
-use kraft::report::listeners::{Listener, STORY};
-use kraft::report::text::Style;
-use kraft::report::{Report, Verdict};
+use kraft::internals::bytes::time::Span;
+use kraft::internals::report::entry::Entry;
+use kraft::internals::report::listeners::{Listener, STORY};
+use kraft::internals::report::text::Style;
+use kraft::internals::report::{Report, Verdict};
 
 use super::report::read_back;
 use crate::support::corpus::{all_captures, in_parallel, name};

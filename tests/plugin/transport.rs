@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::rules::OF_EVENTS;
-use kraft::rules::network::protocol::FOREIGN;
+use kraft::internals::rules::OF_EVENTS;
+use kraft::internals::rules::network::protocol::FOREIGN;
 
 use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
 use crate::support::conversation::conversation;

@@ -5,17 +5,17 @@ use std::fmt::Write;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
-use kraft::analysis::Analysis;
-use kraft::bytes::tape::{Event, FieldId, Place, Value, hides, node, payload};
-use kraft::bytes::text;
-use kraft::bytes::time::Span;
-use kraft::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use kraft::decode::sasl::{self, TokenClaims};
-use kraft::findings::rule::Evidence;
-use kraft::findings::trouble::Finding;
-use kraft::net::pdus::NamedBroker;
-use kraft::schema::values::Names;
-use kraft::schema::{self, Class, Direction, Field, Kind, Style};
+use kraft::internals::analysis::Analysis;
+use kraft::internals::bytes::tape::{Event, FieldId, Place, Value, hides, node, payload};
+use kraft::internals::bytes::text;
+use kraft::internals::bytes::time::Span;
+use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
+use kraft::internals::decode::sasl::{self, TokenClaims};
+use kraft::internals::findings::rule::Evidence;
+use kraft::internals::findings::trouble::Finding;
+use kraft::internals::net::pdus::NamedBroker;
+use kraft::internals::schema::values::Names;
+use kraft::internals::schema::{self, Class, Direction, Field, Kind, Style};
 
 use crate::support::conversation::{BEGINS_WRONG, Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, in_parallel, name, some_of};

@@ -1,10 +1,10 @@
 //! A message that a test has made, without a capture around it.
 
-use kraft::analysis::Pdu;
-use kraft::bytes::pdu::{ConnectionId, Sighting};
-use kraft::bytes::time::Timestamp;
-use kraft::decode::message::Wanted;
-use kraft::net::recognize::Side;
+use kraft::internals::analysis::Pdu;
+use kraft::internals::bytes::pdu::{ConnectionId, Sighting};
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::decode::message::Wanted;
+use kraft::internals::net::recognize::Side;
 
 /// A message that one side of a connection sends. It was captured completely. The server is side B.
 pub fn pdu(captured: &[u8], connection: ConnectionId, sender: Side, frame: u32) -> Pdu<'_> {

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use kraft::decode::compression::Codec;
+use kraft::internals::decode::compression::Codec;
 
 /// A codec, and how its blocks stand in a payload.
 #[derive(Clone, Copy, Debug, PartialEq)]

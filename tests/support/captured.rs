@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 
-use kraft::analysis::{Analysis, Pdu, Summary};
-use kraft::bytes::pdu::{ConnectionId, PduId, Sighting};
-use kraft::bytes::tape::Tape;
-use kraft::bytes::time::Timestamp;
-use kraft::decode::message::Wanted;
-use kraft::net::recognize::Side;
-use kraft::offline::feed::Watcher;
-use kraft::report::message::address;
+use kraft::internals::analysis::{Analysis, Pdu, Summary};
+use kraft::internals::bytes::pdu::{ConnectionId, PduId, Sighting};
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::decode::message::Wanted;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::offline::feed::Watcher;
+use kraft::internals::report::message::address;
 use kraft::{Reader, Step};
 
 /// A PDU that owns its bytes.

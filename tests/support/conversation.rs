@@ -7,11 +7,11 @@ use std::path::Path;
 
 use etherparse::{NetSlice, SlicedPacket, TransportSlice};
 use kraft::Reader;
-use kraft::analysis::{Analysis, Pass, Summary};
-use kraft::bytes::pdu::{ConnectionId, PduId};
-use kraft::bytes::tape::Tape;
-use kraft::bytes::time::Timestamp;
-use kraft::net::recognize::Side;
+use kraft::internals::analysis::{Analysis, Pass, Summary};
+use kraft::internals::bytes::pdu::{ConnectionId, PduId};
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::net::recognize::Side;
 
 use super::captured::{Captured, as_sent, first_pass, side};
 use super::corpus::{PerCapture, name};

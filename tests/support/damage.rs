@@ -1,7 +1,7 @@
 //! Creates damaged copies of PDUs. They are the same in every run.
 
-use kraft::bytes::tape::{Event, FieldId, Tape, Value};
-use kraft::schema::messages::{BATCHES, MESSAGE_SETS};
+use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value};
+use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 
 use super::random::Random;
 

@@ -1,6 +1,6 @@
 //! Encodes any message of the schema, in any version, with values that a test chooses.
 
-use kraft::schema::{Field, Kind, Message};
+use kraft::internals::schema::{Field, Kind, Message};
 
 /// Chooses the value of a field: its bytes, for text and bytes without their length. `None` stands for zeros, an empty text,
 /// or an empty list of bytes.

@@ -16,4 +16,4 @@ pub mod pdu;
 #[path = "../../fuzz/src/sound.rs"]
 pub mod sound;
 
-use super::{tiling, told};
+use super::{dump, tiling, told};

@@ -9,6 +9,7 @@ pub mod captured;
 pub mod conversation;
 pub mod corpus;
 pub mod damage;
+pub mod dump;
 pub mod encoder;
 #[allow(dead_code, reason = "benchmarks need more of it")]
 pub mod fetched;

@@ -1,9 +1,9 @@
 //! Converts a tape to flat rows with the path of each field: `Listeners[0].Port`, `RequestHeader.ClientId`,
 //! `TaggedFields[1].Tag`.
 
-use kraft::bytes::tape::{Event, FieldId, Tape, Value};
-use kraft::schema::messages::FRAME;
-use kraft::schema::{self, Field, Kind, header};
+use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value};
+use kraft::internals::schema::messages::FRAME;
+use kraft::internals::schema::{self, Field, Kind, header};
 
 /// One value, or the beginning of something that holds values.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,14 +6,14 @@ use std::net::{Ipv6Addr, SocketAddr};
 use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
-use kraft::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::bytes::pdu::{ConnectionId, Sighting};
-use kraft::bytes::tape::{Event, Place, Tape};
-use kraft::bytes::time::Timestamp;
-use kraft::net::framing::Segment;
-use kraft::net::recognize::Side;
-use kraft::net::tcp::{TcpFrame, seen};
-use kraft::report::selection::CountedPdu;
+use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::internals::bytes::pdu::{ConnectionId, Sighting};
+use kraft::internals::bytes::tape::{Event, Place, Tape};
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::net::framing::Segment;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::{TcpFrame, seen};
+use kraft::internals::report::selection::CountedPdu;
 
 use super::told::{Told, told};
 
@@ -241,7 +241,7 @@ impl Talk {
             sender,
             server: Some(Side::B),
             stray: false,
-            records: || kraft::decode::message::Wanted::All,
+            records: || kraft::internals::decode::message::Wanted::All,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Checks the structure of a tape.
 
-use kraft::bytes::tape::Event;
+use kraft::internals::bytes::tape::Event;
 
 /// Walks over a tape and gives the offset at which it ends.
 ///

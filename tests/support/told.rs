@@ -2,12 +2,12 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use kraft::analysis::Analysis;
-use kraft::bytes::expert::ExpertInfo;
-use kraft::bytes::pdu::PduId;
-use kraft::bytes::tape::Place;
-use kraft::findings::rule::Evidence;
-use kraft::findings::trouble::{Finding, Site};
+use kraft::internals::analysis::Analysis;
+use kraft::internals::bytes::expert::ExpertInfo;
+use kraft::internals::bytes::pdu::PduId;
+use kraft::internals::bytes::tape::Place;
+use kraft::internals::findings::rule::Evidence;
+use kraft::internals::findings::trouble::{Finding, Site};
 
 /// One remark on a PDU.
 pub struct Told {

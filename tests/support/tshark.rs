@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use std::{env, process};
 
-use kraft::report::listeners::{Listener, STORY};
+use kraft::internals::report::listeners::{Listener, STORY};
 use serde_json::{Value, json};
 
 /// Nobody: Debian's Wireshark, like others, loads no personal plugins for root.

@@ -3,16 +3,16 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use kraft::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::bytes::pdu::{ConnectionId, Sighting};
-use kraft::bytes::reader::Reader;
-use kraft::bytes::tape::Tape;
-use kraft::bytes::time::Timestamp;
-use kraft::decode::message::{Context, Wanted, decode, decode_in};
-use kraft::net::framing::Segment;
-use kraft::net::recognize::Side;
-use kraft::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::schema::{self, Direction};
+use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
+use kraft::internals::bytes::pdu::{ConnectionId, Sighting};
+use kraft::internals::bytes::reader::Reader;
+use kraft::internals::bytes::tape::Tape;
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::decode::message::{Context, Wanted, decode, decode_in};
+use kraft::internals::net::framing::Segment;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
+use kraft::internals::schema::{self, Direction};
 
 /// The version of the Fetch responses in [`fetched_to_tape`].
 pub const FETCH_VERSION: i16 = 12;
@@ -154,7 +154,7 @@ impl Exchange {
             sender,
             server: Some(Side::B),
             stray: !begins,
-            records: || kraft::decode::message::Wanted::All,
+            records: || kraft::internals::decode::message::Wanted::All,
         };
         self.analysis.dissect(&pdu, Pass::First, &mut self.tape)
     }

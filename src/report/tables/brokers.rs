@@ -23,7 +23,7 @@ use crate::state::standing::BrokerState;
 
 /// A process of a broker, and what is counted for it.
 #[derive(Debug)]
-pub struct BrokerRow {
+pub(crate) struct BrokerRow {
     process: ProcessNumber,
     /// Where its requests come from.
     host: Option<Name>,
@@ -155,7 +155,7 @@ impl BrokerRow {
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct BrokerTable {
+pub(crate) struct BrokerTable {
     brokers: Rows<ProcessNumber, BrokerRow, MAX_PROCESSES>,
 }
 

@@ -16,7 +16,7 @@ use crate::state::connection::Session;
 
 /// A client, and what is counted for it.
 #[derive(Debug)]
-pub struct ClientRow {
+pub(crate) struct ClientRow {
     id: Name,
     host: Name,
     /// The last of its connections on which it has introduced itself.
@@ -59,7 +59,7 @@ fn said(connection: ConnectionId, analysis: &Analysis) -> [Option<Name>; 2] {
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct ClientTable {
+pub(crate) struct ClientTable {
     clients: Rows<ClientKey, ClientRow>,
 }
 

@@ -35,7 +35,7 @@ impl Row for FailureRow {
 }
 
 /// The section. Of what TCP and TLS show of a server, it has the most serious.
-pub fn failures(analysis: &Analysis, selection: &Selection) -> Section {
+pub(crate) fn failures(analysis: &Analysis, selection: &Selection) -> Section {
     let mut rows: Rows<_, FailureRow> = Rows::default();
     for trouble in selection.troubles(&analysis.journal) {
         let Some(said) = trouble.explanation().filter(|said| said.rule.outcome.is_some()) else { continue };

@@ -15,7 +15,7 @@ use crate::state::group::ConsumerGroup;
 
 /// A group, and what is counted for it.
 #[derive(Debug)]
-pub struct GroupRow {
+pub(crate) struct GroupRow {
     group: Name,
     why: Why,
     rebalances: u32,
@@ -68,7 +68,7 @@ impl GroupRow {
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct GroupTable {
+pub(crate) struct GroupTable {
     groups: Rows<Name, GroupRow>,
 }
 

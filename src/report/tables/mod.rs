@@ -2,17 +2,17 @@
 //!
 //! Cells are made when a table is shown, and the first pass is over by then. So the result is the same with one or two passes.
 
-pub mod brokers;
-pub mod clients;
+pub(crate) mod brokers;
+pub(crate) mod clients;
 mod failures;
-pub mod groups;
-pub mod quorum;
-pub mod table;
-pub mod topics;
+pub(crate) mod groups;
+pub(crate) mod quorum;
+pub(crate) mod table;
+pub(crate) mod topics;
 mod why;
 
 /// All tables, in the order of Wireshark's menu.
-pub const ALL: [fn() -> Box<dyn table::Table>; 5] = [
+pub(crate) const ALL: [fn() -> Box<dyn table::Table>; 5] = [
     new::<brokers::BrokerTable>,
     new::<quorum::QuorumTable>,
     new::<clients::ClientTable>,

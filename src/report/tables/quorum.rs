@@ -41,7 +41,7 @@ struct Ballot {
 
 /// A node, and what is counted for it.
 #[derive(Debug)]
-pub struct NodeRow {
+pub(crate) struct NodeRow {
     member: MemberNumber,
     /// Where it answers, or else where its requests come from. The port is 0 in the second case.
     address: Option<Machine>,
@@ -128,7 +128,7 @@ impl NodeRow {
 
 /// The leader of an epoch.
 #[derive(Debug)]
-pub struct LeaderRow {
+pub(crate) struct LeaderRow {
     node: i32,
     epoch: i32,
     /// The first message that names it, and a node that has sent or received that.
@@ -156,7 +156,7 @@ impl Row for LeaderRow {
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct QuorumTable {
+pub(crate) struct QuorumTable {
     nodes: Rows<MemberNumber, NodeRow>,
     leaders: Rows<ChangeNumber, LeaderRow>,
 }

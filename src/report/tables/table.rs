@@ -6,7 +6,7 @@ use crate::report::selection::{CountedPdu, Selection};
 
 /// A table. It counts the messages that pass a filter, and shows the state at the end of the capture. It reads no message and decides
 /// nothing, so two tables cannot contradict each other.
-pub trait Table {
+pub(crate) trait Table {
     /// Its name in `-z kraft,NAME`, and its title in Wireshark's menu.
     fn names(&self) -> (&'static str, &'static str);
 

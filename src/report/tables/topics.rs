@@ -76,7 +76,7 @@ impl Delays {
 
 /// A topic, and what is counted for it.
 #[derive(Debug)]
-pub struct TopicRow {
+pub(crate) struct TopicRow {
     topic: Name,
     written: Traffic,
     read: Traffic,
@@ -104,7 +104,7 @@ impl Row for TopicRow {
 
 /// The table.
 #[derive(Debug, Default)]
-pub struct TopicTable {
+pub(crate) struct TopicTable {
     topics: Rows<Name, TopicRow>,
     /// When the batches that no consumer has read were written, by topic and checksum.
     unread: BoundedMap<(Name, u32), Timestamp, MAX_UNREAD>,

@@ -13,11 +13,11 @@ use crate::report::selection::CountedPdu;
 
 /// The troubles that were found in the messages of a row, each with the last frame that shows it.
 #[derive(Debug, Default)]
-pub struct Why(HashMap<TroubleId, u32>);
+pub(crate) struct Why(HashMap<TroubleId, u32>);
 
 impl Why {
     /// Adds a trouble. Before more memory is taken, those are dropped that the journal has forgotten.
-    pub fn add(&mut self, trouble: TroubleId, frame: u32, analysis: &Analysis) {
+    pub(crate) fn add(&mut self, trouble: TroubleId, frame: u32, analysis: &Analysis) {
         if self.0.len() == self.0.capacity() && !self.0.contains_key(&trouble) {
             self.0.retain(|id, _| analysis.journal.trouble(*id).is_some());
             self.0.reserve(self.0.len());
@@ -26,7 +26,7 @@ impl Why {
     }
 
     /// Adds the findings in a PDU, without details and those about metadata records.
-    pub fn add_all(&mut self, seen: &CountedPdu, analysis: &Analysis) {
+    pub(crate) fn add_all(&mut self, seen: &CountedPdu, analysis: &Analysis) {
         let findings = analysis.journal.findings_of(seen.id).iter();
         findings
             .filter(|it| it.rule.severity > Severity::Chat && !it.rule.is_of_log)
@@ -34,7 +34,7 @@ impl Why {
     }
 
     /// Writes the worst trouble that is open, or else the last finding.
-    pub fn write(&self, analysis: &Analysis, out: &mut Prose) {
+    pub(crate) fn write(&self, analysis: &Analysis, out: &mut Prose) {
         let found = self.0.iter().filter_map(|(id, frame)| Some((*id, analysis.journal.trouble(*id)?, *frame)));
 
         let explained = found.filter_map(|(id, trouble, frame)| Some((id, trouble, trouble.explanation()?, frame)));

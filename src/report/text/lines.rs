@@ -37,45 +37,45 @@ impl Style {
 }
 
 /// The looks of a line.
-pub type Look = anstyle::Style;
+pub(crate) type Look = anstyle::Style;
 /// Most text.
-pub const NORMAL: Look = Look::new();
+pub(crate) const NORMAL: Look = Look::new();
 /// A heading.
-pub const BOLD: Look = Look::new().bold();
+pub(crate) const BOLD: Look = Look::new().bold();
 /// What few readers need.
-pub const FAINT: Look = Look::new().dimmed();
+pub(crate) const FAINT: Look = Look::new().dimmed();
 
 /// Lines that are ready to be printed.
 #[derive(Debug)]
-pub struct Lines {
+pub(crate) struct Lines {
     style: Style,
     all: Vec<String>,
 }
 
 impl Lines {
     /// No lines yet.
-    pub fn new(style: Style) -> Lines {
+    pub(crate) fn new(style: Style) -> Lines {
         Lines { style, all: Vec::new() }
     }
 
     /// How many there are.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.all.len()
     }
 
     /// Whether a text fits into one line.
-    pub fn fits(&self, text: &str) -> bool {
+    pub(crate) fn fits(&self, text: &str) -> bool {
         self.style.width.is_none_or(|width| width_of(text) <= width)
     }
 
     /// Adds a line as it is. All text passes here, so that no control character does: JSON may come from anywhere.
-    pub fn line(&mut self, look: Look, text: &str) {
+    pub(crate) fn line(&mut self, look: Look, text: &str) {
         let (look, text) = (if self.style.color { look } else { NORMAL }, harmless(text));
         self.all.push(format!("{look}{}{look:#}", text.trim_end()));
     }
 
     /// Adds a text behind a margin. Further lines begin below the start of the text.
-    pub fn paragraph(&mut self, look: Look, margin: &str, text: &str) {
+    pub(crate) fn paragraph(&mut self, look: Look, margin: &str, text: &str) {
         let Some(width) = self.style.width else { return self.line(look, &format!("{margin}{text}")) };
         let indent = " ".repeat(width_of(margin));
         // People copy names and addresses, so these stay whole.
@@ -86,60 +86,60 @@ impl Lines {
     }
 
     /// Adds an empty line, unless it would be the first.
-    pub fn gap(&mut self) {
+    pub(crate) fn gap(&mut self) {
         self.all.extend((!self.all.is_empty()).then(String::new));
     }
 
     /// Adds other lines.
-    pub fn append(&mut self, other: Lines) {
+    pub(crate) fn append(&mut self, other: Lines) {
         self.all.extend(other.all);
     }
 
     /// Prints them.
-    pub fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
+    pub(crate) fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
         self.all.iter().try_for_each(|line| writeln!(out, "{line}"))
     }
 }
 
 /// A text without characters that a terminal would execute.
-pub fn harmless(text: &str) -> String {
+pub(crate) fn harmless(text: &str) -> String {
     let mut shown = String::new();
     write_text(text.as_bytes(), &mut shown);
     shown
 }
 
 /// The number of columns that a text takes.
-pub fn width_of(text: &str) -> usize {
+pub(crate) fn width_of(text: &str) -> usize {
     textwrap::core::display_width(text)
 }
 
 /// `1 broker`, `2 brokers`.
-pub fn counted(number: u64, one: &str) -> String {
+pub(crate) fn counted(number: u64, one: &str) -> String {
     format!("{number} {one}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Tells the time of day, in UTC.
 #[derive(Clone, Copy, Debug)]
-pub struct Clock {
+pub(crate) struct Clock {
     /// Whether it tells the date, too.
-    pub has_date: bool,
+    pub(crate) has_date: bool,
 }
 
 impl Clock {
     /// `12:04:10`.
-    pub fn seconds(self, time: Timestamp) -> String {
+    pub(crate) fn seconds(self, time: Timestamp) -> String {
         let (time, (hour, minute, second)) = (time.date_time(), time.date_time().to_hms());
         let date = if self.has_date { format!("{} ", time.date()) } else { String::new() };
         format!("{date}{hour:02}:{minute:02}:{second:02}")
     }
 
     /// `12:04:10.500`, as in Kafka's logs.
-    pub fn millis(self, time: Timestamp) -> String {
+    pub(crate) fn millis(self, time: Timestamp) -> String {
         format!("{}.{:03}", self.seconds(time), time.date_time().millisecond())
     }
 
     /// `12:04:10 to 12:05:12`, or one time if they look the same.
-    pub fn span(self, first: Timestamp, last: Timestamp) -> String {
+    pub(crate) fn span(self, first: Timestamp, last: Timestamp) -> String {
         let [first, last] = [first, last].map(|time| self.seconds(time));
         if first == last { first } else { format!("{first} to {last}") }
     }

@@ -231,7 +231,7 @@ fn add_remedy(remedy: &str, lines: &mut Lines) {
 }
 
 /// The answer if there is no trouble to tell.
-pub const fn answer(verdict: Verdict) -> Option<&'static str> {
+pub(crate) const fn answer(verdict: Verdict) -> Option<&'static str> {
     match verdict {
         Verdict::Trouble => None,
         Verdict::Healthy => Some("No trouble found"),
@@ -243,7 +243,9 @@ pub const fn answer(verdict: Verdict) -> Option<&'static str> {
 }
 
 /// Who takes part: `3 controllers`, `2 brokers`. A capture of clients does not show how many brokers there are, so 0 is not told.
-pub fn parties(&Capture { controllers, brokers, clients, groups, .. }: &Capture) -> impl Iterator<Item = String> {
+pub(crate) fn parties(
+    &Capture { controllers, brokers, clients, groups, .. }: &Capture,
+) -> impl Iterator<Item = String> {
     // Nodes are clients of each other, so their number would mislead.
     let clients = if controllers == 0 && brokers == 0 { clients } else { 0 };
     let all = [(controllers, "controller"), (brokers, "broker"), (clients, "client"), (groups, "group")];

@@ -5,10 +5,13 @@ use smallvec::SmallVec;
 use crate::bytes::tape::Place;
 
 /// The maximum number of values that are compared with each other.
-pub const COMPARED: usize = 256;
+pub(crate) const COMPARED: usize = 256;
 
 /// Calls `found` for each value that occurred before. The number of comparisons is limited, whatever the length of the message.
-pub fn for_duplicates<T: Copy + PartialEq>(values: impl Iterator<Item = (Place, T)>, mut found: impl FnMut(Place, T)) {
+pub(crate) fn for_duplicates<T: Copy + PartialEq>(
+    values: impl Iterator<Item = (Place, T)>,
+    mut found: impl FnMut(Place, T),
+) {
     let mut seen = SmallVec::<[T; 8]>::new();
     for (place, value) in values.take(COMPARED) {
         if seen.contains(&value) { found(place, value) } else { seen.push(value) }

@@ -19,17 +19,17 @@ const MIN: u16 = REQUEST.ord("Features.Feature.MinSupportedVersion");
 const MAX: u16 = REQUEST.ord("Features.Feature.MaxSupportedVersion");
 
 /// Feature with its minimum above its maximum.
-pub const RANGE_INVERTED: Rule =
+pub(crate) const RANGE_INVERTED: Rule =
     Rule::new("feature_range_inverted", Error, Request, "Feature with its minimum above its maximum")
         .leads_to(code("UNSUPPORTED_VERSION"))
         .until(Until::Succeeds);
 
 /// No metadata.version in the registration.
-pub const NO_METADATA_VERSION: Rule =
+pub(crate) const NO_METADATA_VERSION: Rule =
     Rule::new("no_metadata_version", Warn, Request, "No metadata.version in the registration").until(Until::Succeeds);
 
 /// Rules for the features in the request.
-pub static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
+pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(RANGE_INVERTED, feature_range_inverted),
@@ -38,19 +38,19 @@ const CHECKS: &[Check] = &[
 ];
 
 /// A feature in the request.
-pub struct Feature<'a> {
+pub(crate) struct Feature<'a> {
     /// All its fields.
-    pub view: View<'a>,
+    pub(crate) view: View<'a>,
     /// Its name.
-    pub name: &'a [u8],
+    pub(crate) name: &'a [u8],
     /// The lowest level that the broker supports.
-    pub min: i64,
+    pub(crate) min: i64,
     /// The highest one.
-    pub max: i64,
+    pub(crate) max: i64,
 }
 
 /// The features in the request, up to `COMPARED`.
-pub fn features<'a>(case: &Case<'a>) -> impl Iterator<Item = Feature<'a>> + Clone {
+pub(crate) fn features<'a>(case: &Case<'a>) -> impl Iterator<Item = Feature<'a>> + Clone {
     case.message.structs(FEATURES).take(COMPARED).filter_map(feature)
 }
 

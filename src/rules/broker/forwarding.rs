@@ -15,7 +15,7 @@ use crate::schema::{self};
 use crate::state::State;
 
 /// A broker that sends heartbeats knows who leads.
-pub static KNOWS_LEADER: Rules =
+pub(crate) static KNOWS_LEADER: Rules =
     Rules::of(&BEATS).only_if(|case| case.state.clients.has_refused_forwards).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(

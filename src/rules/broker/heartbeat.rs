@@ -20,10 +20,10 @@ use crate::state::broker::LastHeartbeat;
 use crate::state::pulse::SessionEnd;
 
 /// Rules for the request.
-pub static ASKED: Rules = Rules::of(&REQUEST).checks(REQUEST_CHECKS);
+pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(REQUEST_CHECKS);
 
 /// Rules for the response.
-pub static ANSWERED: Rules = Rules::of(&RESPONSE).checks(RESPONSE_CHECKS);
+pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(RESPONSE_CHECKS);
 
 /// The rules of the request.
 const REQUEST_CHECKS: &[Check] = &[

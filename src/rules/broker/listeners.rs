@@ -19,13 +19,13 @@ const PORT: u16 = REQUEST.ord("Listeners.Listener.Port");
 const SECURITY_PROTOCOL: u16 = REQUEST.ord("Listeners.Listener.SecurityProtocol");
 
 /// Security protocol does not exist.
-pub const UNKNOWN_PROTOCOL: Rule =
+pub(crate) const UNKNOWN_PROTOCOL: Rule =
     Rule::new("unknown_security_protocol", Error, Request, "Security protocol does not exist")
         .leads_to(code("UNKNOWN_SERVER_ERROR"))
         .until(Until::Succeeds);
 
 /// Rules for the listeners in the request.
-pub static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
+pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(UNKNOWN_PROTOCOL, unknown_security_protocol),

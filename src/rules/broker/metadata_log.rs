@@ -12,7 +12,7 @@ use crate::findings::subject::Who;
 use crate::schema::messages::FETCH_RESPONSE;
 
 /// Rules for responses with metadata records.
-pub static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).only_if(|case| !case.log.is_empty()).checks(CHECKS);
+pub(crate) static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).only_if(|case| !case.log.is_empty()).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(Rule::new("broker_fenced", Note, Sequence, "Controller fenced a broker").of_log(), fenced),

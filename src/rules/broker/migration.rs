@@ -12,7 +12,7 @@ use crate::schema::messages::BROKER_HEARTBEAT_REQUEST;
 use crate::state::State;
 
 /// Rules for brokers that have registered.
-pub static WAITS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST).checks(CHECKS);
+pub(crate) static WAITS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
     Rule::new("migration_waits", Warn, Sequence, "Migration from ZooKeeper does not begin")

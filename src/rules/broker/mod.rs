@@ -1,13 +1,13 @@
 //! Rules for brokers: their registrations, their heartbeats, and what the metadata log says of them.
 
 mod duplicates;
-pub mod features;
-pub mod forwarding;
-pub mod heartbeat;
-pub mod listeners;
-pub mod metadata_log;
-pub mod migration;
-pub mod processes;
-pub mod request;
-pub mod response;
-pub mod twins;
+pub(crate) mod features;
+pub(crate) mod forwarding;
+pub(crate) mod heartbeat;
+pub(crate) mod listeners;
+pub(crate) mod metadata_log;
+pub(crate) mod migration;
+pub(crate) mod processes;
+pub(crate) mod request;
+pub(crate) mod response;
+pub(crate) mod twins;

@@ -17,7 +17,7 @@ use crate::state::broker::{Accepted, Broker};
 const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
 
 /// Rules for a broker id that another process has had.
-pub static ASKED: Rules = Rules::of(&REQUEST).only_if(are_several).checks(CHECKS);
+pub(crate) static ASKED: Rules = Rules::of(&REQUEST).only_if(are_several).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(

@@ -37,37 +37,39 @@ const WITH_LOG_DIRS: i16 = 2;
 const DIRECTORY_ASSIGNMENT: i64 = 17;
 
 /// Reserved directory id among the log directories.
-pub const RESERVED_DIRECTORY: Rule =
+pub(crate) const RESERVED_DIRECTORY: Rule =
     Rule::new("reserved_log_dir", Warn, Request, "Reserved directory id among the log directories")
         .leads_to(code("INVALID_REGISTRATION"))
         .until(Until::Succeeds);
 
 /// Log directory is listed twice.
-pub const DUPLICATE_DIRECTORY: Rule = Rule::new("duplicate_log_dir", Warn, Request, "Log directory is listed twice")
-    .leads_to(code("INVALID_REGISTRATION"))
-    .until(Until::Succeeds);
+pub(crate) const DUPLICATE_DIRECTORY: Rule =
+    Rule::new("duplicate_log_dir", Warn, Request, "Log directory is listed twice")
+        .leads_to(code("INVALID_REGISTRATION"))
+        .until(Until::Succeeds);
 
 /// Log directory is registered by another broker.
-pub const FOREIGN_DIRECTORY: Rule =
+pub(crate) const FOREIGN_DIRECTORY: Rule =
     Rule::new("foreign_log_dir", Warn, Request, "Log directory is registered by another broker")
         .leads_to(code("INVALID_REGISTRATION"))
         .until(Until::Succeeds);
 
 /// Finalized feature level outside the broker's range.
-pub const LEVEL_NOT_SUPPORTED: Rule =
+pub(crate) const LEVEL_NOT_SUPPORTED: Rule =
     Rule::new("level_not_supported", Warn, Request, "Finalized feature level outside the broker's range")
         .leads_to(code("UNSUPPORTED_VERSION"))
         .until(Until::Succeeds);
 
 /// Broker is migrating from ZooKeeper.
-pub const MIGRATING: Rule =
+pub(crate) const MIGRATING: Rule =
     Rule::new("zk_migration", Note, Request, "Broker is migrating from ZooKeeper").tier(Tier::Note);
 
 /// Repeated attempt to register.
-pub const RETRY: Rule = Rule::new("retry", Note, Sequence, "Repeated attempt to register").evidence(Evidence::RetryOf);
+pub(crate) const RETRY: Rule =
+    Rule::new("retry", Note, Sequence, "Repeated attempt to register").evidence(Evidence::RetryOf);
 
 /// Rules for the request, apart from its listeners, its features and other processes.
-pub static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
+pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(

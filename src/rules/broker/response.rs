@@ -39,13 +39,13 @@ const INCONSISTENT_CLUSTER_ID: i64 = values::code("INCONSISTENT_CLUSTER_ID");
 const INVALID_REGISTRATION: i64 = values::code("INVALID_REGISTRATION");
 
 /// Registration with a node that is not the active controller.
-pub const NOT_ACTIVE: Rule =
+pub(crate) const NOT_ACTIVE: Rule =
     Rule::new("not_controller", Note, Response, "Registration with a node that is not the active controller");
 
 /// Rules for a registration that was refused.
-pub static REFUSED: Rules = Rules::of(&RESPONSE).only_if(|case| case.code() != Some(NONE)).checks(REFUSALS);
+pub(crate) static REFUSED: Rules = Rules::of(&RESPONSE).only_if(|case| case.code() != Some(NONE)).checks(REFUSALS);
 /// Rules for all responses.
-pub static ANSWERED: Rules = Rules::of(&RESPONSE).checks(CHECKS);
+pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(CHECKS);
 
 const REFUSALS: &[Check] = &[
     Check::new(
@@ -192,7 +192,7 @@ fn not_authorized(case: &Case, report: &mut Reporter) {
 }
 
 /// The server is not the active controller. Heartbeats have the same error.
-pub fn not_controller(case: &Case, report: &mut Reporter) {
+pub(crate) fn not_controller(case: &Case, report: &mut Reporter) {
     let (place, server) = (case.place_of_error(), case.server);
     let cluster = case.subject.map(|(cluster, _)| cluster);
     if let Some((nodes, first)) =

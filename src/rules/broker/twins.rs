@@ -5,7 +5,7 @@ use crate::facts::registration::Origin;
 use crate::findings::sentence::{Sentence, say};
 
 /// Two brokers with one id, at these addresses if the capture tells them apart.
-pub fn same_id(id: i32, machines: Option<[Machine; 2]>) -> Sentence {
+pub(crate) fn same_id(id: i32, machines: Option<[Machine; 2]>) -> Sentence {
     match machines {
         Some([one, other]) => say!("Two brokers have node.id {id}, change one: {one} and {other}", id, one, other),
         None => say!("Two brokers have node.id {id}: change one of them", id),
@@ -13,11 +13,11 @@ pub fn same_id(id: i32, machines: Option<[Machine; 2]>) -> Sentence {
 }
 
 /// The addresses of two brokers: their listeners, or the addresses that they registered from if the listeners are the same.
-pub fn locate(one: Origin, other: Origin) -> Option<[Machine; 2]> {
+pub(crate) fn locate(one: Origin, other: Origin) -> Option<[Machine; 2]> {
     pair([one.listener, other.listener]).or_else(|| pair([one.sender, other.sender]))
 }
 
 /// Two machines, always in the same order. `None` if they are the same, or if one is unknown.
-pub fn pair([one, other]: [Machine; 2]) -> Option<[Machine; 2]> {
+pub(crate) fn pair([one, other]: [Machine; 2]) -> Option<[Machine; 2]> {
     (one != other && one.is_known() && other.is_known()).then_some([one.min(other), one.max(other)])
 }

@@ -17,10 +17,10 @@ use crate::schema::messages::*;
 use crate::schema::values::code;
 
 /// Finds refused changes.
-pub const REFUSED: Check =
+pub(crate) const REFUSED: Check =
     Check::new(Rule::new("change_refused", Warn, Response, "Request of an administrator was refused"), change_refused);
 /// Finds changes that were made before.
-pub const UNNEEDED: Check = Check::new(
+pub(crate) const UNNEEDED: Check = Check::new(
     Rule::new("change_not_needed", Note, Response, "Request of an administrator asks for what exists").tier(Tier::Note),
     change_not_needed,
 );
@@ -53,7 +53,7 @@ const CHANGES: [(i16, &str, &str); 23] = [
 ];
 
 /// The responses to `CHANGES`.
-pub const RESPONSES: [u16; CHANGES.len()] = {
+pub(crate) const RESPONSES: [u16; CHANGES.len()] = {
     let (mut all, mut i) = ([0; CHANGES.len()], 0);
     while i < all.len() {
         all[i] = APIS[CHANGES[i].0 as usize].response.id;

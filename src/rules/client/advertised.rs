@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::state::client::Search;
 
 /// Rules for the addresses in Metadata responses.
-pub static TOLD: Rules = Rules::of(&METADATA).checks(CHECKS);
+pub(crate) static TOLD: Rules = Rules::of(&METADATA).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
     Rule::new("advertised_name", Warn, Response, "Client does not connect to the address that a broker advertises")

@@ -11,7 +11,7 @@ use crate::schema::messages::END_TXN_RESPONSE;
 use crate::schema::values::code;
 
 /// Finds producers that may not write any more.
-pub const FENCED: Check = Check::new(
+pub(crate) const FENCED: Check = Check::new(
     Rule::new("producer_fenced", Error, Response, "Producer was replaced by another one").until(Until::Never),
     producer_fenced,
 );

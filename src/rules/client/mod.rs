@@ -1,10 +1,10 @@
 //! Rules for the clients of brokers: producers, consumers and tools.
 
-pub mod administration;
-pub mod advertised;
-pub mod fencing;
-pub mod quota;
-pub mod reading;
-pub mod records;
-pub mod refused;
-pub mod topics;
+pub(crate) mod administration;
+pub(crate) mod advertised;
+pub(crate) mod fencing;
+pub(crate) mod quota;
+pub(crate) mod reading;
+pub(crate) mod records;
+pub(crate) mod refused;
+pub(crate) mod topics;

@@ -9,7 +9,7 @@ use crate::findings::sentence::say;
 use crate::schema::messages::*;
 
 /// Finds responses that order a pause.
-pub const THROTTLED: Check = Check::new(
+pub(crate) const THROTTLED: Check = Check::new(
     Rule::new("quota_exceeded", Warn, Response, "Broker slows a client down because of a quota").until(Until::Never),
     throttled,
 );

@@ -14,23 +14,24 @@ use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, HEARTBEAT_REQUEST, 
 use crate::schema::values::code;
 
 /// Finds consumers whose next records are gone. They stay gone, even if the consumer goes on at another offset.
-pub const OUT_OF_RANGE: Check = Check::new(
+pub(crate) const OUT_OF_RANGE: Check = Check::new(
     Rule::new("offset_out_of_range", Warn, Response, "Consumer asks for an offset that the partition does not have")
         .until(Until::Never),
     out_of_range,
 );
 /// Finds members of share groups that work too long on their records (KIP-932).
-pub const LOCK_EXPIRED: Check = Check::new(
+pub(crate) const LOCK_EXPIRED: Check = Check::new(
     Rule::new("lock_expired", Warn, Response, "Share consumer acknowledges records after their lock has expired")
         .until(Until::Never),
     lock_expired,
 );
 
 /// Rules for members of groups whose heartbeats have the version of Kafka 0.10.
-pub static OLD_MEMBERS: Rules = Rules::of(&HEARTBEAT_REQUEST).only_if(|case| case.version == 0).checks(&[Check::new(
-    Rule::new("no_common_version", Warn, Sequence, "Consumer knows no version of Fetch that Kafka 4 accepts"),
-    no_common_version,
-)]);
+pub(crate) static OLD_MEMBERS: Rules =
+    Rules::of(&HEARTBEAT_REQUEST).only_if(|case| case.version == 0).checks(&[Check::new(
+        Rule::new("no_common_version", Warn, Sequence, "Consumer knows no version of Fetch that Kafka 4 accepts"),
+        no_common_version,
+    )]);
 
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
 fn no_common_version(case: &Case, report: &mut Reporter) {

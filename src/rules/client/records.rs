@@ -12,12 +12,12 @@ use crate::schema::messages::PRODUCE_RESPONSE;
 use crate::schema::values::code;
 
 /// Finds records that are lost, even if the broker accepts later ones.
-pub const REFUSED: Check = Check::new(
+pub(crate) const REFUSED: Check = Check::new(
     Rule::new("records_refused", Error, Response, "Broker refuses records").until(Until::Never),
     records_refused,
 );
 /// Finds records that the producer sends again until enough brokers are back.
-pub const FEW_REPLICAS: Check =
+pub(crate) const FEW_REPLICAS: Check =
     Check::new(Rule::new("too_few_replicas", Error, Response, "Partition has too few in-sync replicas"), few_replicas);
 
 const TOO_LARGE: i64 = code("MESSAGE_TOO_LARGE");

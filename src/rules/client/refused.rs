@@ -6,7 +6,7 @@ use crate::rules::security::access;
 use crate::schema::messages::*;
 
 /// Rules for all responses that refuse something to a client.
-pub static REFUSED: Rules =
+pub(crate) static REFUSED: Rules =
     Rules::of_each(&RESPONSES).if_refused().only_if(|case| case.quorum_message.is_none()).checks(CHECKS);
 
 /// What producers, consumers and administrators get, except responses to [changes](administration::RESPONSES).

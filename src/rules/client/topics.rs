@@ -17,19 +17,19 @@ use crate::schema::values::code;
 use crate::state::topic;
 
 /// Finds topics that clients ask for although they do not exist.
-pub const MISSING: Check = Check::new(
+pub(crate) const MISSING: Check = Check::new(
     Rule::new("topic_missing", Warn, Response, "Client asks for a topic that does not exist").until(until::USABLE),
     topic_missing,
 );
 /// Finds topics with partitions that nobody can use.
-pub const LEADERLESS: Check = Check::new(
+pub(crate) const LEADERLESS: Check = Check::new(
     Rule::new("no_partition_leader", Warn, Response, "Topic has partitions without a leader")
         .symptom()
         .until(until::USABLE),
     leaderless,
 );
 /// Finds partitions with a new leader.
-pub const MOVED: Check = Check::new(
+pub(crate) const MOVED: Check = Check::new(
     Rule::new("leader_moved", Note, Response, "Partition has another leader").until(Until::Succeeds),
     leader_moved,
 );

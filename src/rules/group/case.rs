@@ -7,7 +7,7 @@ use crate::findings::check::Case;
 use crate::findings::sentence::{Sentence, say};
 
 /// A response with the request that it answers.
-pub fn answer<'a>(case: &Case<'a>) -> Option<(&'a MemberAsks, &'a Response<'a>)> {
+pub(crate) fn answer<'a>(case: &Case<'a>) -> Option<(&'a MemberAsks, &'a Response<'a>)> {
     match (case.facts.asked, case.facts.content) {
         (Asked::Member(asked), Content::MemberAnswer(response)) => Some((asked, response)),
         _ => None,
@@ -15,6 +15,6 @@ pub fn answer<'a>(case: &Case<'a>) -> Option<(&'a MemberAsks, &'a Response<'a>)>
 }
 
 /// `Consumer worker-2`.
-pub fn consumer(client: ClientKey) -> Sentence {
+pub(crate) fn consumer(client: ClientKey) -> Sentence {
     if client.id.is_some() { say!("Consumer {client}", client) } else { say!("A consumer on {client}", client) }
 }

@@ -14,7 +14,7 @@ use crate::rules::until;
 use crate::schema::values::code;
 
 /// Rules for the responses to members that do not get in.
-pub static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(CHECKS);
+pub(crate) static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(

@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::state::group::Position;
 
 /// Rules for what a member of a group reads.
-pub static READ: Rules =
+pub(crate) static READ: Rules =
     Rules::of(&FETCH_RESPONSE).only_if(|case| matches!(case.content, Content::Lags(_))).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(

@@ -18,9 +18,9 @@ use crate::rules::until;
 use crate::state::group::GroupMember;
 
 /// Rules for the requests of members.
-pub static ASKED: Rules = Rules::of_each(REQUESTS).checks(REQUEST_CHECKS);
+pub(crate) static ASKED: Rules = Rules::of_each(REQUESTS).checks(REQUEST_CHECKS);
 /// Rules for the responses to members that were removed.
-pub static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(RESPONSE_CHECKS);
+pub(crate) static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(RESPONSE_CHECKS);
 
 const REQUEST_CHECKS: &[Check] = &[
     Check::new(

@@ -20,15 +20,15 @@ use crate::schema::messages::{
 use crate::state::connection::{Connection, is_work};
 
 /// Finds brokers that do not answer.
-pub static HANGING: EventCheck = EventCheck { rules: &[&BROKER_HANGS], look: hangs };
+pub(crate) static HANGING: EventCheck = EventCheck { rules: &[&BROKER_HANGS], look: hangs };
 /// Finds clients that use a version that Kafka 4 has dropped.
-pub static TOO_OLD: EventCheck = EventCheck { rules: &[&CLIENT_TOO_OLD], look: too_old };
+pub(crate) static TOO_OLD: EventCheck = EventCheck { rules: &[&CLIENT_TOO_OLD], look: too_old };
 /// Finds requests that are too large.
-pub static TOO_LARGE: EventCheck = EventCheck { rules: &[&REQUEST_TOO_LARGE], look: too_large };
+pub(crate) static TOO_LARGE: EventCheck = EventCheck { rules: &[&REQUEST_TOO_LARGE], look: too_large };
 /// Finds listeners that require a login.
-pub static NO_LOGIN: EventCheck = EventCheck { rules: &[&LOGIN_MISSING, &SASL_REQUIRED], look: no_login };
+pub(crate) static NO_LOGIN: EventCheck = EventCheck { rules: &[&LOGIN_MISSING, &SASL_REQUIRED], look: no_login };
 /// Finds producers that use each connection once.
-pub static USED_ONCE: EventCheck = EventCheck { rules: &[&CONNECTION_PER_MESSAGE], look: used_once };
+pub(crate) static USED_ONCE: EventCheck = EventCheck { rules: &[&CONNECTION_PER_MESSAGE], look: used_once };
 
 static BROKER_HANGS: Rule = Rule::new("broker_hangs", Warn, Sequence, "Broker receives requests but does not answer")
     .symptom()

@@ -21,9 +21,9 @@ use crate::schema::messages::{
 use crate::state::State;
 
 /// Rules for the supported APIs.
-pub static ANSWERED: Rules = Rules::of(&OFFERED).checks(OFFER_CHECKS);
+pub(crate) static ANSWERED: Rules = Rules::of(&OFFERED).checks(OFFER_CHECKS);
 /// Rules for requests that only controllers support.
-pub static TAKEN: Rules = Rules::of_each(&[
+pub(crate) static TAKEN: Rules = Rules::of_each(&[
     BROKER_REGISTRATION_REQUEST.id,
     BROKER_HEARTBEAT_REQUEST.id,
     CONTROLLER_REGISTRATION_REQUEST.id,

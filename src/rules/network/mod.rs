@@ -1,11 +1,11 @@
 //! Rules for connections, and for servers that are not what their clients expect.
 
-pub mod brokers;
-pub mod listener;
-pub mod path;
+pub(crate) mod brokers;
+pub(crate) mod listener;
+pub(crate) mod path;
 pub mod protocol;
 mod suspect;
-pub mod unanswered;
-pub mod unreached;
-pub mod versions;
-pub mod waiting;
+pub(crate) mod unanswered;
+pub(crate) mod unreached;
+pub(crate) mod versions;
+pub(crate) mod waiting;

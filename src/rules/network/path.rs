@@ -15,12 +15,12 @@ use crate::rules::stages::{first_sign, goes_on};
 use crate::state::connection::Pending;
 
 /// Finds paths that carry only small packets.
-pub static ONLY_SMALL: EventCheck = EventCheck { rules: &[&ONLY_SMALL_PACKETS], look: only_small };
+pub(crate) static ONLY_SMALL: EventCheck = EventCheck { rules: &[&ONLY_SMALL_PACKETS], look: only_small };
 /// Finds idle connections that are dropped.
-pub static DROPPED: EventCheck =
+pub(crate) static DROPPED: EventCheck =
     EventCheck { rules: &[&IDLE_CONNECTION_DROPPED, &IDLE_CONNECTIONS_DROPPED], look: dropped };
 /// Finds requests on idle connections that do not arrive, while the client opens no other one.
-pub static LOST: EventCheck = EventCheck { rules: &[&REQUEST_LOST], look: lost };
+pub(crate) static LOST: EventCheck = EventCheck { rules: &[&REQUEST_LOST], look: lost };
 
 static ONLY_SMALL_PACKETS: Rule =
     Rule::new("only_small_packets", Warn, Sequence, "Large packets get lost, but small ones arrive").fails("no answer");
@@ -61,7 +61,7 @@ fn only_small(case: &EventCase, report: &mut Reporter) -> Option<()> {
 }
 
 /// Whether TCP shows that only small packets reach the server of a message, or come from it.
-pub fn carries_only_small(case: &Case, report: &Reporter) -> bool {
+pub(crate) fn carries_only_small(case: &Case, report: &Reporter) -> bool {
     let accepted_frame = case.state.servers.get(case.server).accepted_frame;
     report.streak(&ONLY_SMALL_PACKETS, case.client.host).is_some_and(|streak| accepted_frame > streak.first.frame)
 }

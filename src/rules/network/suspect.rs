@@ -11,20 +11,20 @@ use crate::state::server::ServerKind;
 
 /// A server to which a connection fails.
 #[derive(Clone, Copy, Debug)]
-pub struct Suspect {
+pub(crate) struct Suspect {
     /// Why it may be Kafka's.
-    pub kind: ServerKind,
+    pub(crate) kind: ServerKind,
     /// Whether it certainly is, or its client certainly uses Kafka. A port alone proves nothing.
-    pub is_certain: bool,
+    pub(crate) is_certain: bool,
     /// Whether the client has begun with TLS.
-    pub is_tls: bool,
+    pub(crate) is_tls: bool,
     /// Whether it has accepted connections before.
-    pub was_up: bool,
+    pub(crate) was_up: bool,
 }
 
 impl Suspect {
     /// The server of an event of TCP, if it may be Kafka's.
-    pub fn of(case: &EventCase) -> Option<Suspect> {
+    pub(crate) fn of(case: &EventCase) -> Option<Suspect> {
         // Without the start of a connection, nobody knows what the server has said on it.
         let tcp = case.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
         let (servers, known, is_tls) =
@@ -49,7 +49,7 @@ impl Suspect {
     }
 
     /// The same, if it is likely meant to be a controller. Other programs may use the usual ports, too.
-    pub fn controller(case: &EventCase) -> Option<Suspect> {
+    pub(crate) fn controller(case: &EventCase) -> Option<Suspect> {
         Suspect::of(case).filter(|suspect| match suspect.kind {
             ServerKind::Controller | ServerKind::Port | ServerKind::Login => true,
             ServerKind::Beside(port) => is_near(case.server.port, port),
@@ -58,12 +58,12 @@ impl Suspect {
     }
 
     /// The same, or if it is known to be Kafka's.
-    pub fn kafka(case: &EventCase) -> Option<Suspect> {
+    pub(crate) fn kafka(case: &EventCase) -> Option<Suspect> {
         Suspect::controller(case).or_else(|| Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::Kafka))
     }
 
     /// Whether it may be down, because another controller is the leader.
-    pub fn is_spared(&self, case: &EventCase, streak: &Streak) -> bool {
+    pub(crate) fn is_spared(&self, case: &EventCase, streak: &Streak) -> bool {
         self.was_up && case.state.servers.another_answers(case.server, streak.first.time, case.at.time)
     }
 }

@@ -16,16 +16,16 @@ use crate::state::connection::{Connection, NextInLogin};
 use crate::state::server::ServerKind;
 
 /// Finds logins that do not come to their end.
-pub static LOGIN: EventCheck = EventCheck {
+pub(crate) static LOGIN: EventCheck = EventCheck {
     rules: &[&SASL_UNANSWERED, &SASL_SILENT, &SASL_CUT, &SASL_CUTS, &SASL_UNFINISHED, &SASL_NEVER_FINISHED],
     look: login,
 };
 /// Finds servers that do not understand TLS.
-pub static NO_TLS: EventCheck = EventCheck { rules: &[&TLS_UNANSWERED, &TLS_CLIENT], look: no_tls };
+pub(crate) static NO_TLS: EventCheck = EventCheck { rules: &[&TLS_UNANSWERED, &TLS_CLIENT], look: no_tls };
 /// Finds servers that close connections.
-pub static CLOSES: EventCheck = EventCheck { rules: &[&CLOSED_UNANSWERED, &CLOSES_UNANSWERED], look: closes };
+pub(crate) static CLOSES: EventCheck = EventCheck { rules: &[&CLOSED_UNANSWERED, &CLOSES_UNANSWERED], look: closes };
 /// Finds controllers that accept connections and are silent.
-pub static SILENT: EventCheck = EventCheck { rules: &[&GAVE_UP, &SILENT_CONTROLLER], look: silent };
+pub(crate) static SILENT: EventCheck = EventCheck { rules: &[&GAVE_UP, &SILENT_CONTROLLER], look: silent };
 
 static SASL_UNANSWERED: Rule =
     first_sign("sasl_unanswered", "SASL login was not answered").symptom().fails("no answer");

@@ -17,14 +17,15 @@ use crate::state::advertised::Advertiser;
 use crate::state::server::ServerKind;
 
 /// Finds clients that do not reach their first broker.
-pub static BOOTSTRAP: EventCheck = EventCheck { rules: &[&NO_BROKER_FOUND], look: bootstrap };
+pub(crate) static BOOTSTRAP: EventCheck = EventCheck { rules: &[&NO_BROKER_FOUND], look: bootstrap };
 /// Finds brokers that clients do not reach at the address that they advertise.
-pub static ADVERTISED: EventCheck = EventCheck { rules: &[&ADVERTISED_ADDRESS, &BROKER_UNREACHABLE], look: advertised };
+pub(crate) static ADVERTISED: EventCheck =
+    EventCheck { rules: &[&ADVERTISED_ADDRESS, &BROKER_UNREACHABLE], look: advertised };
 /// Finds controllers that refuse connections.
-pub static REFUSED: EventCheck =
+pub(crate) static REFUSED: EventCheck =
     EventCheck { rules: &[&CONNECTION_REFUSED, &NO_CONTROLLER_FOUND, &NOBODY_LISTENS], look: refused };
 /// Finds controllers that do not answer connection attempts.
-pub static UNANSWERED: EventCheck = EventCheck { rules: &[&SYN_UNANSWERED, &NOBODY_ANSWERS], look: unanswered };
+pub(crate) static UNANSWERED: EventCheck = EventCheck { rules: &[&SYN_UNANSWERED, &NOBODY_ANSWERS], look: unanswered };
 
 static NO_BROKER_FOUND: Rule =
     first_sign("no_broker_found", "Client likely does not find its first broker").symptom().fails("not reached");

@@ -10,7 +10,7 @@ use crate::schema::messages::API_VERSIONS_RESPONSE as RESPONSE;
 use crate::schema::values;
 
 /// Rules for the response.
-pub static ANSWERED: Rules = Rules::of(&RESPONSE).checks(RESPONSE_CHECKS);
+pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(RESPONSE_CHECKS);
 
 const RESPONSE_CHECKS: &[Check] = &[
     Check::new(

@@ -7,22 +7,22 @@ use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
 use crate::state::connection::Pending;
 
 /// Clients give up after `request.timeout.ms` (30 s). Brokers answer much earlier, unless a request asks them to wait.
-pub const HANGS: Span = Span::secs(10);
+pub(crate) const HANGS: Span = Span::secs(10);
 
 /// Whether a broker answers a request only when other members of the group have sent theirs.
-pub fn waits_for_others(call: &Call<Pending>) -> bool {
+pub(crate) fn waits_for_others(call: &Call<Pending>) -> bool {
     [JOIN_GROUP_REQUEST.key, SYNC_GROUP_REQUEST.key].contains(&call.api.0)
 }
 
 /// The request that waits, if it is that of a broker's client that is not logging in.
-pub fn call_of_client<'a>(case: &EventCase<'a>) -> Option<&'a Call<Pending>> {
+pub(crate) fn call_of_client<'a>(case: &EventCase<'a>) -> Option<&'a Call<Pending>> {
     case.waiting()
         .filter(|call| !call.fact.asked.is_of_node() && case.login().is_none() && !case.known_server().is_controller)
 }
 
 /// If the client closes the connection because it has waited too long: the number of its bytes that the server has not received. The FIN
 /// counts as one.
-pub fn given_up(case: &EventCase) -> Option<u32> {
+pub(crate) fn given_up(case: &EventCase) -> Option<u32> {
     let (tcp, call, connection) = (case.closed_by_client()?, call_of_client(case)?, case.connection?);
     // Old clients do not ask for the versions, so nothing is known of their connections.
     let is_kafka = connection.session.has_greeted || connection.calls.is_answered();

@@ -8,35 +8,35 @@ use crate::findings::subject::Who;
 use crate::state::quorum::{Node, Quorum};
 
 /// A message about a quorum, its cluster, and what was known about the quorum before.
-pub struct QuorumCase<'a> {
+pub(crate) struct QuorumCase<'a> {
     /// The message.
-    pub quorum_message: &'a QuorumMessage<'a>,
+    pub(crate) quorum_message: &'a QuorumMessage<'a>,
     /// The cluster.
-    pub cluster: Name,
+    pub(crate) cluster: Name,
     /// The quorum.
-    pub quorum: Option<&'a Quorum>,
+    pub(crate) quorum: Option<&'a Quorum>,
 }
 
 impl<'a> QuorumCase<'a> {
     /// Returns `None` if the message is not about a quorum.
-    pub fn of(case: &Case<'a>) -> Option<QuorumCase<'a>> {
+    pub(crate) fn of(case: &Case<'a>) -> Option<QuorumCase<'a>> {
         let (quorum_message, cluster) = case.quorum_message?;
         Some(QuorumCase { quorum_message, cluster, quorum: case.state.quorums.of(cluster) })
     }
 
     /// What was known about a node.
-    pub fn node(&self, case: &Case<'a>, node: i32) -> Option<&'a Node> {
+    pub(crate) fn node(&self, case: &Case<'a>, node: i32) -> Option<&'a Node> {
         case.state.quorums.node(self.cluster, node)
     }
 
     /// The request of a response.
-    pub fn asked(&self, case: &Case<'a>) -> Option<QuorumContent> {
+    pub(crate) fn asked(&self, case: &Case<'a>) -> Option<QuorumContent> {
         case.asked.question()?.what
     }
 }
 
 /// Says that the next findings are about the quorum as a whole, whichever node shows them.
-pub fn of_quorum<'r, 'j>(case: &Case, report: &'r mut Reporter<'j>) -> &'r mut Reporter<'j> {
+pub(crate) fn of_quorum<'r, 'j>(case: &Case, report: &'r mut Reporter<'j>) -> &'r mut Reporter<'j> {
     match case.quorum_message {
         Some((_, cluster)) => report.of(Who::Quorum(cluster)),
         None => report,
@@ -44,6 +44,6 @@ pub fn of_quorum<'r, 'j>(case: &Case, report: &'r mut Reporter<'j>) -> &'r mut R
 }
 
 /// A quick test, because most Fetch messages are about other topics.
-pub fn is_of_quorum(case: &Case) -> bool {
+pub(crate) fn is_of_quorum(case: &Case) -> bool {
     case.quorum_message.is_some()
 }

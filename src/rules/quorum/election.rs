@@ -21,13 +21,13 @@ use crate::state::quorum::{Leader, LeaderNews, Leaderless, Node, Quorum};
 use crate::state::replication::{follows_another, given_up, leader, lost};
 
 /// Rules for Vote responses.
-pub static VOTED: Rules = Rules::of(&VOTE_RESPONSE).checks(VOTE_CHECKS);
+pub(crate) static VOTED: Rules = Rules::of(&VOTE_RESPONSE).checks(VOTE_CHECKS);
 
 /// Rules for a leader that resigns.
-pub static ENDED: Rules = Rules::of(&END_QUORUM_EPOCH_REQUEST).checks(END_CHECKS);
+pub(crate) static ENDED: Rules = Rules::of(&END_QUORUM_EPOCH_REQUEST).checks(END_CHECKS);
 
 /// Rules for all messages that name a leader.
-pub static LED: Rules = Rules::of_each(quorum::MESSAGES).only_if(is_of_quorum).checks(LEADER_CHECKS);
+pub(crate) static LED: Rules = Rules::of_each(quorum::MESSAGES).only_if(is_of_quorum).checks(LEADER_CHECKS);
 
 const VOTE_CHECKS: &[Check] = &[
     Check::new(Rule::new("vote_granted", Chat, Response, "Vote was granted"), vote_granted),

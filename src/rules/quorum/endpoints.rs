@@ -16,9 +16,10 @@ use crate::schema::messages::{
 };
 
 /// Rules for all responses that name the address of the leader.
-pub static NAMED: Rules = Rules::of_each(&[LAYOUTS[0].0, LAYOUTS[1].0, LAYOUTS[2].0, LAYOUTS[3].0, LAYOUTS[4].0])
-    .only_if(is_of_quorum)
-    .checks(CHECKS);
+pub(crate) static NAMED: Rules =
+    Rules::of_each(&[LAYOUTS[0].0, LAYOUTS[1].0, LAYOUTS[2].0, LAYOUTS[3].0, LAYOUTS[4].0])
+        .only_if(is_of_quorum)
+        .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(
@@ -55,7 +56,7 @@ const LAYOUTS: [EndpointFields; 5] =
     [layout!(FETCHED), layout!(LOADED), layout!(VOTED), layout!(BEGUN), layout!(ENDED)];
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
-pub fn unreachable_controller(case: &Case) -> Option<(i64, Machine, Place)> {
+pub(crate) fn unreachable_controller(case: &Case) -> Option<(i64, Machine, Place)> {
     let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == case.kind.id)?;
     // If all nodes run on the same machine, loopback addresses work.
     let mut all = case.message.structs(*endpoints).filter(|_| !case.is_local);

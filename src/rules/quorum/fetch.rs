@@ -28,7 +28,7 @@ use crate::schema::values;
 use crate::state::State;
 
 /// Rules for the responses.
-pub static ANSWERED: Rules =
+pub(crate) static ANSWERED: Rules =
     Rules::of_each(&[FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id]).only_if(is_of_quorum).checks(CHECKS);
 
 const CHECKS: &[Check] = &[

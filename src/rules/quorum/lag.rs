@@ -22,16 +22,16 @@ use crate::state::quorum::{LONG, Node, Quorum};
 use crate::state::replication::{SLOW, asks_itself, is_second, silent_voters, turn};
 
 /// Rules for Fetch requests.
-pub static FETCHES: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(FETCH_CHECKS);
+pub(crate) static FETCHES: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(FETCH_CHECKS);
 
 /// Rules for Fetch responses.
-pub static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).only_if(is_of_quorum).checks(LEADER_CHECKS);
+pub(crate) static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).only_if(is_of_quorum).checks(LEADER_CHECKS);
 
 /// Rules for requests for a snapshot.
-pub static LOADS: Rules = Rules::of(&FETCH_SNAPSHOT_REQUEST).checks(LOAD_CHECKS);
+pub(crate) static LOADS: Rules = Rules::of(&FETCH_SNAPSHOT_REQUEST).checks(LOAD_CHECKS);
 
 /// Rules for chunks of a snapshot.
-pub static LOADED: Rules = Rules::of(&FETCH_SNAPSHOT_RESPONSE).checks(SNAPSHOT_CHECKS);
+pub(crate) static LOADED: Rules = Rules::of(&FETCH_SNAPSHOT_RESPONSE).checks(SNAPSHOT_CHECKS);
 
 const FETCH_CHECKS: &[Check] = &[
     Check::new(

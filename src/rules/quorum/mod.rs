@@ -1,10 +1,10 @@
 //! Rules for the quorum of controllers, and for nodes that read its metadata log.
 
 mod case;
-pub mod election;
-pub mod endpoints;
-pub mod fetch;
-pub mod lag;
-pub mod releases;
-pub mod voter_refusals;
-pub mod voters;
+pub(crate) mod election;
+pub(crate) mod endpoints;
+pub(crate) mod fetch;
+pub(crate) mod lag;
+pub(crate) mod releases;
+pub(crate) mod voter_refusals;
+pub(crate) mod voters;

@@ -18,7 +18,7 @@ use crate::schema::values;
 use crate::state::replication::turn;
 
 /// Rules for nodes that read the metadata log.
-pub static READS: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(CHECKS);
+pub(crate) static READS: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(CHECKS);
 
 const CHECKS: &[Check] =
     &[Check::new(Rule::new("old_node", Error, Sequence, "Node is too old for the metadata log"), old_node)];

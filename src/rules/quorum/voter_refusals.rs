@@ -18,9 +18,9 @@ use crate::schema::messages::{
 use crate::schema::values;
 
 /// Rules for responses to changes of the voters.
-pub static CHANGED: Rules = Rules::of_each(&[ADDED.id, REMOVED.id, UPDATED.id]).checks(VOTER_CHECKS);
+pub(crate) static CHANGED: Rules = Rules::of_each(&[ADDED.id, REMOVED.id, UPDATED.id]).checks(VOTER_CHECKS);
 /// Rules for responses to controller registrations.
-pub static REGISTERED: Rules = Rules::of(&CONTROLLER_REGISTRATION_RESPONSE).checks(CONTROLLER_CHECKS);
+pub(crate) static REGISTERED: Rules = Rules::of(&CONTROLLER_REGISTRATION_RESPONSE).checks(CONTROLLER_CHECKS);
 
 const VOTER_CHECKS: &[Check] = &[
     Check::new(Rule::new("duplicate_voter", Error, Response, "Voter is already in the voter set"), duplicate_voter)

@@ -15,16 +15,16 @@ use crate::schema::messages::{
 use crate::state::replication::MANY_TRIES;
 
 /// Rules for added voters.
-pub static ADDED: Rules = Rules::of(&ADD_RAFT_VOTER_RESPONSE).checks(ADD_CHECKS);
+pub(crate) static ADDED: Rules = Rules::of(&ADD_RAFT_VOTER_RESPONSE).checks(ADD_CHECKS);
 
 /// Rules for removed voters.
-pub static REMOVED: Rules = Rules::of(&REMOVE_RAFT_VOTER_RESPONSE).checks(REMOVE_CHECKS);
+pub(crate) static REMOVED: Rules = Rules::of(&REMOVE_RAFT_VOTER_RESPONSE).checks(REMOVE_CHECKS);
 
 /// Rules for updated voters.
-pub static UPDATED: Rules = Rules::of(&UPDATE_RAFT_VOTER_RESPONSE).checks(UPDATE_CHECKS);
+pub(crate) static UPDATED: Rules = Rules::of(&UPDATE_RAFT_VOTER_RESPONSE).checks(UPDATE_CHECKS);
 
 /// Rules for registrations of controllers.
-pub static REGISTERS: Rules = Rules::of(&CONTROLLER_REGISTRATION_REQUEST).checks(REGISTRATION_CHECKS);
+pub(crate) static REGISTERS: Rules = Rules::of(&CONTROLLER_REGISTRATION_REQUEST).checks(REGISTRATION_CHECKS);
 
 const ADD_CHECKS: &[Check] = &[Check::new(Rule::new("voter_added", Note, Response, "Voter was added"), added)];
 

@@ -14,7 +14,7 @@ use crate::schema::messages::*;
 use crate::schema::values::code;
 
 /// Finds requests that lack an ACL.
-pub const DENIED: Check =
+pub(crate) const DENIED: Check =
     Check::new(Rule::new("access_denied", Error, Response, "Client lacks a right"), access_denied);
 
 const TOPIC: i64 = code("TOPIC_AUTHORIZATION_FAILED");

@@ -1,5 +1,5 @@
 //! Rules for TLS, logins and rights.
 
-pub mod access;
-pub mod sasl;
-pub mod tls;
+pub(crate) mod access;
+pub(crate) mod sasl;
+pub(crate) mod tls;

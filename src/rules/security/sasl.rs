@@ -20,13 +20,13 @@ use crate::schema::messages::{
 use crate::schema::values;
 
 /// Rules for the enabled mechanisms.
-pub static MECHANISM_ANSWERED: Rules = Rules::of(&SHAKEN).checks(MECHANISM_CHECKS);
+pub(crate) static MECHANISM_ANSWERED: Rules = Rules::of(&SHAKEN).checks(MECHANISM_CHECKS);
 /// Rules for what a client logs in with.
-pub static LOGIN_ASKED: Rules = Rules::of(&AUTHENTICATE).checks(TOKEN_CHECKS);
+pub(crate) static LOGIN_ASKED: Rules = Rules::of(&AUTHENTICATE).checks(TOKEN_CHECKS);
 /// Rules for the result of a login.
-pub static LOGIN_ANSWERED: Rules = Rules::of(&AUTHENTICATED).checks(LOGIN_CHECKS);
+pub(crate) static LOGIN_ANSWERED: Rules = Rules::of(&AUTHENTICATED).checks(LOGIN_CHECKS);
 /// Requests that nodes send to each other all the time. They show when a SASL session has expired.
-pub static ASKED: Rules = Rules::of_each(&[
+pub(crate) static ASKED: Rules = Rules::of_each(&[
     FETCH_REQUEST.id,
     BROKER_REGISTRATION_REQUEST.id,
     BROKER_HEARTBEAT_REQUEST.id,

@@ -20,9 +20,9 @@ use crate::rules::stages::first_sign;
 const IN_A_ROW: u32 = 3;
 
 /// Finds handshakes that fail.
-pub static FAILS: EventCheck = EventCheck { rules: &[&HANDSHAKE_FAILED, &HANDSHAKES_FAIL], look: fails };
+pub(crate) static FAILS: EventCheck = EventCheck { rules: &[&HANDSHAKE_FAILED, &HANDSHAKES_FAIL], look: fails };
 /// Finds connections that nobody can read. That is no problem, but it explains why there are no messages.
-pub static HIDES: EventCheck = EventCheck { rules: &[&UNREADABLE], look: hides };
+pub(crate) static HIDES: EventCheck = EventCheck { rules: &[&UNREADABLE], look: hides };
 
 static HANDSHAKE_FAILED: Rule = first_sign("tls_handshake_failed", "TLS handshake failed").fails("TLS failed");
 static HANDSHAKES_FAIL: Rule =

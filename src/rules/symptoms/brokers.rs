@@ -17,24 +17,24 @@ use crate::state::pulse::SessionEnd;
 use crate::state::standing::BrokerState;
 
 /// Finds brokers that keep trying to register, although nobody refuses them.
-pub static CANNOT_REGISTER: EndCheck = EndCheck {
+pub(crate) static CANNOT_REGISTER: EndCheck = EndCheck {
     rule: Rule::new("cannot_register", Warn, Sequence, "Broker keeps trying to register").symptom(),
     look: cannot_register,
 };
 /// Finds brokers whose last attempt is open.
-pub static NOT_ACCEPTED: EndCheck = EndCheck {
+pub(crate) static NOT_ACCEPTED: EndCheck = EndCheck {
     rule: Rule::new("not_accepted_yet", Note, Sequence, "Capture ends before a broker is accepted")
         .tier(Tier::Note)
         .symptom(),
     look: not_accepted,
 };
 /// Finds brokers whose heartbeats have stopped.
-pub static SILENT: EndCheck = EndCheck {
+pub(crate) static SILENT: EndCheck = EndCheck {
     rule: Rule::new("broker_silent", Warn, Sequence, "Broker sends no heartbeats any more").symptom(),
     look: silent,
 };
 /// Finds brokers that have left in order.
-pub static SHUT_DOWN: EndCheck = EndCheck {
+pub(crate) static SHUT_DOWN: EndCheck = EndCheck {
     rule: Rule::new("broker_shut_down", Note, Sequence, "Broker has shut down").tier(Tier::Note),
     look: shut_down,
 };

@@ -18,7 +18,7 @@ use crate::state::State;
 use crate::state::connection::{Connection, Pending};
 
 /// Finds requests that were sent long ago, on a connection that is still open.
-pub static NEVER_ANSWERED: EndCheck = EndCheck {
+pub(crate) static NEVER_ANSWERED: EndCheck = EndCheck {
     rule: Rule::new("never_answered", Warn, Sequence, "Request waits for its answer until the end").symptom(),
     look: unexplained,
 };

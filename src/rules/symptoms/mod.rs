@@ -1,4 +1,4 @@
 //! Rules for the end of the capture: what should have happened, and has not. If another rule knows the cause, the report names that.
 
-pub mod brokers;
-pub mod calls;
+pub(crate) mod brokers;
+pub(crate) mod calls;

@@ -18,7 +18,7 @@ const NOT_CONTROLLER: i64 = code("NOT_CONTROLLER");
 const DUPLICATE_BROKER_REGISTRATION: i64 = code("DUPLICATE_BROKER_REGISTRATION");
 
 /// A broker asks to be registered. If too little of the request was captured, there is no `registration`.
-pub fn registers(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
+pub(crate) fn registers(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
     if let Some(registration) = registration {
         state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
         attempt(facts, registration, state.brokers.entry((registration.cluster, registration.broker)));
@@ -62,7 +62,7 @@ fn identify(facts: &Facts, id: i32, process: Option<ProcessNumber>, state: &mut 
 }
 
 /// A controller answers a registration.
-pub fn registered(facts: &Facts, state: &mut State) {
+pub(crate) fn registered(facts: &Facts, state: &mut State) {
     let Some(request) = facts.request.filter(|request| state.pdus.named_broker(*request).is_some()) else { return };
     let epoch = facts.message.int(const { BROKER_REGISTRATION_RESPONSE.ord("BrokerEpoch") });
     let epoch = epoch.filter(|_| facts.code() == Some(NONE));
@@ -127,7 +127,7 @@ fn learn_timeout(facts: &Facts, asked: &Registration, state: &mut State) {
 }
 
 /// A broker sends a heartbeat.
-pub fn beats(facts: &Facts, beat: &Beat, state: &mut State) {
+pub(crate) fn beats(facts: &Facts, beat: &Beat, state: &mut State) {
     let Beat { cluster, broker: id, epoch, offset, wants_fence, wants_shutdown } = *beat;
     let mut before = None;
     if state.cluster_of(facts.connection).is_none() {
@@ -161,7 +161,7 @@ pub fn beats(facts: &Facts, beat: &Beat, state: &mut State) {
 }
 
 /// A controller says whether a broker is fenced, and whether it may shut down.
-pub fn beat_answered(facts: &Facts, answer: &BeatAnswer, state: &mut State) {
+pub(crate) fn beat_answered(facts: &Facts, answer: &BeatAnswer, state: &mut State) {
     let Asked::Beat(beat) = facts.asked else { return };
     state.controllers.entry(beat.cluster).answered(facts.server, facts.id, facts.code() != Some(NOT_CONTROLLER));
     if facts.code() != Some(NONE) {

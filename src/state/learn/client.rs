@@ -11,7 +11,7 @@ use crate::state::client::{Producer, RefusedForward, Search};
 use crate::state::topic::LASTING;
 
 /// A client looks for a topic, a group or a transaction.
-pub fn seeks(facts: &Facts, state: &mut State) {
+pub(crate) fn seeks(facts: &Facts, state: &mut State) {
     let Some(name) = metadata::sought(facts.kind.id, &facts.message, &state.names) else { return };
     let client = state.clients.all.entry(facts.client);
     *match name.kind() {
@@ -22,7 +22,7 @@ pub fn seeks(facts: &Facts, state: &mut State) {
 }
 
 /// A response has both names and ids of topics.
-pub fn names_topics(facts: &Facts, state: &mut State) {
+pub(crate) fn names_topics(facts: &Facts, state: &mut State) {
     for (name, id) in metadata::topics(facts.kind.id, &facts.message) {
         if let Some(id) = id {
             state.names.name_topic(id, state.names.of(NameKind::Topic, name), facts.id);
@@ -31,7 +31,7 @@ pub fn names_topics(facts: &Facts, state: &mut State) {
 }
 
 /// A Metadata response says where the brokers are, and which topics are missing or have no leader.
-pub fn is_told(facts: &Facts, state: &mut State) {
+pub(crate) fn is_told(facts: &Facts, state: &mut State) {
     for (id, host, port) in metadata::brokers(&facts.message) {
         state.advertised.learn(id, host, port, &state.names);
     }
@@ -53,7 +53,7 @@ pub fn is_told(facts: &Facts, state: &mut State) {
 }
 
 /// A producer gets its transactional id.
-pub fn begins_transactions(facts: &Facts, state: &mut State) {
+pub(crate) fn begins_transactions(facts: &Facts, state: &mut State) {
     let transaction = state.clients.get(facts.client).and_then(|client| client.transaction);
     if let Some(transaction) = transaction.filter(|_| facts.code() == Some(0)) {
         let again = state.clients.producers.get(&transaction).is_some_and(|before| before.client == facts.client);
@@ -62,7 +62,7 @@ pub fn begins_transactions(facts: &Facts, state: &mut State) {
 }
 
 /// A controller answers a request that a broker has forwarded. The time counts from the first refusal.
-pub fn forwarded(facts: &Facts, state: &mut State) {
+pub(crate) fn forwarded(facts: &Facts, state: &mut State) {
     let refused = facts.request.filter(|_| facts.code() == Some(const { code("NOT_CONTROLLER") }));
     state.clients.has_refused_forwards |= refused.is_some();
     let known = &mut state.clients.all.entry(facts.client).refused_forward;

@@ -11,7 +11,7 @@ use crate::state::client::Membership;
 use crate::state::group::GroupMember;
 
 /// A member asks its group. Returns what has to be kept of the request.
-pub fn asks(facts: &Facts, request: &Request, state: &mut State) -> MemberAsks {
+pub(crate) fn asks(facts: &Facts, request: &Request, state: &mut State) -> MemberAsks {
     let (group, id) = (state.names.of(NameKind::Group, request.group), MemberId::of(request.member));
     let has_assignors = facts.kind.id == JOIN_GROUP_REQUEST.id;
     let known = state.groups.get(&group).and_then(|known| known.members.get(&id?));
@@ -64,7 +64,7 @@ fn leaves(facts: &Facts, request: &Request, group: Name, state: &mut State) {
 }
 
 /// The group answers.
-pub fn answers(facts: &Facts, response: &Response, state: &mut State) {
+pub(crate) fn answers(facts: &Facts, response: &Response, state: &mut State) {
     let Asked::Member(asked) = facts.asked else { return };
     let group = state.groups.entry(asked.group);
     match response.error.0 {

@@ -10,7 +10,7 @@ use crate::state::broker::Standing;
 use crate::state::changes::{BrokerChange, Change};
 
 /// Stores the facts from the records in a PDU.
-pub fn learn(facts: &Facts, state: &mut State) {
+pub(crate) fn learn(facts: &Facts, state: &mut State) {
     let Facts { connection, id: seen, now, .. } = *facts;
     let cluster = state.cluster_of_log(connection);
     for entry in facts.log {

@@ -15,7 +15,7 @@ use crate::facts::quorum::QuorumContent;
 use crate::schema::messages::*;
 
 /// The messages that update the state although no rule may look at them.
-pub const ALSO_READ: [u16; 14] = [
+pub(crate) const ALSO_READ: [u16; 14] = [
     SASL_HANDSHAKE_REQUEST.id,
     API_VERSIONS_REQUEST.id,
     SASL_HANDSHAKE_RESPONSE.id,
@@ -33,7 +33,7 @@ pub const ALSO_READ: [u16; 14] = [
 ];
 
 /// Learns from a message. Returns what has to be kept of a request until its response.
-pub fn learn(facts: &Facts, state: &mut State) -> Asked {
+pub(crate) fn learn(facts: &Facts, state: &mut State) -> Asked {
     let mut asked = Asked::Other;
     match facts.content {
         Content::Registration(registration) => {

@@ -16,7 +16,7 @@ use crate::state::quorum::{Leader, Quorum};
 use crate::state::replication::{follows_another, given_up, is_second, leader, turn};
 
 /// Learns from a message about the quorum. Returns what has to be kept of a request.
-pub fn learn(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state: &mut State) -> Asked {
+pub(crate) fn learn(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state: &mut State) -> Asked {
     let asked = match facts.direction == Direction::Request {
         true => Asked::Quorum(learn_question(facts, quorum_message, state)),
         false => {

@@ -7,7 +7,7 @@ use crate::state::State;
 use crate::state::connection::NextInLogin;
 
 /// A client asks which APIs the server supports.
-pub fn greets(facts: &Facts, state: &mut State) {
+pub(crate) fn greets(facts: &Facts, state: &mut State) {
     let software = versions::software(&facts.message, &state.names);
     let session = &mut state.connection_mut(facts.connection).session;
     session.has_greeted = true;
@@ -17,7 +17,7 @@ pub fn greets(facts: &Facts, state: &mut State) {
 
 /// The server answers. If it does not support the version of the request, its response contains only ApiVersions. The next response is
 /// complete.
-pub fn offers(facts: &Facts, offer: &SupportedApis, state: &mut State) {
+pub(crate) fn offers(facts: &Facts, offer: &SupportedApis, state: &mut State) {
     let finalized = versions::finalized(&facts.message, &state.names);
     let session = &mut state.connection_mut(facts.connection).session;
     if let Some(levels) = finalized {
@@ -29,13 +29,13 @@ pub fn offers(facts: &Facts, offer: &SupportedApis, state: &mut State) {
 }
 
 /// The server answers the request for a mechanism. After SaslHandshake v0, raw tokens follow, which are not Kafka messages.
-pub fn mechanism_answered(facts: &Facts, state: &mut State) {
+pub(crate) fn mechanism_answered(facts: &Facts, state: &mut State) {
     let goes_on = facts.version > 0 && facts.code() == Some(0);
     state.connection_mut(facts.connection).session.login = goes_on.then_some(NextInLogin::Client);
 }
 
 /// Another step of a login.
-pub fn logs_in(facts: &Facts, step: LoginStep, state: &mut State) {
+pub(crate) fn logs_in(facts: &Facts, step: LoginStep, state: &mut State) {
     let session = &mut state.connection_mut(facts.connection).session;
     let is_error = facts.code() != Some(0);
     match step {

@@ -8,8 +8,8 @@ use kafka_protocol::messages::{
     MetadataRequest, MetadataResponse, ProduceRequest, ProduceResponse, SaslHandshakeRequest,
 };
 use kafka_protocol::protocol::Request;
-use kraft::net::recognize::Side;
-use kraft::net::tcp::seen;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::seen;
 
 use crate::support::talk::{CONTROLLER_2, HOST_1, Line, Talk};
 use crate::support::told::of_connections;

@@ -2,12 +2,12 @@
 
 use std::net::SocketAddr;
 
-use kraft::analysis::Analysis;
-use kraft::bytes::pdu::Sighting;
-use kraft::bytes::time::Timestamp;
-use kraft::net::recognize::Side;
-use kraft::net::tcp::{TcpFrame, seen};
-use kraft::state::connection::NextInLogin;
+use kraft::internals::analysis::Analysis;
+use kraft::internals::bytes::pdu::Sighting;
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::{TcpFrame, seen};
+use kraft::internals::state::connection::NextInLogin;
 
 use super::SHOWN;
 use crate::support::told::{Told, of_connections};

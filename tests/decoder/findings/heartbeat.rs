@@ -9,7 +9,7 @@ use super::scenes::{beats, joins};
 use crate::support::batches::{batch, fence, record};
 use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_1, HOST_2, Line, Talk};
 
-use kraft::bytes::time::Span;
+use kraft::internals::bytes::time::Span;
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[REQUEST, RESPONSE, API_VERSIONS];

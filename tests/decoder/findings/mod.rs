@@ -24,12 +24,12 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use edit::up_to;
-use kraft::bytes::fault::RULES;
-use kraft::bytes::name::NameKind;
-use kraft::bytes::tape::{Event, Place};
-use kraft::findings::check::Check;
-use kraft::findings::trouble::Finding;
-use kraft::state::State;
+use kraft::internals::bytes::fault::RULES;
+use kraft::internals::bytes::name::NameKind;
+use kraft::internals::bytes::tape::{Event, Place};
+use kraft::internals::findings::check::Check;
+use kraft::internals::findings::trouble::Finding;
+use kraft::internals::state::State;
 use messages::{
     CLUSTER, OTHER_CLUSTER, alive, directory, feature, finalized, heartbeat, incarnation, refused, registration,
 };
@@ -65,7 +65,7 @@ fn every_rule_has_a_test_case() {
 fn every_rule_has_a_name_of_its_own() {
     // Messages may share rules, but not names alone.
     let mut named = std::collections::BTreeMap::new();
-    for rule in kraft::rules::rules().map(|rule| &rule.info).chain(&RULES) {
+    for rule in kraft::internals::rules::rules().map(|rule| &rule.info).chain(&RULES) {
         let known = named.entry(rule.name).or_insert(rule);
         let same = (known.severity, known.group, known.summary) == (rule.severity, rule.group, rule.summary);
         assert!(same, "two rules are called {}", rule.name);
@@ -356,7 +356,7 @@ pub fn pairs() -> impl Iterator<Item = &'static Pair> {
 }
 
 fn checks() -> impl Iterator<Item = &'static Check> {
-    kraft::rules::RULES.iter().flat_map(|rules| rules.checks)
+    kraft::internals::rules::RULES.iter().flat_map(|rules| rules.checks)
 }
 
 fn rule_name(finding: &Finding) -> &'static str {

@@ -1,6 +1,6 @@
 //! A pair of almost identical conversations: a rule applies to one of them, but not to the other.
 
-use kraft::bytes::tape::Place;
+use kraft::internals::bytes::tape::Place;
 
 use crate::support::rows::{Row, rows};
 use crate::support::talk::{Dissected, Talk};

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::messages::{vote_request, vote_response};
 use kafka_protocol::protocol::{Request, StrBytes};
-use kraft::bytes::pdu::PduId;
+use kraft::internals::bytes::pdu::PduId;
 
 use super::messages::{CLUSTER, OTHER_CLUSTER, directory, heartbeat, refused, registration};
 use super::pair::Pair;

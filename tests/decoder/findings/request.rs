@@ -1,7 +1,7 @@
 //! Test cases for the rules about BrokerRegistration requests.
 
 use kafka_protocol::messages::BrokerRegistrationRequest;
-use kraft::net::recognize::Side;
+use kraft::internals::net::recognize::Side;
 use uuid::Uuid;
 
 use super::edit::up_to;

@@ -2,20 +2,20 @@
 
 use std::ops::Range;
 
-use kraft::analysis::{Analysis, TlsSegment};
-use kraft::bytes::expert::Severity;
-use kraft::bytes::pdu::Sighting;
-use kraft::bytes::time::Timestamp;
-use kraft::facts::client::ClientKey;
-use kraft::findings::check::{ConnectionEvent, EventCase, EventCheck};
-use kraft::findings::reporter::{Occasion, Reporter};
-use kraft::findings::subject::{Subject, Who};
-use kraft::findings::trouble::Site;
-use kraft::net::certificate::Certificate;
-use kraft::net::framing::Segment;
-use kraft::net::recognize::Side;
-use kraft::net::tls::{TlsCause, TlsEvent, TlsFailure, alert};
-use kraft::rules::OF_EVENTS;
+use kraft::internals::analysis::{Analysis, TlsSegment};
+use kraft::internals::bytes::expert::Severity;
+use kraft::internals::bytes::pdu::Sighting;
+use kraft::internals::bytes::time::Timestamp;
+use kraft::internals::facts::client::ClientKey;
+use kraft::internals::findings::check::{ConnectionEvent, EventCase, EventCheck};
+use kraft::internals::findings::reporter::{Occasion, Reporter};
+use kraft::internals::findings::subject::{Subject, Who};
+use kraft::internals::findings::trouble::Site;
+use kraft::internals::net::certificate::Certificate;
+use kraft::internals::net::framing::Segment;
+use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tls::{TlsCause, TlsEvent, TlsFailure, alert};
+use kraft::internals::rules::OF_EVENTS;
 
 use super::SHOWN;
 use crate::support::told::{Told, of_connections};

@@ -11,18 +11,18 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
-use crate::analysis::{Pdu, Summary};
-use crate::bytes::fault::StopReason;
-use crate::bytes::tape::{Event, FieldId, Tape, Value, node};
-use crate::bytes::text;
-use crate::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
-use crate::schema::values::{self, Names};
-use crate::schema::{self, Direction, Field, Kind, Message, header};
+use kraft::internals::analysis::{Pdu, Summary};
+use kraft::internals::bytes::fault::StopReason;
+use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value, node};
+use kraft::internals::bytes::text;
+use kraft::internals::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
+use kraft::internals::schema::values::{self, Names};
+use kraft::internals::schema::{self, Direction, Field, Kind, Message, header};
 
 /// The maximum number of bytes that are shown for raw data. The rest is replaced by three dots.
 const DATA_WIDTH: usize = 32;
 
-/// Writes the object tree of a PDU that was dissected with [`crate::analysis::Analysis::dissect`].
+/// Writes the object tree of a PDU that was dissected with `Analysis::dissect`.
 pub fn tree(pdu: &Pdu, tape: &Tape, summary: &Summary, out: &mut String) {
     let _ = writeln!(out, "{} [0x0000, {}B]", title(summary), pdu.length);
     let reads = Reads { api: summary.api.unwrap_or((-1, -1)), version: summary.body_version };
