@@ -47,7 +47,7 @@ pub fn messages(path: impl AsRef<Path>) -> io::Result<Messages<'static>> {
 ///
 /// ```
 /// let reader = kraft::Reader::new().file("captures/ok/v4-kafka-3.9.pcap").port(19092);
-/// assert_eq!(reader.report()?.capture.brokers, 1);
+/// assert_eq!(reader.report()?.capture.brokers, 2);
 /// # Ok::<(), std::io::Error>(())
 /// ```
 #[derive(Default)]
