@@ -45,6 +45,8 @@ impl NameKind {
 
 /// The maximum number of names of each kind. Many topics leave room for clients.
 const MAX_NAMES: usize = 200_000;
+/// The maximum size of all names of a kind. Only client ids can be so long.
+const MAX_BYTES: usize = MAX_NAMES * MAX_LENGTH;
 /// The maximum length of a name, in bytes. Client ids are kept whole, because responses repeat them for filters.
 const MAX_LENGTH: usize = 256;
 /// How much of a client id is shown in a text.
@@ -122,6 +124,8 @@ struct Shelf {
     numbers: HashMap<Rc<[u8]>, usize>,
     /// The last one that was searched for. Often the next one is the same.
     last: usize,
+    /// The bytes of all.
+    bytes: usize,
     /// How often there was no room.
     refused: u64,
 }
@@ -131,10 +135,12 @@ impl Shelf {
         if self.by_number.get(self.last).is_some_and(|last| **last == *bytes) {
             return self.last;
         }
-        self.last = self.numbers.get(bytes).copied().unwrap_or(self.by_number.len());
+        let next = if self.bytes + bytes.len() > MAX_BYTES { MAX_NAMES } else { self.by_number.len() };
+        self.last = self.numbers.get(bytes).copied().unwrap_or(next);
         if self.last == MAX_NAMES {
             self.refused += 1;
         } else if self.last == self.by_number.len() {
+            self.bytes += bytes.len();
             self.by_number.push(bytes.into());
             self.numbers.insert(Rc::clone(&self.by_number[self.last]), self.last);
         }
@@ -267,6 +273,11 @@ pub struct Prose {
 }
 
 impl Prose {
+    /// The same without spare memory, for a report that keeps thousands.
+    pub(crate) fn tight(self) -> Prose {
+        Prose { text: self.text.as_str().into(), names: self.names.as_slice().into() }
+    }
+
     /// Adds another text.
     pub(crate) fn push(&mut self, other: &Prose) {
         let start = self.text.len();

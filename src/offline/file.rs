@@ -5,36 +5,16 @@ use std::ops::Range;
 
 use flate2::read::MultiGzDecoder;
 use pcap_file::pcap::PcapParser;
-use pcap_file::pcapng::PcapNgParser;
-use pcap_file::pcapng::blocks::interface_description::{InterfaceDescriptionBlock, InterfaceDescriptionOption};
-use pcap_file::pcapng::blocks::{ENHANCED_PACKET_BLOCK, PACKET_BLOCK, SIMPLE_PACKET_BLOCK};
-use pcap_file::{DataLink, Endianness, PcapError, TsResolution};
+use pcap_file::{DataLink, PcapError, TsResolution};
 
+use super::packet::{NANOSECONDS, Packet, Part};
+use super::pcapng::{self, Section};
 use crate::bytes::time::Timestamp;
 
 /// How much is read at a time. It fits into the cache of a processor, and is the largest packet that tcpdump captures.
 const CHUNK: usize = 256 << 10;
 /// The largest block of pcapng, as in Wireshark's reader for all usual link types. A larger length is damage.
 const MAX_BLOCK: usize = 16 << 20;
-/// The maximum number of interfaces in a section of pcapng.
-const MAX_INTERFACES: usize = 1 << 16;
-/// The block of pcapng with keys (draft-ietf-opsawg-pcapng, 4.7), and the kind of those for TLS.
-const SECRETS_BLOCK: u32 = 10;
-const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
-const NANOSECONDS: u32 = 1_000_000_000;
-
-/// A packet as it stands in a file.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Packet<'a> {
-    /// What it begins with.
-    pub(crate) link: DataLink,
-    /// When it was captured.
-    pub(crate) time: Timestamp,
-    /// The bytes that were captured.
-    pub(crate) captured: &'a [u8],
-    /// Its length on the wire.
-    pub(crate) length: u32,
-}
 
 /// A capture file, and the packet at which its reader stands.
 pub(crate) struct CaptureFile<'a> {
@@ -52,14 +32,7 @@ pub(crate) struct CaptureFile<'a> {
 enum Format {
     Unknown,
     Pcap(PcapParser),
-    PcapNg(Box<PcapNgParser>),
-}
-
-/// What a header or a block of a file is.
-enum Part<'a> {
-    Packet(Packet<'a>),
-    Secrets,
-    Other,
+    PcapNg(Section),
 }
 
 impl<'a> CaptureFile<'a> {
@@ -81,6 +54,7 @@ impl<'a> CaptureFile<'a> {
         match patiently(|| file.next_part()) {
             Ok(Some(_)) => Ok(file),
             Err(error) if error.raw_os_error().is_some() => Err(error),
+
             Ok(None) | Err(_) => Err(invalid(what)),
         }
     }
@@ -162,14 +136,12 @@ impl Format {
         }
     }
 
-    /// The part that the bytes begin with, and what is behind it. The crate's own packets refuse what Wireshark accepts, such as
-    /// those that a snap length has cut, so raw ones are taken.
+    /// The part that the bytes begin with, and what is behind it.
     fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], Part<'b>), PcapError> {
         match self {
-            Format::Unknown if bytes.starts_with(b"\n\r\r\n") => {
-                let (rest, parser) = PcapNgParser::new(bytes)?;
-                *self = Format::PcapNg(Box::new(parser));
-                Ok((rest, Part::Other))
+            Format::Unknown if bytes.starts_with(&pcapng::MAGIC) => {
+                let mut section = Section::default();
+                section.parse(bytes).inspect(|_| *self = Format::PcapNg(section))
             }
             Format::Unknown => {
                 let (rest, parser) = PcapParser::new(bytes)?;
@@ -177,18 +149,12 @@ impl Format {
                 Ok((rest, Part::Other))
             }
             Format::Pcap(parser) => pcap_packet(parser, bytes),
-            Format::PcapNg(parser) => {
-                let (rest, block) = parser.next_raw_block(bytes)?;
-                if parser.interfaces().len() > MAX_INTERFACES {
-                    return Err(PcapError::InvalidField("it has too many interfaces"));
-                }
-                let part = pcapng_part(parser, block.type_, &bytes[8..8 + block.body.len()]);
-                Ok((rest, part.ok_or(PcapError::InvalidField("a packet does not fit its block or its interface"))?))
-            }
+            Format::PcapNg(section) => section.parse(bytes),
         }
     }
 }
 
+/// The crate's checked packet refuses one that a snap length has cut, so the raw one is taken.
 fn pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], Part<'b>), PcapError> {
     let ((rest, packet), header) = (parser.next_raw_packet(bytes)?, parser.header());
     let unit = if header.ts_resolution == TsResolution::MicroSecond { 1_000 } else { 1 };
@@ -203,48 +169,6 @@ fn pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], Pa
         length: packet.orig_len,
     };
     Ok((rest, Part::Packet(packet)))
-}
-
-/// What the body of a block is (draft-ietf-opsawg-pcapng, 4.3, 4.4 and appendix A); `None` if it is damaged.
-fn pcapng_part<'b>(parser: &PcapNgParser, kind: u32, body: &'b [u8]) -> Option<Part<'b>> {
-    let is_big = parser.section().endianness == Endianness::Big;
-    let word = |place: usize| {
-        let bytes = *body.get(4 * place..)?.first_chunk()?;
-        Some(if is_big { u32::from_be_bytes(bytes) } else { u32::from_le_bytes(bytes) })
-    };
-    let interface = match kind {
-        ENHANCED_PACKET_BLOCK => word(0)?,
-        PACKET_BLOCK => word(0).map(|word| if is_big { word >> 16 } else { word & 0xffff })?,
-        SIMPLE_PACKET_BLOCK => 0,
-        SECRETS_BLOCK if word(0)? == TLS_KEY_LOG => return Some(Part::Secrets),
-        _ => return Some(Part::Other),
-    };
-    let interface = parser.interfaces().get(interface as usize)?;
-    let (time, captured, length) = if kind == SIMPLE_PACKET_BLOCK {
-        let most = if interface.snaplen == 0 { u32::MAX } else { interface.snaplen };
-        (Timestamp(0), body.get(4..)?.get(..word(0)?.min(most) as usize)?, word(0)?)
-    } else {
-        let ticks = u64::from(word(1)?) << 32 | u64::from(word(2)?);
-        (time_of(ticks, interface)?, body.get(20..)?.get(..word(3)? as usize)?, word(4)?)
-    };
-    Some(Part::Packet(Packet { link: interface.linktype, time, captured, length }))
-}
-
-/// The time that an interface means by a number of ticks.
-fn time_of(ticks: u64, interface: &InterfaceDescriptionBlock) -> Option<Timestamp> {
-    let (mut per_second, mut offset) = (1_000_000, 0);
-    for option in &interface.options {
-        match *option {
-            // A negative power of 10, or of 2 if the highest bit is set.
-            InterfaceDescriptionOption::IfTsResol(power) => {
-                per_second = u64::checked_pow(if power & 0x80 == 0 { 10 } else { 2 }, u32::from(power & 0x7f))?;
-            }
-            InterfaceDescriptionOption::IfTsOffset(seconds) => offset = seconds as i64,
-            _ => {}
-        }
-    }
-    let time = i64::try_from(u128::from(ticks) * u128::from(NANOSECONDS) / u128::from(per_second)).ok()?;
-    time.checked_add(offset.checked_mul(NANOSECONDS.into())?).map(Timestamp)
 }
 
 /// Repeats a read until it does not have to wait. Sources that say so have waited a while themselves.

@@ -3,8 +3,8 @@
 use pcap_file::DataLink;
 
 use super::feed::{Sink, Watcher};
-use super::file::Packet;
 use super::link::{Carried, carried};
+use super::packet::Packet;
 use super::streams::Streams;
 use crate::analysis::Analysis;
 use crate::bytes::pdu::Sighting;

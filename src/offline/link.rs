@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use etherparse::{EtherType, IpNumber, LaxNetSlice, LaxSlicedPacket, TcpSlice, TransportSlice};
 use pcap_file::DataLink;
 
-use super::file::Packet;
+use super::packet::Packet;
 
 const DNS: u16 = 53;
 /// The ports of VXLAN: that of RFC 7348, and Linux's, which Flannel and Cilium use.

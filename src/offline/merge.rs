@@ -7,7 +7,8 @@ use std::io::{self, ErrorKind, Read};
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use super::file::{CaptureFile, Packet};
+use super::file::CaptureFile;
+use super::packet::Packet;
 use crate::bytes::time::Timestamp;
 
 /// Where a capture comes from.
@@ -78,6 +79,11 @@ impl<'a> Merge<'a> {
             };
             merge.size = merge.size.zip(size).map(|(sum, size)| sum + size);
             match input {
+                // The newest file of a ring buffer that still runs may have nothing yet.
+                Input::Path(path) if size == Some(0) && !is_alone => {
+                    let (name, error) = (path.display().to_string(), io::Error::other("it is empty"));
+                    merge.damages.push(Damage { name, packets: 0, error });
+                }
                 Input::Path(path) if size.is_some() && !is_alone => {
                     let Open { mut file, .. } = open(Input::Path(path.clone()), Rc::default())?;
                     let has_packet = file.advance().unwrap_or(false);

@@ -12,6 +12,8 @@ mod host;
 mod link;
 mod merge;
 mod order;
+mod packet;
+mod pcapng;
 pub(crate) mod reader;
 mod reassembly;
 mod streams;

@@ -44,14 +44,30 @@ impl<'a> Chunk<'a> {
     }
 }
 
+/// A chunk with its own copy of the bytes.
+#[derive(Debug)]
+pub(crate) struct Kept(Chunk<'static>, Box<[u8]>);
+
+impl Kept {
+    /// Copies a chunk.
+    pub(crate) fn of(Chunk { sequence, captured, length, sighting }: Chunk) -> Kept {
+        Kept(Chunk { sequence, captured: &[], length, sighting }, captured.into())
+    }
+
+    /// The chunk.
+    pub(crate) fn chunk(&self) -> Chunk<'_> {
+        Chunk { captured: &self.1, ..self.0 }
+    }
+}
+
 /// One direction.
 #[derive(Debug, Default)]
 pub(crate) struct Order {
     /// The sequence number of the next byte, once it is known.
     next: Option<u32>,
-    /// The segments behind a hole, in order: each without its bytes, and those.
-    early: VecDeque<(Chunk<'static>, Box<[u8]>)>,
-    /// The number of those bytes.
+    /// The segments behind a hole, in order.
+    early: VecDeque<Kept>,
+    /// The number of their bytes.
     held: usize,
     /// The latest frame of what was passed on.
     latest: Option<Sighting>,
@@ -73,10 +89,9 @@ impl Order {
         if distance <= 0 {
             self.pass(chunk, take);
         } else {
-            let Chunk { sequence, captured, length, sighting } = chunk;
-            let place = self.early.partition_point(|(early, _)| ahead(early.sequence, sequence) <= 0);
-            self.early.insert(place, (Chunk { sequence, captured: &[], length, sighting }, captured.into()));
-            self.held += captured.len();
+            let place = self.early.partition_point(|Kept(early, _)| ahead(early.sequence, chunk.sequence) <= 0);
+            self.early.insert(place, Kept::of(chunk));
+            self.held += chunk.captured.len();
         }
         match acknowledged {
             Some(number) => self.release_until(number, take),
@@ -102,17 +117,17 @@ impl Order {
 
     /// The number of bytes that the waiting segments take.
     pub(crate) fn memory(&self) -> usize {
-        self.held + self.early.capacity() * size_of::<(Chunk, Box<[u8]>)>()
+        self.held + self.early.capacity() * size_of::<Kept>()
     }
 
     /// Passes on the segments that have no hole before them, or one that is given up.
     fn release(&mut self, gives_up: impl Fn(&Chunk) -> bool, take: &mut impl FnMut(Chunk)) {
-        while let Some((first, _)) = self.early.front() {
+        while let Some(Kept(first, _)) = self.early.front() {
             let is_next = self.next.is_some_and(|next| ahead(first.sequence, next) <= 0);
             let is_due = is_next || self.early.len() > MAX_EARLY || self.held > MAX_HELD || gives_up(first);
-            let Some((chunk, bytes)) = is_due.then(|| self.early.pop_front()).flatten() else { break };
-            self.held -= bytes.len();
-            self.pass(Chunk { captured: &bytes, ..chunk }, take);
+            let Some(kept) = is_due.then(|| self.early.pop_front()).flatten() else { break };
+            self.held -= kept.1.len();
+            self.pass(kept.chunk(), take);
         }
     }
 

@@ -169,7 +169,10 @@ impl<W: Watcher> Run<'_, W> {
     fn not_read(&self) -> impl Iterator<Item = NotRead> {
         let damaged = self.merge.damages.iter().map(|Damage { name, packets, error }| NotRead {
             reason: Reason::FileDamaged,
-            text: format!("{name} is cut or damaged behind its packet {packets}: {error}").into(),
+            text: match packets {
+                0 => format!("{name} is cut or damaged before its first packet: {error}").into(),
+                _ => format!("{name} is cut or damaged behind its packet {packets}: {error}").into(),
+            },
             remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full".into(),
             count: 1,
         });

@@ -7,7 +7,7 @@ use foldhash::{HashMap, HashSet};
 
 use super::feed::{Feed, Reads, Sink, Watcher, segment};
 use super::link::TcpSegment;
-use super::order::Chunk;
+use super::order::{Chunk, Kept};
 use super::tcp::Counters;
 use crate::analysis::{Analysis, may_be_opening};
 use crate::bytes::pdu::Sighting;
@@ -23,6 +23,9 @@ const IDLE: Span = Span::secs(60);
 const MAX_BUFFERED: usize = 48 << 20;
 /// The part of it that connections may keep for their next message, which saves the time of getting it anew.
 const MAX_SPARE: usize = 16 << 20;
+
+/// The number of segments that may overtake the first one: the initial window of TCP (RFC 6928).
+const MAX_EARLY: usize = 10;
 
 /// What is lost with a connection. Each kind has its own room, and the idlest ones leave first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +74,8 @@ struct Stream {
     last: Sighting,
     counters: Counters,
     feed: Option<Box<Feed>>,
+    /// Until there is a feed: the segments that have come before the first one of their side.
+    early: Vec<(Side, Kept)>,
 }
 
 impl Streams {
@@ -91,7 +96,13 @@ impl Streams {
         }
         let stream = self.all.entry(key).or_insert_with(|| {
             self.next += 1;
-            Box::new(Stream { number: self.next - 1, last: sighting, counters: Counters::default(), feed: None })
+            Box::new(Stream {
+                number: self.next - 1,
+                last: sighting,
+                counters: Counters::default(),
+                feed: None,
+                early: Vec::new(),
+            })
         });
         let (hosts, ports) = (Some(ends.map(|end| end.ip())), ends.map(|end| end.port()));
         stream.last = sighting;
@@ -138,6 +149,10 @@ impl Streams {
 
     /// The newest connections keep their buffers, as far as there is room.
     fn free_buffers(&mut self, now: Timestamp, sink: &mut Sink<impl Watcher>) {
+        let early = self.all.values().flat_map(|stream| &stream.early).map(|(_, kept)| kept.chunk().captured.len());
+        if early.sum::<usize>() > MAX_SPARE {
+            self.all.values_mut().for_each(|stream| stream.early = Vec::new());
+        }
         let feeds = self.feeds();
         let (largest, mut taken) = (feeds.iter().map(|(_, feed)| feed.memory()).max().unwrap_or(0), 0);
         for (last, feed) in feeds {
@@ -192,26 +207,37 @@ impl Stream {
     }
 
     fn read_data(&mut self, chunk: Chunk, route: Route, sink: &mut Sink<impl Watcher>) {
+        let acknowledged = |side: Side| self.counters.sides[side.other() as usize].acknowledges;
         if self.feed.is_none() {
             self.feed = self.find(chunk, route, sink).map(Box::new);
         }
-        match &mut self.feed {
-            Some(feed) => {
-                feed.add(chunk, route.sender, self.counters.sides[route.sender.other() as usize].acknowledges, sink)
-            }
-            None => self.counters.forget_segments(),
+        let Some(feed) = &mut self.feed else { return self.pass_over(chunk, route.sender) };
+        for (sender, early) in std::mem::take(&mut self.early) {
+            feed.add(early.chunk(), sender, acknowledged(sender), sink);
+        }
+        feed.add(chunk, route.sender, acknowledged(route.sender), sink);
+    }
+
+    /// A segment is not read. If it has overtaken the first one, that one may still show that the connection is Kafka's.
+    fn pass_over(&mut self, chunk: Chunk, sender: Side) {
+        if self.counters.first_byte(sender).is_some_and(|first| first != chunk.sequence) && self.early.len() < MAX_EARLY
+        {
+            self.early.push((sender, Kept::of(chunk)));
+        } else {
+            self.early.retain(|(of, _)| *of != sender);
+            self.counters.pass_over(sender);
         }
     }
 
     /// Finds out whether the data is read from this segment on: by a port, as Wireshark tries them, or else by its content.
     fn find(&self, chunk: Chunk, route: Route, Sink { analysis, tape, .. }: &mut Sink<impl Watcher>) -> Option<Feed> {
         let port = route.opened_to.into_iter().chain(route.ports).find(|port| analysis.state.ports.has_servers(*port));
+        let first_bytes = [Side::A, Side::B].map(|side| self.counters.first_byte(side));
         if let Some(port) = port {
-            let first_bytes = [Side::A, Side::B].map(|side| self.counters.first_byte(side));
             return Some(Feed::new(route, Reads::ByPort(port), first_bytes, analysis));
         }
         let opens = may_be_opening(chunk.captured) && analysis.opens(&route, &segment(chunk), tape);
-        opens.then(|| Feed::new(route, Reads::Kafka, [None; 2], analysis))
+        opens.then(|| Feed::new(route, Reads::Kafka, first_bytes, analysis))
     }
 
     fn worth(&self, now: Timestamp, analysis: &Analysis) -> Worth {

@@ -19,8 +19,8 @@ pub(crate) struct Counters {
     pub(crate) opened_to: Option<u16>,
     /// The numbers of each side, without [`Sequences::lost`].
     pub(crate) sides: [Sequences; 2],
-    /// Whether the SYN of each side was captured.
-    has_syn: [bool; 2],
+    /// Whether the SYN of each side was captured, and none of its data was passed over.
+    is_at_start: [bool; 2],
     /// What each side has sent that is not acknowledged, as [`lost_size`] takes it.
     unacknowledged: [VecDeque<(u32, u32)>; 2],
 }
@@ -40,9 +40,9 @@ impl Counters {
         tcp.syn() && !tcp.ack() && self.sides[sender as usize].base.is_some_and(|base| base != tcp.sequence_number())
     }
 
-    /// The sequence number of the first byte of a side, if its SYN was captured.
+    /// The sequence number of the first byte of a side, if it can be read from there on.
     pub(crate) fn first_byte(&self, side: Side) -> Option<u32> {
-        self.sides[side as usize].base.filter(|_| self.has_syn[side as usize]).map(|base| base.wrapping_add(1))
+        self.sides[side as usize].base.filter(|_| self.is_at_start[side as usize]).map(|base| base.wrapping_add(1))
     }
 
     /// Counts a segment.
@@ -80,12 +80,13 @@ impl Counters {
         self.bits |= if tcp.fin() && tcp.ack() { seen::FIN } else { 0 } | if tcp.rst() { seen::RST } else { 0 };
         if tcp.syn() {
             self.opened_to = Some(if tcp.ack() { source.port() } else { destination.port() });
-            (self.sides[own].base, self.has_syn[own]) = (Some(tcp.sequence_number()), true);
+            (self.sides[own].base, self.is_at_start[own]) = (Some(tcp.sequence_number()), true);
         }
     }
 
-    /// Forgets the segments that wait for their acknowledgment. They only matter on a connection that is read.
-    pub(crate) fn forget_segments(&mut self) {
+    /// Data of a side is not read. Its first byte and the segments that wait for their acknowledgment then do not matter.
+    pub(crate) fn pass_over(&mut self, side: Side) {
+        self.is_at_start[side as usize] = false;
         self.unacknowledged.iter_mut().for_each(VecDeque::clear);
     }
 

@@ -221,7 +221,7 @@ fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static st
             1 => say!("A connection to {server} is encrypted", server),
             _ => say!("{count} connections are encrypted, the first one to {server}", count = count as i64, server),
         };
-        entry(Reason::Encrypted, text, "Record them with their secrets: see docs/traffic.md", count)
+        entry(Reason::Encrypted, text, "Capture with the secrets of TLS, as docs/traffic.md says", count)
     });
     let forgotten = state.forgotten().into_iter().chain(journal.forgotten()).chain(of_report);
     let limits = forgotten.filter(|(_, count)| *count > 0).map(|(what, count)| {

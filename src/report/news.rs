@@ -6,14 +6,15 @@ use super::entry::{Entry, Explained};
 use super::selection::Selection;
 use super::verdict::{by_cause, concluded, keep_worst_of_nodes, sorted};
 use crate::analysis::Analysis;
+use crate::bytes::time::Timestamp;
 
 /// A trouble has begun or ended.
 #[derive(Clone, Debug, PartialEq)]
 pub struct News {
     /// The trouble.
     pub trouble: Entry,
-    /// Whether it has ended. Its beginning was told before.
-    pub has_ended: bool,
+    /// When it has ended, if that is the news. Its beginning was told before.
+    pub ended: Option<Timestamp>,
 }
 
 /// What was told so far.
@@ -32,26 +33,42 @@ impl Herald {
         let concluded = concluded(analysis, &all);
         let [mut open, mut over, _] = sorted(analysis, &all, &concluded);
         // A trouble of a node that a worse one hides is not over.
-        let lasting: HashSet<u64> = open.iter().map(|it| it.said.cause_key()).collect();
+        let mut lasting: HashMap<u64, u32> = HashMap::default();
+        for Explained { trouble, said, .. } in &open {
+            let began = lasting.entry(said.cause_key()).or_insert(u32::MAX);
+            *began = trouble.streak.first.frame.min(*began);
+        }
         keep_worst_of_nodes(&mut open, state);
-        over.retain(|it| it.said.at.frame > self.frame || it.trouble.streak.last.frame > self.frame);
-        let mut told = HashSet::default();
-        let causes = [open, over].into_iter().flat_map(|section| by_cause(section, &mut told));
-        let entry = |all: Vec<Explained>| Some((all[0].said.cause_key(), Entry::of(&all, true, &state.names)?));
-        let mut news = Vec::new();
-        for (cause, trouble) in causes.filter_map(entry) {
-            if self.open.insert(cause, trouble.clone()).is_none() {
-                news.push(News { trouble, has_ended: false });
+        let (since, mut news) = (self.frame, Vec::new());
+        over.retain(|it| it.trouble.streak.last.frame > since || self.open.contains_key(&it.said.cause_key()));
+        let entry = |all: &[Explained]| Entry::of(all, true, &state.names);
+        // What is over comes first, because the same cause may have begun again.
+        for all in by_cause(over, &mut HashSet::default()) {
+            let cause = all[0].said.cause_key();
+            let ended = all.iter().filter_map(|it| it.trouble.ended).map(|(at, _)| at).max_by_key(|at| at.frame);
+            let began = lasting.get(&cause);
+            let is_between = |began: &u32| ended.is_some_and(|at| (since + 1..*began).contains(&at.frame));
+            let Some(trouble) = entry(&all).filter(|_| began.is_none_or(is_between)) else { continue };
+            if self.open.remove(&cause).is_none() {
+                news.push(News { trouble: trouble.clone(), ended: None });
+            }
+            news.push(News { trouble, ended: Some(ended.map_or(state.now, |at| at.time)) });
+        }
+        for all in by_cause(open, &mut HashSet::default()) {
+            let Some(trouble) = entry(&all) else { continue };
+            if self.open.insert(all[0].said.cause_key(), trouble.clone()).is_none() {
+                news.push(News { trouble, ended: None });
             }
         }
+        // What a rule for the end has found is simply not found any more.
         self.open.retain(|cause, trouble| {
-            news.extend((!lasting.contains(cause)).then(|| News { trouble: trouble.clone(), has_ended: true }));
-            lasting.contains(cause)
+            news.extend(
+                (!lasting.contains_key(cause)).then(|| News { trouble: trouble.clone(), ended: Some(state.now) }),
+            );
+            lasting.contains_key(cause)
         });
         self.frame = state.coverage.frames;
-        news.sort_by_key(|it| {
-            (if it.has_ended { it.trouble.last_frame } else { it.trouble.first_frame }, it.has_ended)
-        });
+        news.sort_by_key(|it| it.ended.map_or(it.trouble.first_time, |at| at.max(it.trouble.first_time)));
         news
     }
 }

@@ -63,6 +63,7 @@ fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
         (&["--port", "70000", HEALTHY], "70000"),
         (&["--keys", "nowhere.keys", HEALTHY], "nowhere.keys cannot be read"),
         (&["-", "-"], "only once"),
+        (&["a\x1b[2J"], "a\u{fffd}[2J cannot be read"),
         (&["-"], "The standard input cannot be read: it is empty"),
     ] {
         let (status, out, error) = run(arguments);

@@ -11,7 +11,8 @@ use flate2::write::GzEncoder;
 use kraft::{Reader, Reason, Report, Verdict, report, report_from};
 use pcap_file::DataLink;
 
-use crate::support::capture_writer::CaptureWriter;
+use crate::support::capture_writer::{CaptureWriter, End};
+use crate::support::floods::sized;
 use crate::support::frames::{ETHERNET, Frame, frames, pcap, pcap_of};
 
 const TROUBLE: &str = "captures/ok/trouble-duplicate-id.pcap";
@@ -178,4 +179,57 @@ fn a_named_port_is_read_like_that_of_kafka() {
     assert_eq!(rules(Reader::new()), [""; 0]);
     assert_eq!(rules(Reader::new().port(7000)), ["no_broker_found"]);
     assert_eq!(rules(Reader::new().controller_port(7000)).len(), 1);
+}
+
+#[test]
+fn an_empty_file_of_a_ring_buffer_does_not_end_the_story() {
+    let empty = Path::new(env!("CARGO_TARGET_TMPDIR")).join("empty.pcap");
+    fs::write(&empty, []).expect("the folder of the build can be written");
+    let report = Reader::new().file(TROUBLE).file(empty).report().expect("one is a capture");
+    assert_eq!((reasons(&report), report.troubles), (vec![Reason::FileDamaged], expected().troubles));
+}
+
+#[test]
+fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
+    for is_big in [false, true] {
+        let word = |number: u32| if is_big { number.to_be_bytes() } else { number.to_le_bytes() };
+        let halves = |first: u32, second: u32| word(if is_big { first << 16 | second } else { second << 16 | first });
+        let block = |kind: u32, body: &[u8]| {
+            let length = 12 + body.len().next_multiple_of(4);
+            let padding = &[0; 3][..length - 12 - body.len()];
+            [&word(kind), &word(length as u32), body, padding, &word(length as u32)].concat()
+        };
+        // A comment and a name in Latin-1, a time zone, nanoseconds, and no end of the options.
+        let section = [word(0x1a2b_3c4d), halves(1, 0), [0xff; 4], [0xff; 4], halves(1, 4), *b"caf\xe9"];
+        let interface =
+            [halves(1, 0), word(0), halves(2, 4), *b"caf\xe9", halves(10, 4), word(0), halves(9, 1), [9, 0, 0, 0]];
+        let mut file =
+            [block(0x0a0d_0d0a, section.as_flattened()), block(1, interface.as_flattened()), block(0xbad, b"odd")]
+                .concat();
+        for (time, bytes) in frames(TROUBLE) {
+            let (ticks, length) = (time.as_nanos(), bytes.len() as u32);
+            let head = [0, (ticks >> 32) as u32, ticks as u32, length, length].map(word);
+            file.extend(block(6, &[head.as_flattened(), &bytes].concat()));
+        }
+        assert_eq!(of(&file), expected(), "big endian: {is_big}");
+    }
+}
+
+#[test]
+fn first_segments_that_overtake_each_other_are_read_at_any_port() {
+    let request = sized([&[0, 18, 0, 0, 0, 0, 0, 1, 0, 30][..], &[b'a'; 30]].concat());
+    let response = sized(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
+    let mut capture = CaptureWriter::new();
+    let mut connection = capture.open(40_000, 7000);
+    for (from, bytes, first) in [(End::Client, &request, 20), (End::Server, &response, 6)] {
+        connection.lose(from, first);
+        capture.send(&mut connection, from, &bytes[first..]);
+        capture.send_again(&mut connection, from, bytes.len() as u32, &bytes[..first]);
+        connection.lose(from, bytes.len() - first);
+    }
+    let capture = capture.finish();
+    let messages = Reader::new().stream("", &capture[..]).messages().expect("it is a capture");
+    let whole =
+        messages.filter(|it| it.api() == Some("ApiVersions") && it["kraft.client_id"] == "a".repeat(30).as_str());
+    assert_eq!(whole.map(|it| (it.frame(), it.is_response())).collect::<Vec<_>>(), [(5, false), (7, true)]);
 }

@@ -120,11 +120,9 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
 fn news_say_when_a_trouble_begins_and_that_it_is_over() {
     let trouble = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap")).troubles.remove(0);
     let trouble = Entry { text: "It fails".to_owned().into(), remedy: "Mend it".to_owned().into(), ..trouble };
-    let news = [false, true].map(|has_ended| written(|out| trouble.write_news(has_ended, Style::PLAIN, out)));
-    assert_eq!(
-        news,
-        ["Trouble since 21:04:36 UTC: It fails.\n  Mend it.\n", "Over, seen 21:04:36 to 21:04:42 UTC: It fails.\n"]
-    );
+    let news = [None, Some(trouble.last_time)].map(|ended| kraft::News { trouble: trouble.clone(), ended });
+    let news = news.map(|news| written(|out| news.write_text(Style::PLAIN, out)));
+    assert_eq!(news, ["Trouble since 21:04:36 UTC: It fails.\n  Mend it.\n", "Over at 21:04:42 UTC: It fails.\n"]);
 }
 
 /// The plugin replaces them before it writes JSON, but a file may come from anywhere.
@@ -136,7 +134,8 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
     let report = Report::from_json(json.as_bytes()).expect("it is a report");
     for style in [Style::PLAIN, SCREEN] {
         let tables = ["brokers", "events"].map(|name| written(|out| report.write_table(name, style, out)));
-        let news = written(|out| report.troubles[0].write_news(false, style, out));
+        let news =
+            written(|out| kraft::News { trouble: report.troubles[0].clone(), ended: None }.write_text(style, out));
         for text in tables.into_iter().chain([text_of(&report, style), news]) {
             let is_odd = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
             assert!(text.contains("FORGED") && !text.contains("\nFORGED") && !text.contains(is_odd), "{text:?}");

@@ -86,6 +86,10 @@ mod tests {
         let (manual, more) = (clap_mangen::Man::new(Arguments::command().after_help(None::<&str>)), MORE.split("\n\n"));
         manual.render(&mut page).expect("memory can be written");
         let mut page = String::from_utf8(page).expect("it is text");
+        // The crate leaves the values out of the synopsis.
+        let (synopsis, description) = (page.find(".SH SYNOPSIS"), page.find(".SH DESCRIPTION"));
+        let (start, end) = synopsis.zip(description).expect("a manual has both");
+        page.replace_range(start..end, ".SH SYNOPSIS\n\\fBkraft\\-story\\fR [\\fIOPTIONS\\fR] \\fIFILE\\fR...\n");
         for (title, lines) in more.filter_map(|section| section.split_once(":\n")) {
             let lines = lines.lines().map(|line| line.trim_start().replace('-', "\\-").replace('\'', "\\(aq") + "\n");
             page += &format!(".SH {}\n.nf\n{}.fi\n", title.to_uppercase(), lines.collect::<String>());

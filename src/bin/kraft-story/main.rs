@@ -14,7 +14,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use kraft::{Reader, Report, Style, Verdict};
+use kraft::{NotRead, Reader, Reason, Report, Style, Verdict};
 
 use crate::arguments::Arguments;
 use crate::pipe::Pipe;
@@ -26,8 +26,8 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     ExitCode::from(match tell(&arguments) {
         Err(error) => {
-            // If nobody reads this either, the status still says it.
-            let _ = writeln!(io::stderr(), "kraft-story: {error}");
+            // A terminal would execute the control characters in the name of a file. If nobody reads this, the status still says it.
+            let _ = writeln!(io::stderr(), "kraft-story: {}", error.to_string().replace(char::is_control, "\u{fffd}"));
             FAILURE
         }
         Ok(Verdict::Trouble) if arguments.check => 1,
@@ -40,8 +40,15 @@ fn tell(arguments: &Arguments) -> io::Result<Verdict> {
     arguments.keys.iter().try_for_each(|keys| open(keys).map(drop))?;
     let mut reading = reader(arguments)?.start()?;
     watch::read(&mut reading, arguments);
-    let (has_secrets, report) = (reading.has_secrets() || arguments.keys.is_some(), reading.report());
-    let report = if has_secrets { tshark::decrypt(report, arguments) } else { report };
+    let (has_secrets, is_cut_short) = (reading.has_secrets() || arguments.keys.is_some(), pipe::has_left_input());
+    let mut report = reading.report();
+    if is_cut_short {
+        let (text, remedy) =
+            ("Ctrl+C has ended the reading before the end of the capture".to_owned().into(), String::new());
+        report.add_not_read(NotRead { reason: Reason::Limit, text, remedy, count: 1 });
+    } else if has_secrets {
+        report = tshark::decrypt(report, arguments);
+    }
     match print(&report, arguments) {
         // Who has closed the pipe wants no more.
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
@@ -69,7 +76,7 @@ fn reader(arguments: &Arguments) -> io::Result<Reader<'static>> {
             _ => reader.file(file),
         };
     }
-    if arguments.files.iter().any(|file| is_pipe(file)) {
+    if arguments.follow || arguments.files.iter().any(|file| is_pipe(file)) {
         pipe::catch_interrupts()?;
     }
     let reader = arguments.port.iter().fold(reader, |reader, port| reader.port(*port));

@@ -2,6 +2,7 @@
 
 use std::io::{self, Cursor, ErrorKind, Read};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 use std::{process, thread};
@@ -12,6 +13,8 @@ const WAIT: Duration = Duration::from_millis(200);
 const GRACE: Duration = Duration::from_secs(1);
 
 static INTERRUPTED: OnceLock<Instant> = OnceLock::new();
+/// How long reads have waited since then, in microseconds. Who waits much keeps up with the capture.
+static WAITED: AtomicU64 = AtomicU64::new(0);
 
 /// From now on, Ctrl+C and SIGTERM only end the reading. A second one ends the program.
 pub fn catch_interrupts() -> io::Result<()> {
@@ -22,6 +25,11 @@ pub fn catch_interrupts() -> io::Result<()> {
 /// Whether the user wants the report now. `is_silent` tells whether the last read has brought nothing.
 pub fn is_time_to_stop(is_silent: bool) -> bool {
     INTERRUPTED.get().is_some_and(|at| at.elapsed() > if is_silent { WAIT } else { GRACE })
+}
+
+/// Whether the user has ended the reading while there was more to read.
+pub fn has_left_input() -> bool {
+    is_time_to_stop(false) && Duration::from_micros(WAITED.load(Ordering::Relaxed)) < GRACE / 3
 }
 
 /// A pipe that a thread reads. A read fails with [`ErrorKind::WouldBlock`] if nothing comes for a while.
@@ -56,7 +64,11 @@ impl Read for Pipe {
         if self.chunk.position() == self.chunk.get_ref().len() as u64 {
             // Ctrl+C also ends the writer, maybe in the middle of a packet. That is the end of a capture, and no damage.
             let is_dying = INTERRUPTED.get().is_some_and(|at| at.elapsed() <= GRACE);
-            self.chunk = match self.chunks.recv_timeout(WAIT) {
+            let (began, next) = (Instant::now(), self.chunks.recv_timeout(WAIT));
+            if let Some(at) = INTERRUPTED.get() {
+                WAITED.fetch_add(began.max(*at).elapsed().as_micros() as u64, Ordering::Relaxed);
+            }
+            self.chunk = match next {
                 Ok(chunk) => Cursor::new(chunk?),
                 Err(RecvTimeoutError::Disconnected) if !is_dying => return Ok(0),
                 // The reader of files waits for the header as long as it takes.

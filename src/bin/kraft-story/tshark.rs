@@ -27,6 +27,11 @@ pub fn decrypt(mut own: Report, arguments: &Arguments) -> Report {
     };
     match result {
         Ok(mut report) => {
+            for entry in report.not_read.iter_mut().filter(|it| it.reason == Reason::Encrypted) {
+                entry.remedy =
+                    "The secrets do not fit. They must be of the same run, and the capture must have the handshakes"
+                        .into();
+            }
             let damaged = own.not_read.into_iter().filter(|it| it.reason == Reason::FileDamaged);
             damaged.for_each(|it| report.add_not_read(it));
             return report;
@@ -55,7 +60,9 @@ fn ask(file: &Path, arguments: &Arguments) -> Result<Report, String> {
     Report::from_json(&output.stdout).map_err(|error| {
         let said = String::from_utf8_lossy(&output.stderr);
         match said.lines().find(|line| line.starts_with("tshark:")) {
-            Some(line) if line.contains("kraft") => format!("{INSTALL}. This one has no plugin, or an old one"),
+            Some(line) if line.contains("kraft") => {
+                format!("{INSTALL}. The tshark on this machine does not load the plugin")
+            }
             Some(line) => format!("Only tshark decrypts, and it fails. {line}"),
             None => format!("Only tshark decrypts, and its report cannot be read ({}): {error}", output.status),
         }

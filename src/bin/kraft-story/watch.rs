@@ -11,6 +11,8 @@ use crate::pipe::is_time_to_stop;
 
 /// What takes less time needs no progress bar.
 const BRIEF: Duration = Duration::from_millis(300);
+/// A look for news that takes less time needs no rest after it.
+const CHEAP: Duration = Duration::from_millis(5);
 /// How much of a capture is read between two looks for news, in nanoseconds.
 const BETWEEN_NEWS: u64 = 1_000_000_000;
 
@@ -40,9 +42,7 @@ fn with_progress(reading: &mut Reading) {
 
 fn progress_bar(size: Option<u64>) -> ProgressBar {
     let (bar, template) = match size {
-        Some(size) => {
-            (ProgressBar::new(size), "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}, {eta} left")
-        }
+        Some(size) => (ProgressBar::new(size), "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}"),
         None => (ProgressBar::no_length(), "Reading: {decimal_bytes} so far. Ctrl+C prints the report"),
     };
     bar.with_style(ProgressStyle::with_template(template).expect("it is valid")).with_finish(ProgressFinish::AndClear)
@@ -60,9 +60,10 @@ fn follow(reading: &mut Reading, style: Style, out: &mut impl Write) -> io::Resu
         has_read |= step != Some(Step::Waiting);
         if step.is_none() || (is_due && Instant::now() >= rests_until) {
             let (began, news) = (Instant::now(), reading.news());
-            (rests_until, has_read, has_told) = (began + began.elapsed() * 10, false, has_told || !news.is_empty());
+            (rests_until, has_read, has_told) =
+                (began + began.elapsed().saturating_sub(CHEAP) * 10, false, has_told || !news.is_empty());
             looked_at = if let Some(Step::Frame(time)) = step { time } else { looked_at };
-            news.iter().try_for_each(|news| news.trouble.write_news(news.has_ended, style, out))?;
+            news.iter().try_for_each(|news| news.write_text(style, out))?;
         }
         if step.is_none() {
             return if has_told { writeln!(out) } else { Ok(()) };

@@ -10,6 +10,7 @@ use super::lines::{BOLD, Clock, FAINT, Lines, Look, NORMAL, Style, counted};
 use crate::bytes::expert::Severity;
 use crate::report::entry::{Entry, bare};
 use crate::report::events::Event;
+use crate::report::news::News;
 use crate::report::{Capture, Report, Verdict};
 
 const INDENT: &str = "  ";
@@ -51,20 +52,26 @@ impl Display for Report {
     }
 }
 
-impl Entry {
-    /// Writes that this trouble has begun, with its remedy, or that it has ended, with its first and last time.
-    pub fn write_news(&self, has_ended: bool, style: Style, out: &mut impl io::Write) -> io::Result<()> {
-        let (mut lines, clock, text) = (Lines::new(style), Clock { has_date: false }, sentence(&self.text));
-        if has_ended {
-            let times = clock.span(self.first_time, self.last_time);
-            lines.paragraph(Green.on_default(), "", &format!("Over, seen {times} UTC: {text}"));
+impl News {
+    /// Writes that a trouble has begun, with its remedy, or that it has ended.
+    pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        let (trouble, mut lines, clock) = (&self.trouble, Lines::new(style), Clock { has_date: false });
+        let text = sentence(&trouble.text);
+        if let Some(ended) = self.ended {
+            lines.paragraph(Green.on_default(), "", &format!("Over at {} UTC: {text}", clock.seconds(ended)));
         } else {
-            lines.paragraph(self.look(), "", &format!("Trouble since {} UTC: {text}", clock.seconds(self.first_time)));
-            add_remedy(&self.remedy, &mut lines);
+            lines.paragraph(
+                trouble.look(),
+                "",
+                &format!("Trouble since {} UTC: {text}", clock.seconds(trouble.first_time)),
+            );
+            add_remedy(&trouble.remedy, &mut lines);
         }
         lines.write(out)
     }
+}
 
+impl Entry {
     fn look(&self) -> Look {
         match self.severity {
             Severity::Error => Red.on_default(),
@@ -237,7 +244,7 @@ pub(crate) const fn answer(verdict: Verdict) -> Option<&'static str> {
         Verdict::Healthy => Some("No trouble found"),
         Verdict::Incomplete => Some("No trouble in what could be read"),
         Verdict::NoKafka => Some(
-            "No Kafka messages found, or none passes the filter. For TLS, and for ports of others such as 8080, see docs/traffic.md",
+            "No Kafka messages found. With TLS or an unusual port, name the port: kraft-story --port, or Decode As in Wireshark. A display filter may hide them, too",
         ),
     }
 }
