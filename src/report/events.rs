@@ -127,11 +127,12 @@ impl History {
         }
         let event = |Line { told, streak }: &Line| {
             let Streak { first: Sighting { frame, time }, last, count } = *streak;
-            Some(Event { time, frame, count, last_frame: last.frame, text: write(*told, analysis)? })
+            Some(Event { time, frame, count, last_frame: last.frame, text: write(*told, analysis)?.tight() })
         };
-        let lines = self.lines.in_order().chain(of_connections.lines.in_order());
-        let mut events: Vec<Event> = lines.filter_map(event).collect();
-        events.sort_by_key(|event| event.frame);
+        let mut lines: Vec<&Line> = self.lines.in_order().chain(of_connections.lines.in_order()).collect();
+        lines.sort_by_key(|line| line.streak.first.frame);
+        let mut events = Vec::with_capacity(lines.len());
+        events.extend(lines.into_iter().filter_map(event));
         (events, self.lines.forgotten() + of_connections.lines.forgotten())
     }
 

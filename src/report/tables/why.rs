@@ -16,9 +16,10 @@ use crate::report::selection::CountedPdu;
 pub(crate) struct Why(HashMap<TroubleId, u32>);
 
 impl Why {
-    /// Adds a trouble. Before more memory is taken, those are dropped that the journal has forgotten.
+    /// Adds a trouble. Before much more memory is taken, those are dropped that the journal has forgotten.
     pub(crate) fn add(&mut self, trouble: TroubleId, frame: u32, analysis: &Analysis) {
-        if self.0.len() == self.0.capacity() && !self.0.contains_key(&trouble) {
+        const FEW: usize = 100;
+        if self.0.len() > FEW && self.0.len() == self.0.capacity() && !self.0.contains_key(&trouble) {
             self.0.retain(|id, _| analysis.journal.trouble(*id).is_some());
             self.0.reserve(self.0.len());
         }
