@@ -94,7 +94,7 @@ fn both_hosts_see_the_same_on_connections_that_fail() {
 
 /// The report of the command, for a user who has the plugin.
 fn of_command(arguments: &[&str]) -> Report {
-    let json = tshark().run_beside(Path::new(env!("CARGO_BIN_EXE_kraft-story")), &[&["--json"], arguments].concat());
+    let json = tshark().run_command(&[&["--json"], arguments].concat());
     Report::from_json(json.as_bytes()).expect("it prints a report")
 }
 

@@ -182,8 +182,11 @@ fn printed(command: &str) -> String {
         tshark().folder(&format!("pages/{place}"));
         tshark().write(&format!("pages/{capture}"), &fs::read(root().join(capture)).expect("a capture can be read"));
     }
-    let (text, _) = tshark().output_under(&["sh", "-c", &format!("cd '{}' && {command}", folder.display())], &[]);
-    let is_silent = !command.starts_with("tshark") || command.contains(" -w ") || command.contains(" > ");
+    let line = format!("cd '{}' && PATH='{}':$PATH && {command}", folder.display(), tshark().commands().display());
+    let (text, _) = tshark().output_under(&["sh", "-c", &line], &[]);
+    let is_silent = !["tshark", "kraft-story"].iter().any(|it| command.starts_with(it))
+        || command.contains(" -w ")
+        || command.contains(" > ");
     assert!(is_silent || !text.trim().is_empty(), "{command} prints nothing");
     if !command.contains(" -O ") {
         return text.lines().fold(String::new(), |out, line| out + line.trim_end() + "\n");

@@ -28,6 +28,7 @@ const UNUSED_FOLDERS: [&str; 3] = ["WIRESHARK_PLUGIN_DIR", "WIRESHARK_EXTCAP_DIR
 pub struct Tshark {
     home: PathBuf,
     as_nobody: bool,
+    commands: OnceLock<PathBuf>,
 }
 
 /// What a run of tshark takes, with its start.
@@ -86,7 +87,7 @@ pub fn statistics() -> Vec<String> {
 impl Tshark {
     /// A tshark that finds this plugin in a home folder of this name, be it one that it will load or not.
     pub fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
-        let tshark = Tshark { home: home(name), as_nobody: is_root() };
+        let tshark = Tshark { home: home(name), as_nobody: is_root(), commands: OnceLock::new() };
         static VERSION: OnceLock<String> = OnceLock::new();
         let version = VERSION.get_or_init(|| minor_version(&tshark.run(&["--version"])));
         let folder = tshark.home.join(format!(".local/lib/wireshark/plugins/{version}/epan"));
@@ -103,15 +104,24 @@ impl Tshark {
         self.output(arguments).0
     }
 
-    /// What another program prints for the user of this tshark.
+    /// A folder with the command `kraft-story` that its user can read.
+    pub fn commands(&self) -> &Path {
+        self.commands.get_or_init(|| {
+            // A file cannot be run while a process has it open for writing, and other tests start processes. So `cp` writes it.
+            let folder = self.folder("bin");
+            let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_kraft-story")).arg(&folder).status();
+            assert!(copied.is_ok_and(|status| status.success()), "the command cannot be copied");
+            folder
+        })
+    }
+
+    /// What `kraft-story` prints for the user of this tshark.
     ///
     /// # Panics
     /// If it fails.
-    pub fn run_beside(&self, program: &Path, arguments: &[&str]) -> String {
-        // A file cannot be run while a process has it open for writing, and other tests start processes. So `cp` writes it.
-        let copy = self.home.join(format!("program-{:?}", std::thread::current().id()));
-        assert!(Command::new("cp").args([program, &copy]).status().is_ok_and(|status| status.success()));
-        let output = self.with_home(&[&[&*copy.to_string_lossy()], arguments].concat()).output();
+    pub fn run_command(&self, arguments: &[&str]) -> String {
+        let program = self.commands().join("kraft-story");
+        let output = self.with_home(&[&[&*program.to_string_lossy()], arguments].concat()).output();
         texts(output.expect("it can be run"), arguments).0
     }
 
