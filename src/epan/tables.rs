@@ -113,7 +113,7 @@ extern "C" fn kraft_print_report(listener: u32) -> std::ffi::c_int {
     let Plugin { analysis, listeners, .. } = unsafe { plugin() };
     let printed = catch_unwind(AssertUnwindSafe(|| {
         let listener = listener as usize;
-        let report = listeners.get_mut(listener).unwrap_or(&mut Listener::new(listener)).report(analysis);
+        let report = listeners.close(listener).unwrap_or_else(|| Listener::new(listener)).into_report(analysis);
         let mut out = std::io::BufWriter::new(std::io::stdout().lock());
         match listener {
             STORY => report.write_text(Style::of_stdout(), &mut out)?,

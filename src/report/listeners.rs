@@ -56,7 +56,15 @@ impl Listener {
 
     /// The report of what it has counted, with its tables.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
-        Report::new(analysis, &self.selection, self.history.get_or_insert_default(), &mut self.tables)
+        let events = self.history.get_or_insert_default().events(analysis, &self.selection);
+        Report::new(analysis, &self.selection, events, &mut self.tables)
+    }
+
+    /// The same for the last time. The report can then use the memory of the history.
+    #[cfg(feature = "plugin")]
+    pub(crate) fn into_report(mut self, analysis: &Analysis) -> Report {
+        let events = self.history.unwrap_or_default().events(analysis, &self.selection);
+        Report::new(analysis, &self.selection, events, &mut self.tables)
     }
 
     /// What it shows, if it is a table or the story. The first section has all columns.
@@ -103,8 +111,8 @@ impl Listeners {
         self.open[number].as_mut()
     }
 
-    /// A listener forgets what it has counted.
-    pub(crate) fn close(&mut self, number: usize) {
-        self.open[number] = None;
+    /// Closes a listener, and returns what it has counted.
+    pub(crate) fn close(&mut self, number: usize) -> Option<Listener> {
+        self.open[number].take()
     }
 }

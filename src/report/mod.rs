@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use self::entry::{Entry, prose};
-use self::events::{Event, History};
+use self::events::Event;
 use self::rows::{Cells, Section};
 use self::selection::Selection;
 use self::tables::table::Table;
@@ -126,15 +126,15 @@ pub enum Reason {
 }
 
 impl Report {
-    /// The report of what has passed a filter, with these tables.
+    /// The report of what has passed a filter, with these events (and the number of those without room) and these tables.
     pub(crate) fn new(
         analysis: &Analysis,
         selection: &Selection,
-        history: &History,
+        (events, left_out): (Vec<Event>, u64),
         tables: &mut [Box<dyn Table>],
     ) -> Report {
         let [troubles, earlier, notes] = verdict::entries(analysis, selection);
-        let (events, left_out) = history.events(analysis, selection);
+
         let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
         let tables: BTreeMap<&str, Section> = sections.map(|section| (section.name, section)).collect();
         let of_report =

@@ -167,10 +167,13 @@ impl Story<'_> {
         let Report { troubles, earlier, notes, events, .. } = self.report;
         let texts = [troubles, earlier, notes].into_iter().flatten().flat_map(|entry| [&entry.text, &entry.remedy]);
         let said: HashSet<&str> = texts.flat_map(|text| sentences(text)).map(gist).collect();
-        let news = events.iter().map(|event| (event, without(&said, &event.text)));
-        let news: Vec<_> = news.filter(|(_, text)| !text.is_empty()).collect();
+        let news: Vec<&Event> = events.iter().filter(|event| !without(&said, &event.text).is_empty()).collect();
         let mut needed = self.lines.count() + 2;
-        let last = news.iter().rev().take(MOST).map(|(event, text)| event.lines(text, self.report.clock(), self.style));
+        let last = news
+            .iter()
+            .rev()
+            .take(MOST)
+            .map(|event| event.lines(without(&said, &event.text), self.report.clock(), self.style));
         let has_room = |lines: &Lines| {
             needed += lines.count();
             needed <= self.room

@@ -29,7 +29,10 @@ impl Report {
         let mut lines = Lines::new(style);
         if name == EVENTS {
             add_title("What happened", self.events.is_empty(), &mut lines);
-            self.events.iter().for_each(|event| lines.append(event.lines(&event.text, self.clock(), style)));
+            // There may be thousands, so they are not all kept.
+            for event in &self.events {
+                std::mem::replace(&mut lines, event.lines(&event.text, self.clock(), style)).write(out)?;
+            }
         } else {
             for (place, layout) in layouts(name)?.iter().enumerate() {
                 let rows = self.tables.get(layout.name).map_or(&[][..], Vec::as_slice);
