@@ -19,7 +19,7 @@ use crate::bytes::pdu::{PduId, Sighting};
 use crate::facts::errors::Target;
 
 /// The maximum number of troubles in each [`Room`].
-const MAX_TROUBLES: usize = 12_000;
+const MAX_TROUBLES: usize = 11_000;
 
 /// Where a trouble is kept. Each room has its own limit, so notes never use the room of errors, and what is over does not use that of what
 /// goes on.

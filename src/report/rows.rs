@@ -15,7 +15,7 @@ use crate::bytes::pdu::Sighting;
 use crate::bytes::time::{Span, Timestamp};
 
 /// The maximum number of rows in a section.
-pub(crate) const MAX_ROWS: usize = 12_000;
+pub(crate) const MAX_ROWS: usize = 11_000;
 
 /// The type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

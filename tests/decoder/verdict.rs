@@ -94,9 +94,9 @@ fn harmless_events_do_not_use_the_room_of_troubles() {
 fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
     let mut talk = Talk::new();
     let line = talk.connect(HOST_1);
-    (0..12_010).for_each(|topic| writes(&mut talk, line, &topic.to_string(), [0], DENIED));
+    (0..11_010).for_each(|topic| writes(&mut talk, line, &topic.to_string(), [0], DENIED));
     let report = report(&talk);
-    assert!(report.troubles.iter().any(|entry| entry.text.text.ends_with("topic 12009")));
+    assert!(report.troubles.iter().any(|entry| entry.text.text.ends_with("topic 11009")));
     let limit = report.not_read.iter().find(|it| it.text.text.contains("more troubles")).expect("it is said");
     assert_eq!((limit.reason, limit.count), (Reason::Limit, 10));
 }
