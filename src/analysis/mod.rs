@@ -82,7 +82,7 @@ impl Analysis {
     }
 
     /// Whether a trouble may be lost if a connection is forgotten now.
-    pub fn has_stake_in(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn has_stake_in(&self, connection: ConnectionId) -> bool {
         owed(self.state.connection(connection)).is_some()
     }
 

@@ -9,7 +9,7 @@ use super::feed::{Feed, Reads, Sink, Watcher, segment};
 use super::link::TcpSegment;
 use super::order::{Chunk, Kept};
 use super::tcp::Counters;
-use crate::analysis::{Analysis, may_be_opening};
+use crate::analysis::Analysis;
 use crate::bytes::pdu::Sighting;
 use crate::bytes::time::{Span, Timestamp};
 use crate::net::framing::{ForeignProtocol, foreign};
@@ -183,7 +183,6 @@ impl Streams {
 impl Stream {
     fn read(&mut self, segment: &TcpSegment, route: Route, sink: &mut Sink<impl Watcher>) {
         let (tcp, sighting) = (&segment.tcp, self.last);
-
         let remarks = self.counters.count(segment, route.sender);
         let route = Route { opened_to: self.counters.opened_to, ..route };
         match &mut self.feed {
@@ -236,8 +235,7 @@ impl Stream {
         if let Some(port) = port {
             return Some(Feed::new(route, Reads::ByPort(port), first_bytes, analysis));
         }
-        let opens = may_be_opening(chunk.captured) && analysis.opens(&route, &segment(chunk), tape);
-        opens.then(|| Feed::new(route, Reads::Kafka, first_bytes, analysis))
+        analysis.opens(&route, &segment(chunk), tape).then(|| Feed::new(route, Reads::Kafka, first_bytes, analysis))
     }
 
     fn worth(&self, now: Timestamp, analysis: &Analysis) -> Worth {

@@ -141,14 +141,13 @@ impl Selection {
 
     /// The troubles that were found in anything that has passed, in the order in which they have opened.
     pub(crate) fn troubles<'a>(&self, journal: &'a Journal) -> Vec<&'a Trouble> {
+        let all = journal.troubles().into_iter();
+        if self.is_all {
+            return all.map(|(_, trouble)| trouble).collect();
+        }
         let in_pdus = journal.occurrences().filter(|(pdu, _)| self.has(*pdu)).map(|(_, trouble)| trouble);
         let ids: HashSet<TroubleId> =
             in_pdus.chain(self.of_connections(journal).map(|finding| finding.trouble)).collect();
-        journal
-            .troubles()
-            .into_iter()
-            .filter(|(id, _)| self.is_all || ids.contains(id))
-            .map(|(_, trouble)| trouble)
-            .collect()
+        all.filter(|(id, _)| ids.contains(id)).map(|(_, trouble)| trouble).collect()
     }
 }
