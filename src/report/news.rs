@@ -7,6 +7,7 @@ use super::selection::Selection;
 use super::verdict::{by_cause, concluded, keep_worst_of_nodes, sorted};
 use crate::analysis::Analysis;
 use crate::bytes::time::Timestamp;
+use crate::state::State;
 
 /// A trouble has begun or ended.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,49 +27,64 @@ pub(crate) struct Herald {
     frame: u32,
 }
 
+/// The causes that go on, each with the frame in which it began.
+type Lasting = HashMap<u64, u32>;
+
 impl Herald {
     /// What has changed since the last call, in the order of the capture. A trouble may have begun and ended in between.
     pub(crate) fn news(&mut self, analysis: &Analysis) -> Vec<News> {
         let (state, all) = (&analysis.state, Selection::all());
         let concluded = concluded(analysis, &all);
-        let [mut open, mut over, _] = sorted(analysis, &all, &concluded);
+        let [mut open, over, _] = sorted(analysis, &all, &concluded);
         // A trouble of a node that a worse one hides is not over.
-        let mut lasting: HashMap<u64, u32> = HashMap::default();
-        for Explained { trouble, said, .. } in &open {
-            let began = lasting.entry(said.cause_key()).or_insert(u32::MAX);
-            *began = trouble.streak.first.frame.min(*began);
-        }
+        let lasting = lasting(&open);
         keep_worst_of_nodes(&mut open, state);
-        let (since, mut news) = (self.frame, Vec::new());
-        over.retain(|it| it.trouble.streak.last.frame > since || self.open.contains_key(&it.said.cause_key()));
-        let entry = |all: &[Explained]| Entry::of(all, true, &state.names);
         // What is over comes first, because the same cause may have begun again.
-        for all in by_cause(over, &mut HashSet::default()) {
-            let cause = all[0].said.cause_key();
-            let ended = all.iter().filter_map(|it| it.trouble.ended).map(|(at, _)| at).max_by_key(|at| at.frame);
-            let began = lasting.get(&cause);
-            let is_between = |began: &u32| ended.is_some_and(|at| (since + 1..*began).contains(&at.frame));
-            let Some(trouble) = entry(&all).filter(|_| began.is_none_or(is_between)) else { continue };
-            if self.open.remove(&cause).is_none() {
-                news.push(News { trouble: trouble.clone(), ended: None });
-            }
-            news.push(News { trouble, ended: Some(ended.map_or(state.now, |at| at.time)) });
-        }
+        let mut news = self.tell_over(over, &lasting, state);
         for all in by_cause(open, &mut HashSet::default()) {
-            let Some(trouble) = entry(&all) else { continue };
+            let Some(trouble) = Entry::of(&all, true, &state.names) else { continue };
             if self.open.insert(all[0].said.cause_key(), trouble.clone()).is_none() {
                 news.push(News { trouble, ended: None });
             }
         }
         // What a rule for the end has found is simply not found any more.
         self.open.retain(|cause, trouble| {
-            news.extend(
-                (!lasting.contains_key(cause)).then(|| News { trouble: trouble.clone(), ended: Some(state.now) }),
-            );
-            lasting.contains_key(cause)
+            let lasts = lasting.contains_key(cause);
+            news.extend((!lasts).then(|| News { trouble: trouble.clone(), ended: Some(state.now) }));
+            lasts
         });
         self.frame = state.coverage.frames;
         news.sort_by_key(|it| it.ended.map_or(it.trouble.first_time, |at| at.max(it.trouble.first_time)));
         news
     }
+
+    /// The ends since the last call, each behind its beginning if that was not told yet.
+    fn tell_over(&mut self, mut over: Vec<Explained>, lasting: &Lasting, state: &State) -> Vec<News> {
+        let (since, mut news) = (self.frame, Vec::new());
+        over.retain(|it| it.trouble.streak.last.frame > since || self.open.contains_key(&it.said.cause_key()));
+        for all in by_cause(over, &mut HashSet::default()) {
+            let cause = all[0].said.cause_key();
+            let ended = all.iter().filter_map(|it| it.trouble.ended).map(|(at, _)| at).max_by_key(|at| at.frame);
+            // A cause that goes on has only ended if that was before it began again.
+            let is_between = |began: &u32| ended.is_some_and(|at| (since + 1..*began).contains(&at.frame));
+            if !lasting.get(&cause).is_none_or(is_between) {
+                continue;
+            }
+            let Some(trouble) = Entry::of(&all, true, &state.names) else { continue };
+            if self.open.remove(&cause).is_none() {
+                news.push(News { trouble: trouble.clone(), ended: None });
+            }
+            news.push(News { trouble, ended: Some(ended.map_or(state.now, |at| at.time)) });
+        }
+        news
+    }
+}
+
+fn lasting(open: &[Explained]) -> Lasting {
+    let mut lasting = Lasting::default();
+    for Explained { trouble, said, .. } in open {
+        let began = lasting.entry(said.cause_key()).or_insert(u32::MAX);
+        *began = trouble.streak.first.frame.min(*began);
+    }
+    lasting
 }
