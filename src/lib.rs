@@ -7,7 +7,7 @@
 //! # fn main() -> std::io::Result<()> { this_capture_has_no_trouble() }
 //! fn this_capture_has_no_trouble() -> std::io::Result<()> {
 //!     let report = kraft::report("captures/ok/v4-kafka-4.4.pcap")?;
-//!     // `Healthy` also means that the capture has Kafka, and that all of it was read.
+//!     // `Healthy` also means that the capture has Kafka, and that none of it is known to be unread.
 //!     assert_eq!(report.verdict, kraft::Verdict::Healthy, "{report}");
 //!     assert!(report.earlier.is_empty(), "{report}");
 //!     Ok(())

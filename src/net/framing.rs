@@ -62,7 +62,7 @@ pub(crate) enum Unit {
 }
 
 /// The length of the PDU that a segment starts with. If its size prefix is implausible, the rest of the segment counts as one PDU, so that
-/// nobody waits for more. The invalid size is then reported.
+/// nobody waits for more. The invalid size is then reported. `pdu_length` in `shim.c` says the same to Wireshark.
 pub(crate) fn pdu_length(segment: &Segment) -> Unit {
     match size_prefix(segment.captured) {
         Some(size) if size <= segment.max_size => Unit::Has(size.saturating_add(4)),

@@ -235,7 +235,7 @@ impl Watcher for Listener {
 
 /// The messages of captures, in the order of their frames. They are read when they are asked for.
 ///
-/// A message may name any earlier one as evidence, so about 30 bytes are kept of each. Like tshark, the iterator ends where a file is cut
+/// A message may name any earlier one as evidence, so 24 bytes are kept of each. Like tshark, the iterator ends where a file is cut
 /// or damaged, and leaves out what is encrypted: [`Report::not_read`] says so.
 pub struct Messages<'a>(Run<'a, VecDeque<Message>>);
 

@@ -69,7 +69,7 @@ pub enum Verdict {
     Incomplete,
     /// There are no messages.
     NoKafka,
-    /// All was read, and nothing is wrong at the end.
+    /// Nothing is wrong at the end, and [`Report::not_read`] is empty. Packets that the capture lacks are not noticed there.
     Healthy,
 }
 

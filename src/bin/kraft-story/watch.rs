@@ -19,7 +19,7 @@ const BETWEEN_NEWS: u64 = 1_000_000_000;
 /// Reads to the end, or until the user has had enough.
 pub fn read(reading: &mut Reading, arguments: &Arguments) {
     if arguments.follow {
-        // If nobody reads the news, there is no reason to go on. The report then meets the same fault, and tells it.
+        // If nobody reads the news, the reading ends. The report is then that of the frames so far.
         let _ = match arguments.json || arguments.table.is_some() {
             true => follow(reading, Style::PLAIN, &mut io::stderr()),
             false => follow(reading, Style::of_stdout(), &mut io::stdout()),
