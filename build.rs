@@ -49,7 +49,7 @@ or run ./install.sh. (The decoder alone does not need them: cargo build --no-def
 or run ./install.sh. (The decoder alone does not need it: cargo build --no-default-features.)";
 
     /// The C files of the interface to epan.
-    const SHIM: [&str; 7] = [
+    const SHIM: [&str; 8] = [
         "src/epan/c/shim.c",
         "src/epan/c/connections.c",
         "src/epan/c/names.c",
@@ -57,6 +57,7 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         "src/epan/c/tables.c",
         "src/epan/c/tls.c",
         "src/epan/c/topics.c",
+        "src/epan/c/window.c",
     ];
 
     /// The parts of epan's API that need bindings. Their dependencies are included.

@@ -231,7 +231,8 @@ show_next_steps() {
     cat <<'END'
     Record your own:     sudo tcpdump -i any -s 0 -w kraft.pcap 'port 53 or (tcp and not port 22)'
     What is wrong?       kraft-story kraft.pcap
-    In Wireshark:        Statistics > Kafka KRaft Story
+    For a ticket:        kraft-story --html --mask kraft.pcap > kraft.html
+    In Wireshark:        Kafka > What is wrong?
     More:                README.md, man kraft-story
 END
     name_absent

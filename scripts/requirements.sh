@@ -21,6 +21,11 @@ valgrind     | valgrind (to count instructions)         | valgrind              
 time         | GNU time (to measure memory)             | time                            | time                        | time
 java         | Java (to test the Spark job)             | default-jre-headless            | java-headless               | jre-openjdk-headless
 venv         | Python with venv (to test the Spark job) | python3-venv                    | python3                     | python
+chromium     | Chromium (to test the web page)          | chromium                        | chromium                    | chromium
+wireshark    | Wireshark (to test its window)           | wireshark                       | wireshark                   | wireshark-qt
+Xvfb         | Xvfb (to test the window)                | xvfb                            | xorg-x11-server-Xvfb        | xorg-server-xvfb
+xdotool      | xdotool (to test the window)             | xdotool                         | xdotool                     | xdotool
+xclip        | xclip (to test the window)               | xclip                           | xclip                       | xclip
 dpkg-dev     | Debian's packaging tools                 | dpkg-dev                        |                             |
 END
 }

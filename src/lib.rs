@@ -34,7 +34,7 @@
 // ```text
 // Wireshark (epan) ─┐  segments, PDUs, and what                 ┌─► Tape + Summary ─► protocol tree, columns, `Message`
 //                   ├─ TCP, TLS and DNS show ─────► Analysis ───┤
-// files (offline) ──┘                                           └─► facts ─► rules, state ─► troubles ─► Report ─► text, JSON, tables
+// files (offline) ──┘                                           └─► facts ─► rules, state ─► troubles ─► Report ─► text, JSON, HTML, windows
 // ```
 //
 // All unsafe code is in `epan`, behind the feature `plugin`. The rest has no global state but the lists of fields of each version, which
@@ -113,11 +113,12 @@ pub use bytes::name::Prose;
 pub use bytes::time::{Span, Timestamp};
 pub use findings::sentence::Certainty;
 pub use offline::reader::{Messages, Reader, Reading, Step, messages, report, report_from};
-pub use report::entry::Entry;
+pub use report::entry::{Entry, Exhibit};
 pub use report::events::Event;
 pub use report::message::Message;
 pub use report::news::News;
 pub use report::rows::{Cell, Cells};
 pub use report::text::Style;
+pub use report::timeline::{GroupLag, Interval, Lane, LaneState, Phase, Timeline};
 pub use report::value::Value;
 pub use report::{Capture, NotRead, Reason, Report, Verdict};

@@ -67,7 +67,7 @@ Install this version, or look for a newer release of the plugin."
         cp -R profiles/KRaft "$profile"
         echo "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
     fi
-    printf '\nStart Wireshark again, open a capture, and choose Statistics > Kafka KRaft Story.\n'
+    printf '\nStart Wireshark again, open a capture, and choose Kafka > What is wrong?\n'
 }
 
 # Also removes copies for other versions, which an upgrade of Wireshark leaves behind.

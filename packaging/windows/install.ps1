@@ -138,7 +138,7 @@ function Install-Plugin {
         Get-ChildItem -LiteralPath $ourProfile | ForEach-Object { Copy-Content $_.FullName (Join-Path $profileFolder $_.Name) }
         Write-Host "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
     }
-    Write-Host "`nStart Wireshark again, open a capture, and choose Statistics > Kafka KRaft Story."
+    Write-Host "`nStart Wireshark again, open a capture, and choose Kafka > What is wrong?"
 }
 
 # Also removes copies for other versions, which an upgrade of Wireshark leaves behind.

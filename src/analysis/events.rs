@@ -11,7 +11,7 @@ use crate::findings::check::{ConnectionEvent, EventCase, EventCheck};
 use crate::findings::journal::Journal;
 use crate::findings::reporter::{Occasion, Reporter};
 use crate::findings::subject::{Party, Purpose, Subject, Who};
-use crate::findings::trouble::Site;
+use crate::findings::trouble::{Sign, Site};
 use crate::net::call::Call;
 use crate::net::dns::NameAnswer;
 use crate::net::exchange::Decryption;
@@ -54,7 +54,7 @@ pub(crate) fn see_tcp(frame: &TcpFrame, id: Option<ConnectionId>, state: &mut St
         let case = EventCase { tcp: Some(frame), ..case(&happens, frame.sighting, (ends, side), id, state) };
         // In one direction, each connection seems to fail.
         if !case.connection.is_some_and(|connection| connection.gaps.lacks_direction()) {
-            look(&case, Site::Frame(frame.sighting.frame), journal);
+            look(&case, id, Site::Frame(frame.sighting.frame), journal);
         }
         let (client, server, has_failed) = (case.client, case.server, case.is_unanswered() || case.waiting().is_some());
         learn(event, frame, (client.host, server), id.map(|id| (id, has_failed)), state);
@@ -196,14 +196,15 @@ fn tell(
     journal: &mut Journal,
 ) -> (ClientKey, Machine) {
     let case = case(event, at, ends, id, state);
-    look(&case, Site::Frame(at.frame), journal);
+    look(&case, id, Site::Frame(at.frame), journal);
     (case.client, case.server)
 }
 
 /// A server answers with the PDU `id` in another protocol.
 pub(crate) fn see_foreign(protocol: ForeignProtocol, id: PduId, pdu: &Pdu, state: &State, journal: &mut Journal) {
     let (ends, event) = (state.connection(pdu.connection).ends, ConnectionEvent::Answers(protocol));
-    look(&case(&event, pdu.sighting, (ends, pdu.sender.other()), Some(pdu.connection), state), Site::Pdu(id), journal);
+    let case = case(&event, pdu.sighting, (ends, pdu.sender.other()), Some(pdu.connection), state);
+    look(&case, Some(pdu.connection), Site::Pdu(id), journal);
 }
 
 fn case<'a>(
@@ -221,12 +222,12 @@ fn case<'a>(
     EventCase { event, at, tcp: None, side, client, server: ends[side.other() as usize], connection, state }
 }
 
-fn look(case: &EventCase, site: Site, journal: &mut Journal) {
+fn look(case: &EventCase, connection: Option<ConnectionId>, site: Site, journal: &mut Journal) {
     let library = case.state.library_of(case.client);
     let subject = Subject { who: Who::Client(case.client), scope: None, target: None, server: case.server };
-    EventCheck::look_at(
-        OF_EVENTS,
-        case,
-        &mut Reporter::new(journal, Occasion { at: case.at, site, subject, api: None, aim: None, library }),
-    );
+    let (text, is_of_client) = case.event.words();
+    let is_of_client = is_of_client.or(case.tcp.map(|tcp| tcp.sender == case.side));
+    let sign = Some(Sign { text, is_of_client, connection });
+    let occasion = Occasion { at: case.at, site, sign, subject, api: None, aim: None, library };
+    EventCheck::look_at(OF_EVENTS, case, &mut Reporter::new(journal, occasion));
 }

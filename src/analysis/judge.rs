@@ -275,7 +275,7 @@ fn look(facts: &Facts, at: Sighting, state: &State, journal: &mut Journal) {
     let scope = who.cluster().and_then(|cluster| state.named(cluster));
     let subject = Subject { who, scope, target: None, server: facts.server };
     let (api, library) = (Some(facts.kind.key), state.library_of(facts.client));
-    let occasion = Occasion { at, site: Site::Pdu(facts.id), subject, api, aim: case.aim(), library };
+    let occasion = Occasion { at, site: Site::Pdu(facts.id), sign: None, subject, api, aim: case.aim(), library };
     let mut report = Reporter::new(journal, occasion);
     all.for_each(|rules| rules.look(&case, &mut report));
     let is_refused = report.is_refused();

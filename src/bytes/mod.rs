@@ -9,6 +9,7 @@ pub mod name;
 pub(crate) mod numbered;
 pub mod pdu;
 pub mod reader;
+pub(crate) mod series;
 pub mod tape;
 pub mod text;
 pub mod time;

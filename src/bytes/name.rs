@@ -32,14 +32,16 @@ pub enum NameKind {
     Id,
     /// What a server says in its own words.
     Words,
-    /// What is the same at all sites: a feature, a mechanism, an assignor, a library.
+    /// What is mostly the same at all sites: a feature, a mechanism, an assignor, a library, the name of a listener.
     Term,
+    /// A capture file.
+    File,
 }
 
 impl NameKind {
-    const ALL: [NameKind; 9] = {
+    const ALL: [NameKind; 10] = {
         use NameKind::*;
-        [Host, User, Client, Group, Topic, Cluster, Id, Words, Term]
+        [Host, User, Client, Group, Topic, Cluster, Id, Words, Term, File]
     };
 }
 

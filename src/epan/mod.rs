@@ -1,7 +1,8 @@
 //! The interface to Wireshark: registration, the functions that the C shim calls, and painting (showing a tape in Wireshark).
 //!
 //! The C part consists of `shim.c` (passes PDUs to Rust), `ports.c` (finds Kafka connections), `connections.c` (facts from TCP),
-//! `tls.c` (failed TLS handshakes), `topics.c` (passes keys and values to other dissectors), and `tables.c` (statistics tables).
+//! `tls.c` (failed TLS handshakes), `topics.c` (passes keys and values to other dissectors), `tables.c` (statistics tables), and
+//! `window.c` (the menu *Kafka* and its window).
 //!
 //! A PDU is processed like this (`shim.c` gives the reasons):
 //!
@@ -20,6 +21,7 @@ mod register;
 mod sys;
 mod tables;
 mod tap;
+mod window;
 
 use std::cell::UnsafeCell;
 use std::env;
@@ -53,6 +55,8 @@ struct Plugin {
     trees: tap::Trees,
     /// The open tables and reports.
     listeners: Listeners,
+    /// What the window *What is wrong?* shows.
+    window: window::Window,
 }
 
 struct PluginCell(UnsafeCell<Option<Plugin>>);
@@ -76,6 +80,7 @@ unsafe fn plugin() -> &'static mut Plugin {
         text: String::new(),
         trees: tap::Trees::default(),
         listeners: Listeners::default(),
+        window: window::Window::default(),
     })
 }
 

@@ -276,6 +276,7 @@ extern "C" fn kraft_register_protocol() {
         sys::kraft_register_topics();
         sys::kraft_register_preferences(sys::prefs_register_protocol(protocol, None));
         sys::kraft_register_tap();
+        sys::kraft_register_window();
     }
     super::tables::register();
 }

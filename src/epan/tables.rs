@@ -1,4 +1,4 @@
-//! The tables `-z kraft,NAME`, and the report as text and JSON. They print what [`report`](mod@crate::report) makes.
+//! The tables `-z kraft,NAME`, and the report as text, JSON and HTML. They print what [`report`](mod@crate::report) makes.
 //!
 //! While a packet is dissected, each PDU is stored if anybody listens. After the packet, epan calls the listeners whose filter matches.
 //! `tables.c` says when rows are shown.
@@ -12,7 +12,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::{Plugin, plugin, sys};
 use crate::analysis::Analysis;
 use crate::bytes::name::Prose;
-use crate::report::listeners::{EVENTS, Listener, STORY, WHOLE};
+use crate::report::listeners::{EVENTS, Listener, PAGE, STORY, WHOLE};
+use crate::report::mask::Mask;
 use crate::report::rows::{Cell, ColumnType, Section};
 use crate::report::selection::CountedPdu;
 use crate::report::text::Style;
@@ -22,7 +23,9 @@ pub(crate) fn register() {
     let tables = (0..=STORY).map(|number| described(Listener::new(number))).collect::<Vec<_>>().leak();
     // SAFETY: everything in the tables is leaked.
     unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };
-    for (name, listener) in [(c"kraft,story", STORY), (c"kraft,json", WHOLE), (c"kraft,events", EVENTS)] {
+    for (name, listener) in
+        [(c"kraft,story", STORY), (c"kraft,json", WHOLE), (c"kraft,html", PAGE), (c"kraft,events", EVENTS)]
+    {
         // SAFETY: the name is static.
         unsafe { sys::kraft_register_option(name.as_ptr(), listener as u32) };
     }
@@ -86,7 +89,7 @@ extern "C" fn kraft_tell_pdu(pdu: *const sys::kraft_pdu) {
 
 /// A frame passes the filter of a listener.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_table_packet(listener: u32, frame: u32) {
+pub(super) extern "C" fn kraft_table_packet(listener: u32, frame: u32) {
     // SAFETY: the packet is already dissected, and no other entry point is running.
     let Plugin { analysis, listeners, .. } = unsafe { plugin() };
     // As above.
@@ -129,16 +132,20 @@ extern "C" fn kraft_table_reset(table: u32) {
 
 /// Prints the report of a listener. Returns false if that has failed.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_print_report(listener: u32) -> std::ffi::c_int {
+extern "C" fn kraft_print_report(listener: u32, is_masked: std::ffi::c_int) -> std::ffi::c_int {
     // SAFETY: tshark calls this after the last packet.
     let Plugin { analysis, listeners, .. } = unsafe { plugin() };
     let printed = catch_unwind(AssertUnwindSafe(|| {
         let listener = listener as usize;
-        let report = listeners.close(listener).unwrap_or_else(|| Listener::new(listener)).into_report(analysis);
+        let mut report = listeners.close(listener).unwrap_or_else(|| Listener::new(listener)).into_report(analysis);
+        if is_masked != 0 {
+            Mask::default().report(&mut report);
+        }
         let mut out = std::io::BufWriter::new(std::io::stdout().lock());
         match listener {
             STORY => report.write_text(Style::of_stdout(), &mut out)?,
             EVENTS => report.write_table("events", Style::of_stdout(), &mut out)?,
+            PAGE => report.write_html(&mut out)?,
             _ => report.write_json(&mut out)?,
         }
         out.flush()

@@ -50,8 +50,8 @@ pub(crate) struct Cargo {
     pub(crate) group: Option<Name>,
     /// The topics with records or errors.
     pub(crate) topics: SmallVec<[TopicData; 1]>,
-    /// Whether a response has an error at any depth. Those that belong to the normal course do not count.
-    pub(crate) has_error: bool,
+    /// The first error of a response, at any depth. Those that belong to the normal course do not count.
+    pub(crate) error: Option<i16>,
 }
 
 /// Where a message has its topics.
@@ -118,10 +118,11 @@ impl Cargo {
     /// Reads a message.
     pub(crate) fn of(message: &'static Message, view: &View, names: &Dictionary) -> Cargo {
         let layout = LAYOUTS.iter().find(|layout| layout.message == message.id);
+        let mut codes = error_codes(message, view).map(|error| error.code);
         Cargo {
             group: Request::read(message, view).map(|request| names.of(NameKind::Group, request.group)),
             topics: layout.map(|layout| layout.read(view, names)).unwrap_or_default(),
-            has_error: error_codes(message, view).any(|error| error.code != 0 && !is_ordinary(message.key, error.code)),
+            error: codes.find(|code| *code != 0 && !is_ordinary(message.key, *code)).map(|code| code as i16),
         }
     }
 }

@@ -8,7 +8,7 @@ use super::rule::{Rule, Tier};
 use super::sentence::Sentence;
 use super::streak::Streak;
 use super::subject::{Subject, Who};
-use super::trouble::{Explanation, Trouble};
+use super::trouble::{Basis, Explanation, Trouble};
 use crate::bytes::name::{Machine, Name, NameKind};
 use crate::bytes::pdu::{PduId, Sighting, Witness};
 use crate::bytes::time::Timestamp;
@@ -224,6 +224,28 @@ pub enum ConnectionEvent {
     },
 }
 
+impl ConnectionEvent {
+    /// What a picture says of it, and whether the client does it. `None` if it may be either side.
+    pub(crate) const fn words(&self) -> (&'static str, Option<bool>) {
+        match self {
+            ConnectionEvent::Tcp(TcpEvent::Asked) => ("TCP: opens a connection", Some(true)),
+            ConnectionEvent::Tcp(TcpEvent::AskedAgain) => {
+                ("TCP: tries again to connect, without an answer", Some(true))
+            }
+            ConnectionEvent::Tcp(TcpEvent::Accepted) => ("TCP: accepts the connection", Some(false)),
+            ConnectionEvent::Tcp(TcpEvent::Refused) => ("TCP: refuses the connection", Some(false)),
+            ConnectionEvent::Tcp(TcpEvent::Closed) => ("TCP: closes the connection", None),
+            ConnectionEvent::Tcp(TcpEvent::Repeats) => ("TCP: repeats data that is not acknowledged", Some(true)),
+            ConnectionEvent::Tls(TlsEvent::Works) => ("TLS: the handshake works", Some(false)),
+            ConnectionEvent::Tls(TlsEvent::Fails(_)) => ("TLS: the handshake fails", None),
+            ConnectionEvent::Tls(TlsEvent::AsksAgain) => ("TLS: sends more, while a request has no answer", Some(true)),
+            ConnectionEvent::Tls(TlsEvent::Unreadable { .. }) => ("TLS: encrypted data", None),
+            ConnectionEvent::Answers(_) => ("An answer in another protocol", Some(false)),
+            ConnectionEvent::Unknown { .. } => ("DNS: the client looks for a name that does not exist", None),
+        }
+    }
+}
+
 /// An event of a connection and what was known before it: the input of a rule.
 #[derive(Clone, Copy, Debug)]
 pub struct EventCase<'a> {
@@ -419,7 +441,8 @@ impl EndCheck {
                     rule: &self.rule,
                     cause: cause.for_library(library),
                     remedy: remedy.for_library(library),
-                    at: streak.last
+                    at: streak.last,
+                    basis: Some(Basis::Message(last.pdu, Some(first.pdu)))
                 }];
                 let ended = is_over.then_some((streak.last, None));
                 (last.pdu, Trouble { said, is_harmless, ended, ..Trouble::new(subject, streak, 0) })

@@ -9,7 +9,7 @@ use super::rule::{Rule, Until};
 use super::sentence::Sentence;
 use super::streak::Streak;
 use super::subject::{Purpose, Subject, Who};
-use super::trouble::{Explanation, Finding, Site, TroubleId};
+use super::trouble::{Basis, Explanation, Finding, Sign, Site, TroubleId};
 use crate::bytes::expert::{Group, Severity};
 use crate::bytes::name::Name;
 use crate::bytes::pdu::{PduId, Sighting};
@@ -30,6 +30,8 @@ pub struct Occasion {
     pub at: Sighting,
     /// Where its findings stand.
     pub site: Site,
+    /// The event of a connection, if it is one.
+    pub sign: Option<Sign>,
     /// What they are about, unless a rule says otherwise.
     pub subject: Subject,
     /// The API of the message.
@@ -148,7 +150,7 @@ impl<'a> Reporter<'a> {
     fn find_each(&mut self, place: Place, evidence: Option<PduId>, cause: Sentence, remedy: Sentence) {
         let (id, _, is_said) = self.count_key(self.key((&cause, &remedy)), &|_| true);
         if !is_said {
-            self.explain(id, cause, remedy);
+            self.explain(id, evidence, (cause, remedy));
         }
         self.show(id, place, evidence, false);
     }
@@ -186,7 +188,7 @@ impl<'a> Reporter<'a> {
         remedy: impl Into<Sentence>,
     ) {
         if let Some(id) = self.counted {
-            self.explain(id, cause.into(), remedy.into());
+            self.explain(id, evidence, (cause.into(), remedy.into()));
             self.show(id, place, evidence, true);
         }
     }
@@ -284,9 +286,11 @@ impl<'a> Reporter<'a> {
         (id, streak, is_said)
     }
 
-    fn explain(&mut self, id: TroubleId, cause: Sentence, remedy: Sentence) {
-        let remedy = remedy.for_library(self.occasion.library);
-        self.journal.explain(id, Explanation { rule: self.rule, cause, remedy, at: self.occasion.at });
+    fn explain(&mut self, id: TroubleId, evidence: Option<PduId>, (cause, remedy): (Sentence, Sentence)) {
+        let Occasion { at, site, sign, library, .. } = self.occasion;
+        let message = if let Site::Pdu(pdu) = site { Some(Basis::Message(pdu, evidence)) } else { None };
+        let (remedy, basis) = (remedy.for_library(library), sign.map(Basis::Event).or(message));
+        self.journal.explain(id, Explanation { rule: self.rule, cause, remedy, at, basis });
     }
 
     fn repeat(&mut self, id: TroubleId) {

@@ -11,7 +11,7 @@ use super::streak::Streak;
 use super::subject::{Purpose, Subject, Who};
 use crate::bytes::expert::{Group, Severity};
 use crate::bytes::name::{Dictionary, Page};
-use crate::bytes::pdu::{PduId, Sighting};
+use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
 use crate::bytes::tape::Place;
 
 use crate::state::State;
@@ -19,6 +19,26 @@ use crate::state::State;
 /// The number of a trouble, in the order in which they have opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TroubleId(pub(crate) u32);
+
+/// An event of a connection, as an arrow between its client and its server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sign {
+    /// What happens: `TCP: refuses the connection`.
+    pub(crate) text: &'static str,
+    /// Whether the client does it or the server, if that is known.
+    pub(crate) is_of_client: Option<bool>,
+    /// The connection, if anything was read on it.
+    pub(crate) connection: Option<ConnectionId>,
+}
+
+/// What a rule has looked at.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Basis {
+    /// A message, and the earlier one that is evidence.
+    Message(PduId, Option<PduId>),
+    /// An event of a connection.
+    Event(Sign),
+}
 
 /// What a rule says: why something goes wrong, and what to do.
 #[derive(Clone, Debug)]
@@ -31,6 +51,8 @@ pub(crate) struct Explanation {
     pub(crate) remedy: Sentence,
     /// Where it was first said.
     pub(crate) at: Sighting,
+    /// What is there, if that is known.
+    pub(crate) basis: Option<Basis>,
 }
 
 impl Explanation {

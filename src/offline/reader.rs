@@ -9,10 +9,13 @@ use super::feed::Watcher;
 use super::host::Host;
 use super::merge::{Damage, Input, Merge};
 use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::name::{NameKind, Page};
 use crate::bytes::tape::Tape;
 use crate::bytes::time::{Span, Timestamp};
 use crate::decode::message::Wanted;
+use crate::report::entry::prose;
 use crate::report::listeners::Listener;
+use crate::report::mask::Mask;
 use crate::report::message::Message;
 use crate::report::news::{Herald, News};
 use crate::report::selection::CountedPdu;
@@ -55,6 +58,7 @@ pub fn messages(path: impl AsRef<Path>) -> io::Result<Messages<'static>> {
 pub struct Reader<'a> {
     inputs: Vec<Input<'a>>,
     analysis: Analysis,
+    mask: Option<Mask>,
 }
 
 impl<'a> Reader<'a> {
@@ -94,6 +98,13 @@ impl<'a> Reader<'a> {
         self
     }
 
+    /// Masks the report and the news, for a ticket: hosts, users, clients, groups, topics and ids become `host-1`, `topic-2` and so on, the
+    /// words of servers are left out, and filters name only frames. [Messages](Reader::messages) are never masked.
+    pub fn mask(mut self) -> Self {
+        self.mask = Some(Mask::default());
+        self
+    }
+
     /// Reads all, and says what is wrong.
     ///
     /// # Errors
@@ -116,8 +127,8 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// As for [`report`].
-    pub fn start(self) -> io::Result<Reading<'a>> {
-        Ok(Reading { run: self.watch(Listener::of_all())?, herald: Herald::default() })
+    pub fn start(mut self) -> io::Result<Reading<'a>> {
+        Ok(Reading { mask: self.mask.take(), run: self.watch(Listener::of_all())?, herald: Herald::default() })
     }
 
     /// Starts to pass each PDU to a watcher.
@@ -169,10 +180,15 @@ impl<W: Watcher> Run<'_, W> {
     fn not_read(&self) -> impl Iterator<Item = NotRead> {
         let damaged = self.merge.damages.iter().map(|Damage { name, packets, error }| NotRead {
             reason: Reason::FileDamaged,
-            text: match packets {
-                0 => format!("{name} is cut or damaged before its first packet: {error}").into(),
-                _ => format!("{name} is cut or damaged behind its packet {packets}: {error}").into(),
-            },
+            text: prose(|out| {
+                out.name(NameKind::File, |text| text.push_str(name));
+                out.text += &match packets {
+                    0 => " is cut or damaged before its first packet: ".to_owned(),
+                    _ => format!(" is cut or damaged behind its packet {packets}: "),
+                };
+                // It may repeat the name.
+                out.name(NameKind::Words, |text| text.push_str(&error.to_string()));
+            }),
             remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full".into(),
             count: 1,
         });
@@ -191,6 +207,7 @@ impl<W: Watcher> Run<'_, W> {
 pub struct Reading<'a> {
     run: Run<'a, Listener>,
     herald: Herald,
+    mask: Option<Mask>,
 }
 
 impl Reading<'_> {
@@ -211,7 +228,9 @@ impl Reading<'_> {
 
     /// The troubles that have begun or ended since the last call. It takes about as long as a report.
     pub fn news(&mut self) -> Vec<News> {
-        self.herald.news(&self.run.host.sink.analysis)
+        let mut all = self.herald.news(&self.run.host.sink.analysis);
+        self.mask.iter_mut().for_each(|mask| all.iter_mut().for_each(|news| mask.entry(&mut news.trouble)));
+        all
     }
 
     /// The report of all that was read.
@@ -220,6 +239,7 @@ impl Reading<'_> {
         let sink = &mut self.run.host.sink;
         let mut report = sink.watcher.report(&sink.analysis);
         self.run.not_read().for_each(|entry| report.add_not_read(entry));
+        self.mask.iter_mut().for_each(|mask| mask.report(&mut report));
         report
     }
 }

@@ -19,6 +19,9 @@ use crate::findings::trouble::{Explanation, Trouble};
 const MOST_NAMED: usize = 3;
 const MOST_FRAMES: usize = 20;
 
+/// The number of entries of a list that a person is shown.
+pub(crate) const MOST_SHOWN: usize = 50;
+
 /// A trouble or a note.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Entry {
@@ -48,6 +51,28 @@ pub struct Entry {
     pub last_time: Timestamp,
     /// A display filter for its packets.
     pub filter: String,
+    /// The few messages that show it, in order. Only the first 50 entries of a list have them.
+    #[serde(default)]
+    pub proof: Vec<Exhibit>,
+}
+
+/// A message, or an event of a connection, that shows a trouble.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Exhibit {
+    /// Its time.
+    pub time: Timestamp,
+    /// Its frame.
+    pub frame: u32,
+    /// The client of its connection.
+    pub client: Prose,
+    /// The server.
+    pub server: Prose,
+    /// Whether the client sends it or the server, if that is known.
+    pub is_of_client: Option<bool>,
+    /// Whether it has an error, or is a connection that fails.
+    pub is_error: bool,
+    /// What it is.
+    pub text: Prose,
 }
 
 /// A trouble with the most serious thing that was said of it.
@@ -108,6 +133,7 @@ impl Entry {
                 (false, true) => format!("kraft.expert.{} and frame.number in {{{frames}}}{or_first}", said.rule.name),
                 (false, false) => format!("kraft.expert.{}{or_first}", said.rule.name),
             },
+            proof: Vec::new(),
         })
     }
 }
@@ -146,7 +172,7 @@ pub(crate) fn write_label(who: Who, said: &Explanation, out: &mut Prose) {
 }
 
 /// Writes `broker 1`, or `shop (10.0.0.7)`.
-fn write_who(who: Who, names: &Dictionary, out: &mut Prose) {
+pub(crate) fn write_who(who: Who, names: &Dictionary, out: &mut Prose) {
     match who {
         Who::Broker(_, id) => _ = write!(out.text, "broker {id}"),
         Who::Node(_, id) => _ = write!(out.text, "node {id}"),

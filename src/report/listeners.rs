@@ -5,15 +5,19 @@ use super::rows::Section;
 use super::selection::{CountedPdu, Selection};
 use super::tables::ALL;
 use super::tables::table::Table;
-use super::{Report, story};
+use super::{Pictures, Report, story};
 use crate::analysis::Analysis;
 
 /// The number of the story. The tables come before it.
 pub const STORY: usize = ALL.len();
-/// The number of the whole report, which is no table.
-pub(crate) const WHOLE: usize = STORY + 1;
-/// The number of the whole history, which is no table either.
-pub(crate) const EVENTS: usize = WHOLE + 1;
+/// The number of the whole history, which is no table.
+pub(crate) const EVENTS: usize = STORY + 1;
+/// The number of the whole report. All behind it have the whole report, too.
+pub(crate) const WHOLE: usize = EVENTS + 1;
+/// The number of the page.
+pub(crate) const PAGE: usize = WHOLE + 1;
+/// The number of the window *What is wrong?*
+pub(crate) const WINDOW: usize = PAGE + 1;
 
 /// What a listener has counted.
 pub struct Listener {
@@ -21,14 +25,17 @@ pub struct Listener {
     /// `None` for a table, which has no events.
     history: Option<History>,
     tables: Vec<Box<dyn Table>>,
+    /// Only the whole report has them.
+    pictures: Option<Pictures>,
 }
 
 impl Listener {
     /// The listener with this number, before it has counted anything.
     pub fn new(number: usize) -> Listener {
-        let tables = ALL.iter().enumerate().filter(|(of, _)| *of == number || number == WHOLE);
+        let tables = ALL.iter().enumerate().filter(|(of, _)| *of == number || number >= WHOLE);
         let history = (number >= STORY).then(History::default);
-        Listener { selection: Selection::default(), history, tables: tables.map(|(_, new)| new()).collect() }
+        let (tables, pictures) = (tables.map(|(_, new)| new()).collect(), (number >= WHOLE).then(Pictures::default));
+        Listener { selection: Selection::default(), history, tables, pictures }
     }
 
     /// The whole report, for a host that has no filter and passes each PDU once.
@@ -46,6 +53,10 @@ impl Listener {
         if self.selection.add(seen) {
             self.history.iter_mut().for_each(|history| history.count(seen, analysis));
             self.tables.iter_mut().filter(|_| !seen.is_stray).for_each(|table| table.count(seen, analysis));
+            if let Some(Pictures { outlines, chronicle }) = self.pictures.as_mut().filter(|_| !seen.is_stray) {
+                outlines.count(seen, analysis);
+                chronicle.count(seen, &self.selection, &analysis.state);
+            }
         }
     }
 
@@ -57,14 +68,14 @@ impl Listener {
     /// The report of what it has counted, with its tables.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
         let events = self.history.get_or_insert_default().events(analysis, &self.selection);
-        Report::new(analysis, &self.selection, events, &mut self.tables)
+        Report::new(analysis, &self.selection, events, &mut self.tables, self.pictures.as_ref())
     }
 
     /// The same for the last time. The report can then use the memory of the history.
     #[cfg(feature = "plugin")]
     pub(crate) fn into_report(mut self, analysis: &Analysis) -> Report {
         let events = self.history.unwrap_or_default().events(analysis, &self.selection);
-        Report::new(analysis, &self.selection, events, &mut self.tables)
+        Report::new(analysis, &self.selection, events, &mut self.tables, self.pictures.as_ref())
     }
 
     /// What it shows, if it is a table or the story.
@@ -79,7 +90,7 @@ impl Listener {
 /// The open listeners, and the packet that is being dissected.
 #[derive(Default)]
 pub struct Listeners {
-    open: [Option<Listener>; EVENTS + 1],
+    open: [Option<Listener>; WINDOW + 1],
     pdus: Vec<CountedPdu>,
 }
 

@@ -1,30 +1,36 @@
-//! The report: one value that tells what is wrong in a capture. Text, JSON and Wireshark's tables only print it.
+//! The report: one value that tells what is wrong in a capture. Text, JSON, the page and Wireshark's windows only print it.
 
 mod changes;
 mod encrypted;
 pub mod entry;
 pub(crate) mod events;
 mod gaps;
+mod html;
 pub mod listeners;
+pub(crate) mod mask;
 pub mod message;
 pub(crate) mod news;
+mod proof;
 pub mod rows;
 pub mod selection;
 pub mod statistics;
 pub mod story;
 pub(crate) mod tables;
 pub mod text;
+pub mod timeline;
 pub mod value;
 mod verdict;
 
 use std::collections::BTreeMap;
 use std::io;
 
-use self::entry::{Entry, prose};
+use self::entry::{Entry, MOST_SHOWN, prose};
 use self::events::Event;
+use self::proof::Outlines;
 use self::rows::{Cells, Section};
 use self::selection::Selection;
 use self::tables::table::Table;
+use self::timeline::{Chronicle, Timeline};
 
 use crate::analysis::Analysis;
 use crate::bytes::name::Prose;
@@ -45,6 +51,9 @@ pub struct Report {
     pub version: String,
     /// The answer in one word.
     pub verdict: Verdict,
+    /// Whether its names are masked. See [`Reader::mask`](crate::Reader::mask).
+    #[serde(default)]
+    pub masked: bool,
     /// What was looked at.
     pub capture: Capture,
     /// What is wrong at the end, the worst first.
@@ -59,6 +68,9 @@ pub struct Report {
     pub events: Vec<Event>,
     /// The rows of the tables, by their names in JSON: `report.tables["topics"][0]["topic"] == "orders"`.
     pub tables: BTreeMap<String, Vec<Cells>>,
+    /// The course of the capture, for pictures.
+    #[serde(default)]
+    pub timeline: Timeline,
 }
 
 /// The answer in one word.
@@ -113,16 +125,23 @@ pub struct NotRead {
     pub count: u64,
 }
 
+/// What is counted for the pictures of a report.
+#[derive(Debug, Default)]
+pub(crate) struct Pictures {
+    outlines: Outlines,
+    chronicle: Chronicle,
+}
+
 impl Report {
-    /// The report of what has passed a filter, with these events (and the number of those without room) and these tables.
+    /// The report of what has passed a filter, with these events (and the number of those without room), these tables and these pictures.
     pub(crate) fn new(
         analysis: &Analysis,
         selection: &Selection,
         (events, left_out): (Vec<Event>, u64),
         tables: &mut [Box<dyn Table>],
+        pictures: Option<&Pictures>,
     ) -> Report {
-        let [troubles, earlier, notes] = verdict::entries(analysis, selection);
-
+        let ([troubles, earlier, notes], timeline) = judged(analysis, selection, pictures);
         let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
         let tables: BTreeMap<&str, Section> = sections.map(|section| (section.name, section)).collect();
         let of_report =
@@ -138,6 +157,7 @@ impl Report {
             format: FORMAT,
             version,
             verdict,
+            masked: false,
             capture,
             troubles,
             earlier,
@@ -145,6 +165,7 @@ impl Report {
             not_read: Vec::new(),
             events,
             tables,
+            timeline,
         };
         not_read(analysis, of_report).into_iter().for_each(|entry| report.add_not_read(entry));
         report
@@ -177,6 +198,17 @@ impl Report {
         }
         Ok(serde_json::from_slice(json)?)
     }
+}
+
+/// The troubles, the earlier ones and the notes. If pictures were counted, they have their proofs, and there is a timeline.
+fn judged(analysis: &Analysis, selection: &Selection, pictures: Option<&Pictures>) -> ([Vec<Entry>; 3], Timeline) {
+    let concluded = verdict::concluded(analysis, selection);
+    let causes = verdict::causes(analysis, selection, &concluded);
+    let mut entries = verdict::entries(&causes, &analysis.state);
+    let Some(Pictures { outlines, chronicle }) = pictures else { return (entries, Timeline::default()) };
+    let shown = entries.iter_mut().zip(&causes).flat_map(|(all, of)| all.iter_mut().zip(of).take(MOST_SHOWN));
+    shown.for_each(|(entry, cause)| entry.proof = outlines.proof(&cause[0], &analysis.state));
+    (entries, chronicle.timeline(&causes, &analysis.state))
 }
 
 impl Capture {

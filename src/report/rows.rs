@@ -288,6 +288,11 @@ impl Cells {
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Cell)> {
         self.keys.iter().map(String::as_str).zip(&self.cells)
     }
+
+    /// The same, to change the cells.
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&str, &mut Cell)> {
+        self.keys.iter().map(String::as_str).zip(&mut self.cells)
+    }
 }
 
 impl Index<&str> for Cells {

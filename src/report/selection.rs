@@ -11,12 +11,18 @@ use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
 use crate::bytes::tape::{Tape, View};
 use crate::bytes::time::Span;
 use crate::facts::client::ClientKey;
+use crate::facts::group::is_of_member;
 use crate::facts::traffic::{Cargo, TopicData, TopicUse};
 use crate::findings::journal::Journal;
 use crate::findings::trouble::{Finding, Site, Trouble, TroubleId};
 use crate::net::pdus::PduKind;
 use crate::schema::Direction;
+use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
+use crate::state::changes::Change;
+use crate::state::connection::Requester;
+use crate::state::member::MemberNumber;
+use crate::state::process::ProcessNumber;
 use crate::state::time::clock::Timing;
 
 /// A PDU that is counted.
@@ -81,6 +87,53 @@ impl CountedPdu {
     /// The request: this PDU, or the one that it answers.
     pub(crate) fn asked(&self) -> PduId {
         self.request.unwrap_or(self.id)
+    }
+
+    /// The time of the call that this response ends, without the wait that its request has asked for.
+    pub(crate) fn call_time(&self) -> Option<Span> {
+        self.timing.map(|(whole, timing)| (whole - timing.asked).max(Span::ZERO))
+    }
+
+    /// Whether it belongs to the Fetch request of a broker or a node.
+    pub(crate) fn is_replication(&self) -> bool {
+        self.is_replica && self.api.is_some_and(|(key, _)| key == FETCH_REQUEST.key)
+    }
+
+    /// The broker or node that sends the request, if one does.
+    pub(crate) fn requester(&self, state: &State) -> Option<Requester> {
+        state.connection(self.connection).requesters.at(self.asked())
+    }
+
+    /// The node that sends the request, and the one that answers it.
+    pub(crate) fn nodes(&self, state: &State) -> [Option<MemberNumber>; 2] {
+        let client = if let Some(Requester::Node(node)) = self.requester(state) { Some(node) } else { None };
+        [client, state.connection(self.connection).nodes.at(self.id)]
+    }
+
+    /// The process of the broker that sends the request. Before a broker registers, it reads the metadata log.
+    pub(crate) fn process(&self, state: &State) -> Option<ProcessNumber> {
+        match self.requester(state)? {
+            Requester::Broker(process) => Some(process),
+            Requester::Node(node) => self.process_of(state.members.get(node)?.node, state),
+        }
+    }
+
+    /// The process that a broker in the cluster of this PDU has at its time.
+    pub(crate) fn process_of(&self, broker: i32, state: &State) -> Option<ProcessNumber> {
+        let cluster = self.requester(state).and_then(|client| state.cluster_of_client(client));
+        state.processes.of_broker(cluster, broker, self.id)
+    }
+
+    /// The process that a change in this PDU is about: its own, or another one that the metadata log names.
+    pub(crate) fn changed_process(&self, change: Change, state: &State) -> Option<ProcessNumber> {
+        change.logged_broker().map_or_else(|| self.process(state), |broker| self.process_of(broker, state))
+    }
+
+    /// The group that it is about. What else than records a member asks for is not about its group.
+    pub(crate) fn group(&self, state: &State) -> Option<Name> {
+        let is_about = |(key, _)| key == FETCH_REQUEST.key || is_of_member(key);
+        let of_client = || self.api.filter(|api| is_about(*api)).and_then(|_| state.clients.get(self.client)?.group());
+        self.cargo.group.or_else(of_client).filter(|group| state.groups.get(group).is_some())
     }
 
     /// Whether this is a request of an API.

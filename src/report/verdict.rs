@@ -17,16 +17,22 @@ use crate::findings::trouble::{Explanation, Trouble};
 use crate::rules::AT_THE_END;
 use crate::state::State;
 
-/// The troubles, the earlier ones and the notes. Each has one entry for a cause, however many it hits.
-pub(crate) fn entries(analysis: &Analysis, selection: &Selection) -> [Vec<Entry>; 3] {
-    let (state, concluded) = (&analysis.state, concluded(analysis, selection));
-    let [mut open, over, mut notes] = sorted(analysis, selection, &concluded);
-    keep_what_tells_most(&mut open, &mut notes, state);
+/// The troubles, the earlier ones and the notes. Each list has the troubles with the same cause together.
+pub(crate) type Causes<'a> = [Vec<Vec<Explained<'a>>>; 3];
+
+/// Sorts what was found, and what was [`concluded`] at the end.
+pub(crate) fn causes<'a>(analysis: &'a Analysis, selection: &Selection, concluded: &'a [Trouble]) -> Causes<'a> {
+    let [mut open, over, mut notes] = sorted(analysis, selection, concluded);
+    keep_what_tells_most(&mut open, &mut notes, &analysis.state);
     let mut told = HashSet::default();
-    let causes = [open, over, notes].map(|section| by_cause(section, &mut told));
+    [open, over, notes].map(|section| by_cause(section, &mut told))
+}
+
+/// One entry for each cause, however many it hits.
+pub(crate) fn entries(causes: &Causes, state: &State) -> [Vec<Entry>; 3] {
     let mut uses: HashMap<&str, usize> = HashMap::default();
     causes.iter().flatten().for_each(|cause| *uses.entry(cause[0].said.rule.name).or_default() += 1);
-    causes.map(|section| {
+    causes.each_ref().map(|section| {
         section.iter().filter_map(|all| Entry::of(all, uses[all[0].said.rule.name] > 1, &state.names)).collect()
     })
 }

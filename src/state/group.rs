@@ -6,6 +6,7 @@ use super::repeats::{Repeats, SameOffset};
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::{Machine, Name};
 use crate::bytes::pdu::{ConnectionId, PduId, Witness};
+use crate::bytes::series::{Merge, Series, Stay};
 use crate::bytes::time::{Span, Timestamp};
 use crate::facts::client::ClientKey;
 use crate::facts::errors::Target;
@@ -18,6 +19,9 @@ const MAX_GROUPS: usize = 100_000;
 const MAX_MEMBERS: usize = 20_000;
 /// The maximum number of partitions that a group reads.
 const MAX_PARTITIONS: usize = 100_000;
+
+/// The number of groups whose course is kept.
+const MAX_COURSES: usize = 1_000;
 
 /// All groups, by name.
 pub(crate) type Groups = BoundedMap<Name, ConsumerGroup, MAX_GROUPS>;
@@ -208,6 +212,52 @@ pub(crate) struct Assignment {
     pub(crate) partitions: HashSet<Target>,
 }
 
+/// The state of a group. The least usual one is the greatest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum GroupState {
+    /// It has no members.
+    Empty,
+    /// Its members have their partitions.
+    Stable,
+    /// Its partitions are being distributed.
+    Rebalancing,
+    /// It is a streams application that lacks its source topics.
+    WaitingForTopics,
+}
+
+impl GroupState {
+    /// Its name.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            GroupState::Empty => "empty",
+            GroupState::Stable => "stable",
+            GroupState::Rebalancing => "rebalancing",
+            GroupState::WaitingForTopics => "waiting for topics",
+        }
+    }
+}
+
+/// The lag of a group at some time. The later one counts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Lag(pub(crate) i64);
+
+impl Merge for Lag {
+    fn merge(self, later: Lag) -> Lag {
+        later
+    }
+}
+
+/// What a group has been over time. A later pass only finds the state of the end, so the first one keeps this.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Course {
+    /// Its state after each message of a member.
+    pub(crate) states: Series<Stay<GroupState>>,
+    /// Its lag after the first fetch or commit of each interval.
+    pub(crate) lags: Series<Lag>,
+    /// The time of the last fetch or commit.
+    pub(crate) read_at: Option<Timestamp>,
+}
+
 /// A group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConsumerGroup {
@@ -231,6 +281,34 @@ pub(crate) struct ConsumerGroup {
     pub(crate) members: BoundedMap<MemberId, GroupMember, MAX_MEMBERS>,
     /// The partitions that it reads.
     pub(crate) partitions: BoundedMap<Target, GroupProgress, MAX_PARTITIONS>,
+    /// Its course, unless there were too many groups when it came.
+    pub(crate) course: Option<Box<Course>>,
+}
+
+/// Records the state of a group after a message of a member.
+pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
+    let Some(group) = with_course(groups, name) else { return };
+    // Who asks to join an empty group is no member yet.
+    let is_joined = group.rebalance.is_some_and(|(seen, _)| seen.last.time == now);
+    let state = Stay::of(group.state(now).max(if is_joined { GroupState::Rebalancing } else { GroupState::Empty }));
+    group.course.iter_mut().for_each(|course| course.states.add(now, state));
+}
+
+/// Records its lag after a fetch or a commit. That is a sum over all partitions, so once in an interval is enough.
+pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
+    let Some(group) = with_course(groups, name) else { return };
+    let lag = group.course.as_ref().filter(|course| !course.lags.has(now)).and_then(|_| group.lag());
+    if let Some(course) = &mut group.course {
+        lag.into_iter().for_each(|lag| course.lags.add(now, Lag(lag)));
+        course.read_at = Some(now);
+    }
+}
+
+fn with_course(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGroup> {
+    let has_room = groups.len() <= MAX_COURSES;
+    let group = groups.get_mut(&name).filter(|group| has_room || group.course.is_some())?;
+    group.course.get_or_insert_default();
+    Some(group)
 }
 
 impl ConsumerGroup {
@@ -275,13 +353,14 @@ impl ConsumerGroup {
         self.members.values().filter(move |member| !member.is_silent(now))
     }
 
-    /// Its state for people.
-    pub(crate) fn state(&self, now: Timestamp) -> &'static str {
-        match self.present(now).next() {
-            None => "empty",
-            Some(_) if self.lacks_topics => "waiting for topics",
-            Some(_) if self.rebalance.is_some() => "rebalancing",
-            Some(_) => "stable",
+    /// Its state.
+    pub(crate) fn state(&self, now: Timestamp) -> GroupState {
+        // Who was heard last is at the end.
+        match self.members.values().rfind(|member| !member.is_silent(now)) {
+            None => GroupState::Empty,
+            Some(_) if self.lacks_topics => GroupState::WaitingForTopics,
+            Some(_) if self.rebalance.is_some() => GroupState::Rebalancing,
+            Some(_) => GroupState::Stable,
         }
     }
 

@@ -42,6 +42,9 @@ fn it_prints_the_report_of_the_library() {
     assert_eq!(run(&[TROUBLE]), (0, report.to_string(), String::new()));
     report.write_json(&mut json).expect("a vector takes all");
     assert_eq!(run(&["--json", TROUBLE]).1.as_bytes(), json);
+    let (mut page, masked) = (Vec::new(), kraft::Reader::new().file(TROUBLE).mask().report().expect("it is bundled"));
+    masked.write_html(&mut page).expect("a vector takes all");
+    assert_eq!(run(&["--html", "--mask", TROUBLE]).1.as_bytes(), page);
     report.write_table("brokers", kraft::Style::PLAIN, &mut table).expect("there is such a table");
     assert_eq!(run(&["--table", "brokers", TROUBLE]).1.as_bytes(), table);
 }

@@ -4,13 +4,16 @@ mod api;
 mod command;
 mod encrypted;
 mod files;
+mod mask;
 mod memory;
 mod messages;
 mod news;
+mod page;
 #[cfg(target_os = "linux")]
 mod record;
 mod report;
 mod slow;
 mod tcp;
+mod timeline;
 mod variants;
 mod verdict;

@@ -131,11 +131,11 @@ fn rules(report: &Report) -> Vec<&str> {
 /// Troubles from public reports, recorded with real Kafka: the rule of the first trouble or note, and some of its words.
 const REPORTED: [(&str, &str, &str); 22] = [
     ("controller-port", "client_at_controller", "is a controller, not a broker"),
-    ("zookeeper-port", "closes_unanswered", "likely ZooKeeper"),
+    ("zookeeper-port", "closed_unanswered_again", "likely ZooKeeper"),
     ("localhost-ipv6", "no_broker_found", "use 127.0.0.1"),
     ("one-address", "wrong_broker", "Brokers 1, 2, 3 advertise the same address"),
     ("two-clusters", "two_clusters", "writes topic split in two clusters"),
-    ("connection-limit", "closes_unanswered", "max.connections.per.ip"),
+    ("connection-limit", "closed_unanswered_again", "max.connections.per.ip"),
     ("mtu-black-hole", "only_small_packets", "MTU"),
     ("oauth-audience", "sasl_failed", "audience"),
     ("offsets-topic-replicas", "too_few_brokers", "offsets.topic.replication.factor"),

@@ -152,3 +152,22 @@ fn the_command_passes_a_key_log_on() {
         of_tshark(capture)
     );
 }
+
+#[test]
+fn both_hosts_give_the_same_page() {
+    let (capture, mut page) = (Path::new("captures/ok/failover-kafka-4.4.pcap"), Vec::new());
+    kraft::report(capture).and_then(|report| report.write_html(&mut page)).expect("it is bundled");
+    for passes in ["-n", "-2"] {
+        assert!(
+            tshark().run(&["-q", passes, "-r", &tshark().readable(capture), "-z", "kraft,html"]).as_bytes() == page
+        );
+    }
+}
+
+#[test]
+fn what_tshark_decrypts_for_the_command_is_masked_too() {
+    let file = tshark().readable(Path::new("captures/ok/tls13-kafka-4.4.pcapng"));
+    let report = of_command(&["--mask", &file]);
+    assert!(report.masked && report.capture.messages > 0, "{report}");
+    assert!(json(&of_command(&[&file])).contains("127.0.0.1") && !json(&report).contains("127.0.0.1"));
+}

@@ -452,26 +452,28 @@ const SCENES: [&str; 4] =
     ["ok/errors-v4.pcap", "ok/trouble-no-authority.pcap", "ok/trouble-old-broker.pcap", "bad/malformed-null.pcap"];
 
 #[test]
-fn the_profile_has_columns_for_broker_and_response_time() {
+fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
     let text = in_profile("ok/trouble-old-broker.pcap", &["-2", "-Y", "kraft.api_key == 62", "-T", "tabs"]);
     let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split('\t').map(str::trim).collect()).collect();
     let line = |frame: &str| lines.iter().find(|columns| columns[0] == frame).expect("a registration");
-    let ours = |frame| line(frame)[line(frame).len() - 3..].to_vec();
+    let ours = |frame| line(frame)[line(frame).len() - 6..].to_vec();
     let request = "BrokerRegistration v3 Request, broker 2, cluster FG7wh_aHR3--sFBlvgMVSw";
-    assert_eq!(ours("107"), ["2", "", request]);
+    assert_eq!(ours("107"), ["2", "2", "", "", "", request]);
     let response = "BrokerRegistration v3 Response, UNSUPPORTED_VERSION (35): the broker supports metadata.version 1-19, but \
                     the finalized level is 21 (3.9-IV0)";
-    assert_eq!(ours("108"), ["2", "3", response]);
+    assert_eq!(ours("108"), ["2", "2", "", "", "3", response]);
+    let text = in_profile("cases/report-poison-pill.pcap", &["-Y", "frame.number == 67", "-T", "tabs"]);
+    assert!(text.contains("\tconsumer-pill-1\tpill\tpill\t"), "{text}");
 }
 
 /// Each column needs a width of its own in the profile, since Wireshark's default cuts off what is in it.
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {
-    const SMALL: u32 = 1000;
+    const SMALL: u32 = 1280;
     let (columns, widths) = (read(&profile().join("preferences")), read(&profile().join("recent")));
     let formats = columns.lines().filter_map(|line| line.strip_prefix('\t')?.split('"').nth(3));
     let widths = formats.filter(|format| *format != "%i").map(|format| {
-        let format = format.trim_end_matches(":0:R");
+        let format = format.trim_end_matches(":0:R").trim_end_matches(":1:R");
         let line = widths.lines().find(|line| line.trim_start_matches(['\t', '"']).starts_with(format));
         let width = line.and_then(|line| line.rsplit_once(' ')?.1.trim_end_matches(',').parse::<u32>().ok());
         width.unwrap_or_else(|| panic!("{format} has no width"))
@@ -491,12 +493,18 @@ fn each_coloring_rule_of_the_profile_colors_something() {
 }
 
 #[test]
-fn each_filter_button_of_the_profile_finds_something() {
-    for line in read(&profile().join("dfilter_buttons")).lines().filter(|line| line.starts_with('"')) {
+fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
+    let lines = ["dfilter_buttons", "io_graphs"].map(|file| read(&profile().join(file))).concat();
+    for line in lines.lines().filter(|line| line.starts_with('"')) {
         let values: Vec<String> = line.trim_matches('"').split("\",\"").map(unescaped).collect();
-        let [_, label, filter, _] = &values[..] else { panic!("{line}") };
-        let found = SCENES.iter().any(|capture| !in_profile(capture, &["-2", "-Y", filter]).is_empty());
-        assert!(found, "{label} finds nothing");
+        let [_, label, filter, ..] = &values[..] else { panic!("{line}") };
+        // Only the window has a selected packet, whose fields a filter can name.
+        let filter = filter.split_once(" == ${").map_or(&**filter, |(field, _)| field);
+        let mut captures = SCENES.iter().chain(&["cases/report-poison-pill.pcap"]);
+        assert!(
+            captures.any(|capture| !in_profile(capture, &["-2", "-Y", filter]).is_empty()),
+            "{label} finds nothing"
+        );
     }
 }
 
@@ -554,4 +562,17 @@ fn the_way_from_an_exception_leads_to_rules_that_exist() {
     let known: Vec<&str> = rules().iter().map(|rule| rule.name).chain(at_the_end).collect();
     assert!(named.len() > 50, "{named:?}");
     named.iter().for_each(|name| assert!(known.contains(name), "no rule is called {name}"));
+}
+
+#[test]
+fn no_two_findings_have_names_that_differ_by_a_letter() {
+    let at_the_end = kraft::internals::rules::AT_THE_END.iter().map(|check| check.rule.name);
+    let names: BTreeSet<&str> = rules().iter().map(|rule| rule.name).chain(at_the_end).collect();
+    let mut owners = std::collections::BTreeMap::new();
+    for name in names {
+        let shorter = (0..name.len()).map(|at| [&name[..at], &name[at + 1..]].concat());
+        for near in shorter.chain([name.to_owned()]) {
+            assert_eq!(*owners.entry(near).or_insert(name), name);
+        }
+    }
 }

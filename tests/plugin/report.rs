@@ -32,6 +32,13 @@ fn the_report_has_the_keys_that_its_page_lists() {
         assert_eq!((&report["format"], &report["version"]), (&json!(1), &json!(env!("CARGO_PKG_VERSION"))));
         assert_eq!(keys(&report["capture"]), listed("capture"));
         entries(report).for_each(|entry| assert_eq!(keys(entry), listed("Entries")));
+        entries(report).flat_map(|entry| list(&entry["proof"])).for_each(|it| assert_eq!(keys(it), listed("proof")));
+        assert_eq!(keys(&report["timeline"]), listed("timeline"));
+        for part in ["lanes", "intervals", "lags"] {
+            list(&report["timeline"][part]).iter().for_each(|it| assert_eq!(keys(it), listed(part)));
+        }
+        let mut phases = list(&report["timeline"]["lanes"]).iter().flat_map(|lane| list(&lane["phases"]));
+        assert!(phases.all(|phase| listed("States").contains(text(&phase["state"]))));
         for part in ["not_read", "events"] {
             list(&report[part]).iter().for_each(|it| assert_eq!(keys(it), listed(part)));
         }

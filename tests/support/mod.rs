@@ -22,6 +22,7 @@ pub mod instructions;
 pub mod kafka_json;
 pub mod load;
 #[cfg(feature = "plugin")]
+pub mod one_name;
 pub mod pdml;
 #[cfg(feature = "plugin")]
 pub mod printed;

@@ -11,6 +11,7 @@ const MORE: &str = "\
 Examples:
   kraft-story kafka.pcap
   kraft-story --table clients ring_*.pcapng
+  kraft-story --html --mask kafka.pcap > kafka.html
   kraft-story --json kafka.pcap.gz | jq -r '.troubles[].text'
   sudo tcpdump -i any -U -w - 'tcp or port 53' | kraft-story --follow -
   kraft-story --record kafka.pcapng -- python3 app.py
@@ -40,6 +41,19 @@ pub struct Arguments {
     #[arg(long)]
     pub json: bool,
 
+    /// Print the report as one web page with pictures
+    ///
+    /// The page loads nothing, can be printed, and has less than 2 MB.
+    #[arg(long, conflicts_with_all = ["json", "table"])]
+    pub html: bool,
+
+    /// Replace hosts, users, clients, groups, topics and ids
+    ///
+    /// They become host-1, topic-2 and so on. The words of servers are left out, and filters name only frames. The capture itself stays
+    /// unmasked.
+    #[arg(long)]
+    pub mask: bool,
+
     /// Print a table instead of the story
     #[arg(long, value_name = "NAME", conflicts_with = "json", value_parser = PossibleValuesParser::new(Report::table_names()))]
     pub table: Option<String>,
@@ -50,7 +64,7 @@ pub struct Arguments {
 
     /// Say each trouble when it begins and ends; Ctrl+C prints the report
     ///
-    /// This is for a pipe from a running capture. With --json or --table, these lines go to standard error.
+    /// This is for a pipe from a running capture. With --json, --html or --table, these lines go to standard error.
     #[arg(long)]
     pub follow: bool,
 
@@ -79,6 +93,13 @@ pub struct Arguments {
     pub recording: Recording,
 }
 
+impl Arguments {
+    /// Whether the standard output is only for the report.
+    pub fn prints_only_report(&self) -> bool {
+        self.json || self.html || self.table.is_some()
+    }
+}
+
 /// What `--record` captures, and which program it runs.
 #[derive(Debug, Args)]
 #[cfg_attr(
@@ -90,7 +111,7 @@ pub struct Recording {
     ///
     /// Runs dumpcap, starts PROGRAM with the settings that make Python and Node log their TLS keys, puts the keys into FILE, and tells the
     /// story. FILE must not exist. Only you can read it: it contains passwords. Ctrl+C ends the program, and a second one kills it. With
-    /// --json or --table, the output of the program goes to standard error.
+    /// --json, --html, --table or --mask, the output of the program goes to standard error.
     #[arg(long, value_name = "FILE", requires = "program", conflicts_with_all = ["files", "follow", "keys"])]
     #[arg(value_parser = PathBufValueParser::new().try_map(no_pipe))]
     pub record: Option<PathBuf>,

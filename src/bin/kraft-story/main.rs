@@ -93,7 +93,7 @@ fn reader(arguments: &Arguments) -> io::Result<Reader<'static>> {
         2.. => return Err(io::Error::other("- can be given only once")),
         _ => {}
     }
-    let mut reader = Reader::new();
+    let mut reader = if arguments.mask { Reader::new().mask() } else { Reader::new() };
     for file in &arguments.files {
         reader = match file {
             _ if is_input(file) => reader.stream("The standard input", Pipe::new(io::stdin())),
@@ -118,6 +118,7 @@ fn print(report: &Report, arguments: &Arguments) -> io::Result<()> {
     let mut out = BufWriter::new(io::stdout().lock());
     match &arguments.table {
         _ if arguments.json => report.write_json(&mut out),
+        _ if arguments.html => report.write_html(&mut out),
         Some(name) => report.write_table(name, Style::of_stdout(), &mut out),
         None => report.write_text(Style::of_stdout(), &mut out),
     }?;

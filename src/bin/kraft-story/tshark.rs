@@ -63,6 +63,7 @@ fn ask(file: &Path, arguments: &Arguments) -> Result<Report, String> {
             Some(line) if line.contains("kraft") => {
                 format!("{INSTALL}. The tshark on this machine does not load the plugin")
             }
+            Some(_) if arguments.mask => "Only tshark decrypts, and it fails. To see why, leave out --mask".to_owned(),
             Some(line) => format!("Only tshark decrypts, and it fails. {line}"),
             None => format!("Only tshark decrypts, and its report cannot be read ({}): {error}", output.status),
         }
@@ -72,7 +73,9 @@ fn ask(file: &Path, arguments: &Arguments) -> Result<Report, String> {
 fn run(file: &Path, arguments: &Arguments) -> io::Result<Output> {
     let start = |program: &&str| {
         let mut tshark = Command::new(program);
-        tshark.args(["-n", "-q", "-z", "kraft,json", "-r"]).arg(file).args(options(arguments));
+        // JSON does not tell where names are, so the plugin has to mask them.
+        let report = if arguments.mask { "kraft,json,mask" } else { "kraft,json" };
+        tshark.args(["-n", "-q", "-z", report, "-r"]).arg(file).args(options(arguments));
         tshark.stdin(Stdio::null()).output()
     };
     let is_found =

@@ -21,7 +21,7 @@ pub fn read(reading: &mut Reading, arguments: &Arguments) {
     if !arguments.follow {
         return with_progress(reading);
     }
-    let is_apart = arguments.json || arguments.table.is_some();
+    let is_apart = arguments.prints_only_report();
     let told = match is_apart {
         true => follow(reading, Style::PLAIN, &mut io::stderr()),
         false => follow(reading, Style::of_stdout(), &mut io::stdout()),

@@ -52,6 +52,7 @@ int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tre
 void kraft_register_names(void);
 
 /* tables.c: shows what has changed in the tables of Wireshark's windows */
+#define KRAFT_TAP "kraft_tables"
 gboolean kraft_has_listeners(void);
 void kraft_tell_frame(packet_info *pinfo);
 void kraft_show_windows(guint32 frame);

@@ -159,6 +159,14 @@ typedef struct {
     guint32 row;
 } kraft_place;
 
+/* What the window "What is wrong?" shows. The texts are valid until the next call of a function of the window. */
+typedef struct {
+    const char *text;       /* NULL if there is no report */
+    guint32 entries;        /* the number of troubles and notes */
+    const char *filter;     /* of the chosen one; NULL if there is none */
+    guint32 frame;          /* its first frame */
+} kraft_view;
+
 /*
  * Rust functions, called by C. Only the two that paint, which run inside the guard, and the functions for statistics call epan. The
  * latter run outside the guard, because epan's counters never throw.
@@ -200,9 +208,14 @@ void kraft_srt_init(struct register_srt *srt, GArray *tables);
 tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *tally, tap_flags_t flags);
 void kraft_tell_pdu(const kraft_pdu *pdu);
 void kraft_table_packet(guint32 listener, guint32 frame);
-gboolean kraft_print_report(guint32 listener);
+gboolean kraft_print_report(guint32 listener, gboolean is_masked);
 void kraft_table_show(guint32 table);
 void kraft_table_reset(guint32 table);
+void kraft_window_reset(void);
+void kraft_window_packet(guint32 frame);
+void kraft_window_update(guint32 frame);
+kraft_view kraft_window_view(guint32 chosen, gboolean is_masked);
+const char *kraft_window_save(const char *path, gboolean is_masked);
 
 /* C functions, called by Rust. */
 extern int proto_kraft;
@@ -222,6 +235,7 @@ tvbuff_t *kraft_add_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *b
 void kraft_register_tap(void);
 void kraft_register_statistics(void);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
+void kraft_register_window(void);
 void kraft_register_option(const char *name, guint32 listener);
 void kraft_clear_table(guint32 table);
 void kraft_show_text(const kraft_place *place, guint32 column, const char *text);

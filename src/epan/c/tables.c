@@ -16,8 +16,6 @@
 #include <epan/tap.h>
 #include <wsutil/report_message.h>
 
-#define TAP "kraft_tables"
-
 typedef struct {
     stat_tap_table_ui ui;
     stat_tap_table_item *columns;
@@ -206,7 +204,7 @@ show_before_printing(void)
     if (is_added)
         return;
     is_added = TRUE;
-    error = register_tap_listener(TAP, tables, NULL, TL_REQUIRES_NOTHING, NULL, NULL, show_tables, NULL);
+    error = register_tap_listener(KRAFT_TAP, tables, NULL, TL_REQUIRES_NOTHING, NULL, NULL, show_tables, NULL);
     if (error)
         g_error("%s", error->str); /* only if there is no such tap */
 }
@@ -356,7 +354,7 @@ register_table(shown_table *shown, const kraft_table *table)
     describe_columns(shown);
     shown->ui.group = REGISTER_PACKET_STAT_GROUP_UNSORTED;
     shown->ui.title = table->title;
-    shown->ui.tap_name = TAP;
+    shown->ui.tap_name = KRAFT_TAP;
     shown->ui.cli_string = table->argument;
     shown->ui.stat_tap_init_cb = init_table;
     shown->ui.packet_func = table_packet;
@@ -370,11 +368,12 @@ register_table(shown_table *shown, const kraft_table *table)
     register_stat_tap_table_ui(&shown->ui);
 }
 
-/* An option -z NAME[,FILTER] for which the plugin prints all by itself. */
+/* An option -z NAME[,mask][,FILTER] for which the plugin prints all by itself. */
 typedef struct {
     stat_tap_ui ui;
     guint32 listener;
     gboolean is_given;
+    gboolean is_masked;
 } printed_option;
 
 static tap_packet_status
@@ -390,7 +389,7 @@ print_option(void *data)
     const printed_option *option = data;
 
     fflush(stdout);
-    if (!kraft_print_report(option->listener))
+    if (!kraft_print_report(option->listener, option->is_masked))
         report_failure("The report of -z %s could not be printed.", option->ui.cli_string);
 }
 
@@ -405,7 +404,10 @@ listen_for(printed_option *option, const char *argument)
         return FALSE;
     }
     option->is_given = TRUE;
-    error = register_tap_listener(TAP, option, *rest == ',' ? rest + 1 : NULL, TL_REQUIRES_NOTHING, NULL, option_packet, print_option, NULL);
+    option->is_masked = strcmp(rest, ",mask") == 0 || g_str_has_prefix(rest, ",mask,");
+    if (option->is_masked)
+        rest += strlen(",mask");
+    error = register_tap_listener(KRAFT_TAP, option, *rest == ',' ? rest + 1 : NULL, TL_REQUIRES_NOTHING, NULL, option_packet, print_option, NULL);
     if (error) {
         report_failure("-z %s: %s", name, error->str);
         g_string_free(error, TRUE);
@@ -454,7 +456,7 @@ kraft_register_option(const char *name, guint32 listener)
 void
 kraft_register_tables(const kraft_table *all, guint32 count)
 {
-    tap = register_tap(TAP);
+    tap = register_tap(KRAFT_TAP);
     tables = g_new0(shown_table, count);
     table_count = count;
     for (guint32 i = 0; i < count; i++)

@@ -16,7 +16,6 @@ use crate::report::selection::{CountedPdu, Selection};
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as HEARTBEAT, BROKER_REGISTRATION_REQUEST as REGISTRATION};
 use crate::state::broker::Standing;
 use crate::state::changes::{BrokerChange, Change};
-use crate::state::connection::Requester;
 use crate::state::process::{Admission, MAX_PROCESSES, Process, ProcessNumber};
 use crate::state::pulse::SessionEnd;
 use crate::state::standing::BrokerState;
@@ -187,26 +186,16 @@ impl Table for BrokerTable {
 
     fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
         let state = &analysis.state;
-        let client = state.connection(seen.connection).requesters.at(seen.asked());
-        let cluster = client.and_then(|client| state.cluster_of_client(client));
-        let newest = |broker| state.processes.of_broker(cluster, broker, seen.id);
-        let process = match client {
-            Some(Requester::Broker(process)) => Some(process),
-            // Before a broker registers, it reads the metadata log.
-            Some(Requester::Node(node)) => state.members.get(node).and_then(|member| newest(member.node)),
-            None => None,
-        };
-        if let Some(row) = self.row(process, seen.at) {
+        if let Some(row) = self.row(seen.process(state), seen.at) {
             row.count(seen);
             row.why.add_all(seen, analysis);
         }
         for (_, change) in state.changes.of(seen.id) {
-            let of_log = change.logged_broker();
-            self.count_change(change, of_log.map_or(process, newest), seen.at);
+            self.count_change(change, seen.changed_process(change, state), seen.at);
         }
         for finding in analysis.journal.findings_of(seen.id).iter().filter(|finding| finding.rule.is_of_log) {
             let who = analysis.journal.trouble(finding.trouble).map(|trouble| trouble.subject.who);
-            let process = if let Some(Who::Broker(_, broker)) = who { newest(broker) } else { None };
+            let process = if let Some(Who::Broker(_, broker)) = who { seen.process_of(broker, state) } else { None };
             // After its own request to shut down, it is normal that a broker is fenced.
             if let Some(row) = self.row(process, seen.at).filter(|row| !row.is_leaving) {
                 row.why.add(finding.trouble, seen.at.frame, analysis);

@@ -85,7 +85,7 @@ impl Table for ClientTable {
             (row.connection, row.said) = (connection, said);
         }
         row.requests += u32::from(seen.direction == Direction::Request);
-        row.errors += u32::from(seen.cargo.has_error);
+        row.errors += u32::from(seen.cargo.error.is_some());
         row.bytes += i64::from(seen.bytes);
         let findings =
             analysis.journal.findings_of(seen.id).iter().filter(|finding| finding.rule.severity > Severity::Note);

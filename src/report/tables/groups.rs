@@ -6,10 +6,8 @@ use super::table::Table;
 use super::why::Why;
 use crate::analysis::Analysis;
 use crate::bytes::name::{Name, Prose};
-use crate::facts::group::is_of_member;
 use crate::report::rows::{Column, Row, Rows, Section, count, number, text, total, write_filter, write_list};
 use crate::report::selection::{CountedPdu, Selection};
-use crate::schema::messages::FETCH_REQUEST;
 use crate::state::changes::{Change, GroupChange};
 use crate::state::group::ConsumerGroup;
 
@@ -26,7 +24,7 @@ impl Row for GroupRow {
     const COLUMNS: &'static [Column<GroupRow>] = &[
         text("Group", |row, analysis, out| analysis.state.names.write(row.group, out)),
         text("State", |row, analysis, out| {
-            out.text.push_str(row.of(analysis).map_or("", |group| group.state(analysis.state.now)));
+            out.text.push_str(row.of(analysis).map_or("", |group| group.state(analysis.state.now).name()));
         }),
         text("Why", |row, analysis, out| row.why.write(analysis, out)),
         number("Members", |row, analysis| {
@@ -81,11 +79,7 @@ impl Table for GroupTable {
 
     fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
         let state = &analysis.state;
-        // What else a client asks for is not about its group.
-        let is_about = |(key, _)| key == FETCH_REQUEST.key || is_of_member(key);
-        let client = || state.clients.get(seen.client).filter(|_| seen.api.is_some_and(is_about))?.group();
-        let group = seen.cargo.group.or_else(client).filter(|group| state.groups.get(group).is_some());
-        let Some(group) = group else { return };
+        let Some(group) = seen.group(state) else { return };
         let row = self.groups.of(group, || GroupRow { group, why: Why::default(), rebalances: 0 });
 
         row.why.add_all(seen, analysis);

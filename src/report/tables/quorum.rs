@@ -16,7 +16,6 @@ use crate::schema::messages::{
     FETCH_REQUEST as FETCH, FETCH_SNAPSHOT_REQUEST as SNAPSHOT, VOTE_REQUEST as VOTE,
 };
 use crate::state::changes::{Change, ChangeNumber, Round};
-use crate::state::connection::Requester;
 use crate::state::member::{Member, MemberNumber};
 use crate::state::quorum::Role;
 
@@ -188,12 +187,7 @@ impl Table for QuorumTable {
 
     fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
         let state = &analysis.state;
-        let client = state.connection(seen.connection).requesters.at(seen.asked());
-        let server = state.connection(seen.connection).nodes.at(seen.id);
-        let node = match client {
-            Some(Requester::Node(node)) => Some(node),
-            _ => None,
-        };
+        let [node, server] = seen.nodes(state);
         if let Some(row) = self.row(node, seen.at) {
             if seen.direction == Direction::Request {
                 row.count_request(seen);

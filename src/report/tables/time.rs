@@ -12,7 +12,6 @@ use crate::bytes::time::Span;
 use crate::facts::client::ClientKey;
 use crate::report::rows::{Column, MAX_ROWS, Row, Rows, Section, count, measured, number, seconds, text, total};
 use crate::report::selection::{CountedPdu, Selection};
-use crate::schema::messages::FETCH_REQUEST;
 use crate::schema::{self, Api};
 use crate::state::time::account::{Account, AccountKey, Job, Load, Owner, Shares};
 
@@ -156,12 +155,10 @@ impl Table for TimeTable {
         if seen.request.is_none() {
             return *self.pairs.of((client, server), || ());
         }
-        let Some(((whole, timing), api)) = seen.timing.zip(seen.api.and_then(|(key, _)| schema::api(key))) else {
-            return;
-        };
+        let api = seen.api.and_then(|(key, _)| schema::api(key));
+        let (Some(time), Some((_, timing)), Some(api)) = (seen.call_time(), seen.timing, api) else { return };
         self.pairs.of((client, server), || ());
-        let (time, is_of_cluster) =
-            ((whole - timing.asked).max(Span::ZERO), seen.is_replica && api.request.key == FETCH_REQUEST.key);
+        let is_of_cluster = seen.is_replication();
         let row = self.apis.entry((api.request.key, is_of_cluster)).or_insert_with(|| ApiRow {
             api,
             is_of_cluster,

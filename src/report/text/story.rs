@@ -8,36 +8,103 @@ use foldhash::HashSet;
 
 use super::lines::{BOLD, Clock, FAINT, Lines, Look, NORMAL, Style, counted};
 use crate::bytes::expert::Severity;
-use crate::report::entry::{Entry, bare};
+use crate::report::entry::{Entry, MOST_SHOWN, bare};
 use crate::report::events::Event;
 use crate::report::news::News;
 use crate::report::{Capture, Report, Verdict};
 
 const INDENT: &str = "  ";
-/// The maximum number of entries in a section, and of events.
-const MOST: usize = 50;
 /// So many troubles are shown even if the screen is too small for them. They are the answer.
 const ALWAYS_SHOWN: usize = 10;
 /// The lines of a screen that the command, the next prompt and the words about what is left out need.
 const RESERVED: usize = 5;
 
+/// What a masked report says of itself.
+pub(crate) const MASKED: &str =
+    "Names are masked. The capture itself is not: it has all names, and may have records and passwords.";
+
+/// The entries of one kind.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct List<'a> {
+    /// The heading.
+    pub(crate) title: &'static str,
+    /// What one of them is called.
+    pub(crate) one: &'static str,
+    /// The entries.
+    pub(crate) entries: &'a [Entry],
+}
+
+impl List<'_> {
+    /// What the entry at a place is called: `Earlier trouble 2`.
+    pub(crate) fn name_of(&self, place: usize) -> String {
+        format!("{}{} {}", self.one[..1].to_uppercase(), &self.one[1..], place + 1)
+    }
+}
+
 impl Report {
     /// Writes the story: what is wrong, what to do, and what happened last. It says what it leaves out.
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
+        self.write_story(style, None, out)
+    }
+
+    /// The same for a window, in which one of the [entries](Report::numbered) is chosen. It comes first.
+    pub(crate) fn write_story(&self, style: Style, chosen: Option<usize>, out: &mut impl io::Write) -> io::Result<()> {
         let room = style.height.map_or(usize::MAX, |height| height.saturating_sub(RESERVED));
-        let mut story = Story { report: self, style, room, lines: Lines::new(style), left_out: Vec::new() };
+        let mut story =
+            Story { report: self, style, room, lines: Lines::new(style), chosen: None, left_out: Vec::new() };
         story.head();
-        story.entries("Trouble", "trouble", &self.troubles, ALWAYS_SHOWN);
+        chosen.and_then(|place| self.numbered().nth(place)).into_iter().for_each(|it| story.choose(it));
+        let [troubles, earlier, notes] = self.lists();
+        story.entries(troubles, ALWAYS_SHOWN);
         not_read(self, &mut story.lines);
-        story.entries("Trouble that is over", "earlier trouble", &self.earlier, 0);
-        story.entries("Notes", "note", &self.notes, 0);
+        story.entries(earlier, 0);
+        story.entries(notes, 0);
         let events_left_out = story.history();
         story.foot(events_left_out);
         story.lines.write(out)
     }
 
+    /// The troubles, the earlier ones and the notes.
+    pub(crate) fn lists(&self) -> [List<'_>; 3] {
+        [
+            List { title: "Trouble", one: "trouble", entries: &self.troubles },
+            List { title: "Trouble that is over", one: "earlier trouble", entries: &self.earlier },
+            List { title: "Notes", one: "note", entries: &self.notes },
+        ]
+    }
+
+    /// All entries, each with its list and its place there.
+    pub(crate) fn numbered(&self) -> impl Iterator<Item = (List<'_>, usize)> {
+        self.lists().into_iter().flat_map(|list| (0..list.entries.len()).map(move |place| (list, place)))
+    }
+
+    /// What was looked at, if there is a frame: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 broker, 67 records written, 3 read`.
+    pub(crate) fn scope(&self) -> Option<String> {
+        let Report { verdict, capture, .. } = self;
+        let mut numbers: Vec<String> = parties(capture).collect();
+        numbers.push(format!("{} written, {} read", counted(capture.records_written, "record"), capture.records_read));
+        if capture.messages == 0 {
+            numbers = vec![counted(capture.frames.into(), "frame")];
+        }
+        let what = if *verdict == Verdict::NoKafka { "Capture" } else { "Kafka" };
+        let (start, end) = (Clock { has_date: true }.seconds(capture.start?), self.clock().seconds(capture.end?));
+        Some(format!("{what}, {start} to {end} UTC: {}", numbers.join(", ")))
+    }
+
+    /// The events, without the sentences that the entries say.
+    pub(crate) fn news(&self) -> Vec<(&Event, &str)> {
+        let texts =
+            self.lists().into_iter().flat_map(|list| list.entries).flat_map(|entry| [&entry.text, &entry.remedy]);
+        let said: HashSet<&str> = texts.flat_map(|text| sentences(text)).map(gist).collect();
+        self.events
+            .iter()
+            .map(|event| (event, without(&said, &event.text)))
+            .filter(|(_, text)| !text.is_empty())
+            .collect()
+    }
+
     /// The clock for its times. A capture that goes past midnight needs dates.
-    pub(super) fn clock(&self) -> Clock {
+    pub(crate) fn clock(&self) -> Clock {
         let [start, end] = [self.capture.start, self.capture.end].map(|time| Some(time?.date_time().date()));
         Clock { has_date: start != end }
     }
@@ -80,16 +147,21 @@ impl Entry {
         }
     }
 
+    /// `12:04:21 to 12:05:10, 11 times, first in frame 62.`
+    pub(crate) fn when(&self, clock: Clock) -> String {
+        let (times, frame) = (clock.span(self.first_time, self.last_time), self.first_frame);
+        match self.count {
+            1 => format!("{times}, frame {frame}."),
+            count => format!("{times}, {count} times, first in frame {frame}."),
+        }
+    }
+
     /// What it is, what to do, and where to find it.
     fn lines(&self, clock: Clock, style: Style) -> Lines {
         let mut lines = Lines::new(style);
         lines.paragraph(self.look(), INDENT, &sentence(&self.text));
         add_remedy(&self.remedy, &mut lines);
-        let (times, frame) = (clock.span(self.first_time, self.last_time), self.first_frame);
-        let when = match self.count {
-            1 => format!("{times}, frame {frame}."),
-            count => format!("{times}, {count} times, first in frame {frame}."),
-        };
+        let when = self.when(clock);
         let both = format!("{INDENT}{when} Filter: {}", self.filter);
         if lines.fits(&both) {
             lines.line(FAINT, &both);
@@ -117,33 +189,41 @@ struct Story<'a> {
     /// The number of lines that it may have.
     room: usize,
     lines: Lines,
+    /// The entry that stands above all others.
+    chosen: Option<&'a Entry>,
     /// The entries that are not shown: `3 notes`.
     left_out: Vec<String>,
 }
 
-impl Story<'_> {
+impl<'a> Story<'a> {
     /// The answer, unless the troubles are it, and what was looked at.
     fn head(&mut self) {
-        let Report { verdict, capture, .. } = self.report;
-        if let Some(answer) = answer(*verdict) {
-            let color = if *verdict == Verdict::Healthy { Green } else { Yellow };
+        let Report { verdict, masked, .. } = *self.report;
+        if let Some(answer) = answer(verdict) {
+            let color = if verdict == Verdict::Healthy { Green } else { Yellow };
             self.lines.paragraph(color.on_default().bold(), "", &sentence(answer));
         }
-        let Some((start, end)) = capture.start.zip(capture.end) else { return };
-        let mut numbers: Vec<String> = parties(capture).collect();
-        numbers.push(format!("{} written, {} read", counted(capture.records_written, "record"), capture.records_read));
-        if capture.messages == 0 {
-            numbers = vec![counted(capture.frames.into(), "frame")];
+        self.report.scope().into_iter().for_each(|scope| self.lines.paragraph(NORMAL, "", &scope));
+        if masked {
+            self.lines.paragraph(NORMAL, "", MASKED);
         }
-        let what = if *verdict == Verdict::NoKafka { "Capture" } else { "Kafka" };
-        let (start, end) = (Clock { has_date: true }.seconds(start), self.report.clock().seconds(end));
-        self.lines.paragraph(NORMAL, "", &format!("{what}, {start} to {end} UTC: {}", numbers.join(", ")));
+    }
+
+    /// Shows an entry before all others.
+    fn choose(&mut self, (list, place): (List<'a>, usize)) {
+        let entry = self.chosen.insert(&list.entries[place]);
+        self.lines.gap();
+        self.lines.line(BOLD, &format!("{} of {}", list.name_of(place), list.entries.len()));
+        self.lines.append(entry.lines(self.report.clock(), self.style));
     }
 
     /// A section with the first entries: `at_least` so many, and more if there is room.
-    fn entries(&mut self, title: &str, one: &str, entries: &[Entry], at_least: usize) {
-        let mut shown = 0;
-        for entry in entries.iter().take(MOST) {
+    fn entries(&mut self, List { title, one, entries }: List, at_least: usize) {
+        let is_chosen = |entry: &Entry| self.chosen.is_some_and(|chosen| std::ptr::eq(chosen, entry));
+        let others: Vec<&Entry> = entries.iter().filter(|entry| !is_chosen(entry)).collect();
+        let title = if others.len() < entries.len() { format!("Other {one}s") } else { title.to_owned() };
+        let (entries, mut shown) = (others, 0);
+        for entry in entries.iter().take(MOST_SHOWN) {
             let lines = entry.lines(self.report.clock(), self.style);
             let above = if shown == 0 { 2 } else { 1 };
             if shown >= at_least && self.lines.count() + above + lines.count() > self.room {
@@ -151,7 +231,7 @@ impl Story<'_> {
             }
             self.lines.gap();
             if shown == 0 {
-                self.lines.line(BOLD, title);
+                self.lines.line(BOLD, &title);
             }
             self.lines.append(lines);
             shown += 1;
@@ -161,16 +241,9 @@ impl Story<'_> {
 
     /// The last events, without what the entries say. Returns the number of those that have no room.
     fn history(&mut self) -> usize {
-        let Report { troubles, earlier, notes, events, .. } = self.report;
-        let texts = [troubles, earlier, notes].into_iter().flatten().flat_map(|entry| [&entry.text, &entry.remedy]);
-        let said: HashSet<&str> = texts.flat_map(|text| sentences(text)).map(gist).collect();
-        let news: Vec<&Event> = events.iter().filter(|event| !without(&said, &event.text).is_empty()).collect();
-        let mut needed = self.lines.count() + 2;
-        let last = news
-            .iter()
-            .rev()
-            .take(MOST)
-            .map(|event| event.lines(without(&said, &event.text), self.report.clock(), self.style));
+        let (news, mut needed) = (self.report.news(), self.lines.count() + 2);
+        let last =
+            news.iter().rev().take(MOST_SHOWN).map(|(event, text)| event.lines(text, self.report.clock(), self.style));
         let has_room = |lines: &Lines| {
             needed += lines.count();
             needed <= self.room
@@ -192,7 +265,7 @@ impl Story<'_> {
         }
         if !self.left_out.is_empty() {
             let Report { troubles, earlier, notes, .. } = self.report;
-            let is_all_in_pipe = [troubles, earlier, notes].iter().all(|entries| entries.len() <= MOST);
+            let is_all_in_pipe = [troubles, earlier, notes].iter().all(|entries| entries.len() <= MOST_SHOWN);
             let how = if is_all_in_pipe { "To see all, add | more" } else { "See --json, or tshark -z kraft,json" };
             self.lines.paragraph(NORMAL, "", &format!("Left out: {}. {how}", self.left_out.join(", ")));
         }
@@ -205,16 +278,24 @@ impl Story<'_> {
 }
 
 impl Event {
+    /// `frame 7`, or `3 times, frames 7 to 20`.
+    pub(crate) fn frames(&self) -> String {
+        let Event { frame, count, last_frame, .. } = *self;
+        match count {
+            1 => format!("frame {frame}"),
+            _ if frame == last_frame => format!("{count} times, frame {frame}"),
+            _ => format!("{count} times, frames {frame} to {last_frame}"),
+        }
+    }
+
     /// Its time, this text, and its frames.
     pub(super) fn lines(&self, text: &str, clock: Clock, style: Style) -> Lines {
-        let Event { time, frame, count, last_frame, .. } = *self;
-        let text = match count {
-            1 => format!("{text} (frame {frame})"),
-            _ if frame == last_frame => format!("{text} ({count} times, frame {frame})"),
-            _ => format!("{text} ({count} times, frames {frame} to {last_frame})"),
-        };
         let mut lines = Lines::new(style);
-        lines.paragraph(NORMAL, &format!("{INDENT}{}  ", clock.millis(time)), &text);
+        lines.paragraph(
+            NORMAL,
+            &format!("{INDENT}{}  ", clock.millis(self.time)),
+            &format!("{text} ({})", self.frames()),
+        );
         lines
     }
 }
@@ -260,7 +341,7 @@ pub(crate) fn parties(
 }
 
 /// A text with its full stop.
-fn sentence(text: &str) -> String {
+pub(crate) fn sentence(text: &str) -> String {
     format!("{text}{}", if text.ends_with(['.', '?']) { "" } else { "." })
 }
 

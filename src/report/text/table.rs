@@ -9,11 +9,12 @@ use crate::report::Report;
 use crate::report::rows::{Cells, ColumnType, Section};
 use crate::report::selection::Selection;
 use crate::report::tables::ALL;
+use crate::report::tables::table::Table;
 
 /// The name of the whole history.
 const EVENTS: &str = "events";
 /// The column with sentences. It comes last, because they are long.
-const WHY: &str = "Why";
+pub(crate) const WHY: &str = "Why";
 /// A longer cell shifts the rest of its row, instead of widening all rows.
 const WIDEST: usize = 50;
 const BETWEEN: &str = "  ";
@@ -34,7 +35,7 @@ impl Report {
                 std::mem::replace(&mut lines, event.lines(&event.text, self.clock(), style)).write(out)?;
             }
         } else {
-            for (place, layout) in layouts(name)?.iter().enumerate() {
+            for (place, layout) in layouts(named(name)?).iter().enumerate() {
                 let rows = self.tables.get(layout.name).map_or(&[][..], Vec::as_slice);
                 if place == 0 || !rows.is_empty() {
                     add_title(layout.title, rows.is_empty(), &mut lines);
@@ -48,12 +49,15 @@ impl Report {
 }
 
 /// The sections of a table, without rows. JSON has neither their titles nor the names of their columns.
-fn layouts(name: &str) -> io::Result<Vec<Section>> {
-    let Some(mut table) = ALL.iter().map(|new| new()).find(|table| table.names().0 == name) else {
+pub(crate) fn layouts(mut table: Box<dyn Table>) -> Vec<Section> {
+    table.sections(&Analysis::new(), &Selection::default())
+}
+
+fn named(name: &str) -> io::Result<Box<dyn Table>> {
+    ALL.iter().map(|new| new()).find(|table| table.names().0 == name).ok_or_else(|| {
         let names = Report::table_names().collect::<Vec<_>>().join(", ");
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("There is no table {name}, only {names}")));
-    };
-    Ok(table.sections(&Analysis::new(), &Selection::default()))
+        io::Error::new(io::ErrorKind::InvalidInput, format!("There is no table {name}, only {names}"))
+    })
 }
 
 fn add_title(title: &str, is_empty: bool, lines: &mut Lines) {

@@ -18,7 +18,7 @@ use crate::state::connection::Pending;
 pub(crate) static ONLY_SMALL: EventCheck = EventCheck { rules: &[&ONLY_SMALL_PACKETS], look: only_small };
 /// Finds idle connections that are dropped.
 pub(crate) static DROPPED: EventCheck =
-    EventCheck { rules: &[&IDLE_CONNECTION_DROPPED, &IDLE_CONNECTIONS_DROPPED], look: dropped };
+    EventCheck { rules: &[&IDLE_CONNECTION_DROPPED, &IDLE_CONNECTION_DROPPED_AGAIN], look: dropped };
 /// Finds requests on idle connections that do not arrive, while the client opens no other one.
 pub(crate) static LOST: EventCheck = EventCheck { rules: &[&REQUEST_LOST], look: lost };
 
@@ -26,9 +26,13 @@ static ONLY_SMALL_PACKETS: Rule =
     Rule::new("only_small_packets", Warn, Sequence, "Large packets get lost, but small ones arrive").fails("no answer");
 static IDLE_CONNECTION_DROPPED: Rule =
     first_sign("idle_connection_dropped", "Idle connection was dropped between client and broker").fails("closed");
-static IDLE_CONNECTIONS_DROPPED: Rule =
-    Rule::new("idle_connections_dropped", Warn, Sequence, "Idle connections are dropped between client and broker")
-        .fails("closed");
+static IDLE_CONNECTION_DROPPED_AGAIN: Rule = Rule::new(
+    "idle_connection_dropped_again",
+    Warn,
+    Sequence,
+    "Idle connections are dropped between client and broker",
+)
+.fails("closed");
 static REQUEST_LOST: Rule =
     Rule::new("request_lost", Warn, Sequence, "Request on an idle connection does not reach the broker")
         .symptom()
@@ -113,7 +117,7 @@ fn dropped(case: &EventCase, report: &mut Reporter) -> Option<()> {
     let streak = report.count((), &[], |streak| streak.last.frame >= down);
     match streak.count > 1 || is_replaced {
         true => report.raise(
-            &IDLE_CONNECTIONS_DROPPED,
+            &IDLE_CONNECTION_DROPPED_AGAIN,
             say!("Idle connections to {server} are dropped by something in between", server),
             KEEP,
         ),

@@ -17,13 +17,14 @@ use crate::state::server::ServerKind;
 
 /// Finds logins that do not come to their end.
 pub(crate) static LOGIN: EventCheck = EventCheck {
-    rules: &[&SASL_UNANSWERED, &SASL_SILENT, &SASL_CUT, &SASL_CUTS, &SASL_UNFINISHED, &SASL_NEVER_FINISHED],
+    rules: &[&SASL_UNANSWERED, &SASL_SILENT, &SASL_CUT, &SASL_CUT_AGAIN, &SASL_UNFINISHED, &SASL_NEVER_FINISHED],
     look: login,
 };
 /// Finds servers that do not understand TLS.
 pub(crate) static NO_TLS: EventCheck = EventCheck { rules: &[&TLS_UNANSWERED, &TLS_CLIENT], look: no_tls };
 /// Finds servers that close connections.
-pub(crate) static CLOSES: EventCheck = EventCheck { rules: &[&CLOSED_UNANSWERED, &CLOSES_UNANSWERED], look: closes };
+pub(crate) static CLOSES: EventCheck =
+    EventCheck { rules: &[&CLOSED_UNANSWERED, &CLOSED_UNANSWERED_AGAIN], look: closes };
 /// Finds controllers that accept connections and are silent.
 pub(crate) static SILENT: EventCheck = EventCheck { rules: &[&GAVE_UP, &SILENT_CONTROLLER], look: silent };
 
@@ -33,8 +34,10 @@ static SASL_SILENT: Rule =
     Rule::new("sasl_silent", Warn, Sequence, "Server does not answer SASL logins").symptom().fails("no answer");
 static SASL_CUT: Rule =
     first_sign("sasl_cut", "Server closed the connection during a SASL login").symptom().fails("closed");
-static SASL_CUTS: Rule =
-    Rule::new("sasl_cuts", Warn, Sequence, "Server closes connections during SASL logins").symptom().fails("closed");
+static SASL_CUT_AGAIN: Rule =
+    Rule::new("sasl_cut_again", Warn, Sequence, "Server closes connections during SASL logins")
+        .symptom()
+        .fails("closed");
 static SASL_UNFINISHED: Rule = first_sign("sasl_unfinished", "SASL login was not finished").symptom().fails("closed");
 static SASL_NEVER_FINISHED: Rule =
     Rule::new("sasl_never_finished", Warn, Sequence, "Clients do not finish their SASL logins")
@@ -46,8 +49,8 @@ static TLS_CLIENT: Rule =
     Rule::new("tls_client", Error, Sequence, "TLS client of a plaintext listener").fails("closed");
 static CLOSED_UNANSWERED: Rule =
     first_sign("closed_unanswered", "Server closed a new connection without an answer").symptom().fails("closed");
-static CLOSES_UNANSWERED: Rule =
-    Rule::new("closes_unanswered", Warn, Sequence, "Server closes new connections without an answer")
+static CLOSED_UNANSWERED_AGAIN: Rule =
+    Rule::new("closed_unanswered_again", Warn, Sequence, "Server closes new connections without an answer")
         .symptom()
         .fails("closed");
 static GAVE_UP: Rule =
@@ -86,7 +89,7 @@ fn login(case: &EventCase, report: &mut Reporter) -> Option<()> {
             "See its log for the reason",
         ),
         (true, false, true) => (
-            &SASL_CUTS,
+            &SASL_CUT_AGAIN,
             say!("{server} closes connections instead of answering SASL logins", server),
             "See its log for the reason",
         ),
@@ -157,22 +160,22 @@ fn closes(case: &EventCase, report: &mut Reporter) -> Option<()> {
             "Is Kafka stopping there, or is it a load balancer without Kafka behind it?",
         ),
         (false, true) => (
-            &CLOSES_UNANSWERED,
+            &CLOSED_UNANSWERED_AGAIN,
             say!("{server} closes connections instead of answering", server),
             "Does the listener require SASL or TLS? Check `security.protocol`, and the log of the server",
         ),
         (true, true) if is_kafka => (
-            &CLOSES_UNANSWERED,
+            &CLOSED_UNANSWERED_AGAIN,
             say!("{server} has served clients, but now closes new connections at once", server),
             "Has the client too many connections (max.connections.per.ip)? Or is it a load balancer without Kafka behind it any more?",
         ),
         (true, true) if server.port == ZOOKEEPER => (
-            &CLOSES_UNANSWERED,
+            &CLOSED_UNANSWERED_AGAIN,
             say!("{server} closes connections at once: it is likely ZooKeeper, not a broker", server).likely(),
             "Name a broker in `bootstrap.servers`. Its port is usually 9092",
         ),
         (true, true) => (
-            &CLOSES_UNANSWERED,
+            &CLOSED_UNANSWERED_AGAIN,
             say!("{server} closes connections at once: is it a load balancer without Kafka behind it?", server),
             "Check its targets. If it is Kafka itself, check max.connections.per.ip and its log",
         ),

@@ -20,13 +20,13 @@ use crate::rules::stages::first_sign;
 const IN_A_ROW: u32 = 3;
 
 /// Finds handshakes that fail.
-pub(crate) static FAILS: EventCheck = EventCheck { rules: &[&HANDSHAKE_FAILED, &HANDSHAKES_FAIL], look: fails };
+pub(crate) static FAILS: EventCheck = EventCheck { rules: &[&HANDSHAKE_FAILED, &HANDSHAKE_FAILED_AGAIN], look: fails };
 /// Finds connections that nobody can read. That is no problem, but it explains why there are no messages.
 pub(crate) static HIDES: EventCheck = EventCheck { rules: &[&UNREADABLE], look: hides };
 
 static HANDSHAKE_FAILED: Rule = first_sign("tls_handshake_failed", "TLS handshake failed").fails("TLS failed");
-static HANDSHAKES_FAIL: Rule =
-    Rule::new("tls_handshakes_fail", Warn, Sequence, "TLS handshakes fail").fails("TLS failed");
+static HANDSHAKE_FAILED_AGAIN: Rule =
+    Rule::new("tls_handshake_failed_again", Warn, Sequence, "TLS handshakes fail").fails("TLS failed");
 static UNREADABLE: Rule =
     Rule::new("tls_unreadable", Note, Undecoded, "Encrypted connections cannot be read without their secrets");
 
@@ -34,7 +34,7 @@ fn fails(case: &EventCase, report: &mut Reporter) -> Option<()> {
     let ConnectionEvent::Tls(TlsEvent::Fails(failure)) = case.event else { return None };
     let streak = report.count(failure.cause, &[Purpose::Encrypts(case.server)], |_| true);
     let (cause, remedy) = explain(failure, case);
-    report.raise(if streak.count >= IN_A_ROW { &HANDSHAKES_FAIL } else { &HANDSHAKE_FAILED }, cause, remedy);
+    report.raise(if streak.count >= IN_A_ROW { &HANDSHAKE_FAILED_AGAIN } else { &HANDSHAKE_FAILED }, cause, remedy);
     Some(())
 }
 

@@ -8,7 +8,7 @@ use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_RESPONSE};
 use crate::state::State;
 use crate::state::changes::{Change, GroupChange};
 use crate::state::client::Membership;
-use crate::state::group::{Assignment, GroupMember};
+use crate::state::group::{Assignment, GroupMember, record_state};
 
 /// A member asks its group. Returns what has to be kept of the request.
 pub(crate) fn asks(facts: &Facts, request: &Request, state: &mut State) -> MemberAsks {
@@ -51,6 +51,7 @@ pub(crate) fn asks(facts: &Facts, request: &Request, state: &mut State) -> Membe
         }
         MemberRequest::Leave => leaves(facts, request, group, state),
     }
+    record_state(&mut state.groups, group, facts.now);
     asked
 }
 
@@ -88,6 +89,11 @@ fn leaves(facts: &Facts, request: &Request, group: Name, state: &mut State) {
 /// The group answers.
 pub(crate) fn answers(facts: &Facts, response: &Response, state: &mut State) {
     let Some(asked) = facts.asked.member() else { return };
+    take_answer(facts, (asked, response), state);
+    record_state(&mut state.groups, asked.group, facts.now);
+}
+
+fn take_answer(facts: &Facts, (asked, response): (&MemberAsks, &Response), state: &mut State) {
     let group = state.groups.entry(asked.group);
     match response.error.0 {
         0 => {}

@@ -15,7 +15,7 @@ use crate::facts::offsets::{self, Commit};
 use crate::facts::produce::{self, Sending};
 use crate::state::State;
 use crate::state::client::Fetches;
-use crate::state::group::{Committed, GroupProgress, Position};
+use crate::state::group::{Committed, GroupProgress, Position, record_lag};
 use crate::state::reading::{Resuming, Truncation, Writing};
 use crate::state::repeats::SameOffset;
 use crate::state::time::account::LONG;
@@ -33,6 +33,7 @@ pub(super) fn fetched(facts: &Facts, partitions: &[Fetched], state: &mut State) 
     let clock = &mut state.connection_mut(facts.connection).clock;
     clock.outcome.haul = facts.is_whole.then(|| Haul::of(partitions));
     let has_paused = clock.booked.is_some_and(|answered| clock.last_asked - answered >= LONG);
+    let mut read_for = None;
     for fetched in partitions {
         let reading = state.readings.entry((facts.client, fetched.target));
         let resuming = reading.resuming;
@@ -66,8 +67,10 @@ pub(super) fn fetched(facts: &Facts, partitions: &[Fetched], state: &mut State) 
             progress.fetches(Position::of(fetched, facts.now));
             resuming.into_iter().for_each(|resuming| starts(facts, fetched, (resuming, before), progress));
             progress.brings(fetched.data_end, facts.client, seen);
+            read_for = Some(group);
         }
     }
+    read_for.into_iter().for_each(|group| record_lag(&mut state.groups, group, facts.now));
 }
 
 /// A consumer fetches for the first time since it has asked where its group stands. `before` are the starts that it repeats.
@@ -130,6 +133,7 @@ pub(super) fn committed(facts: &Facts, (commit, member): &(Commit, Option<Member
         let member = member.and_then(|member| group.members.get_mut(&member.member?));
         member.into_iter().for_each(|member| member.advanced = Some(seen));
     }
+    record_lag(&mut state.groups, commit.group, facts.now);
     state.connection_mut(facts.connection).clock.outcome.step = Some(step);
 }
 

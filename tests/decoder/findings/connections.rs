@@ -60,7 +60,7 @@ fn an_idle_connection_that_is_reset_was_dropped_in_between() {
             ends_after(talk, 5, &MetadataRequest::default(), 9, (seen::RST, SERVER));
         }
     });
-    assert_eq!((twice.len(), twice[1].0), (2, "idle_connections_dropped"));
+    assert_eq!((twice.len(), twice[1].0), (2, "idle_connection_dropped_again"));
     assert!(twice[1].1.starts_with("Idle connections to [::]:9093 are dropped by something in between. "), "{twice:?}");
 }
 
@@ -236,7 +236,7 @@ fn a_request_that_is_repeated_after_a_pause_was_dropped_in_between() {
             talk.see(new, seen::SYN | seen::SYN_ACK, SERVER, 0);
         })
     };
-    assert_eq!(repeats(60_000, false), ["idle_connections_dropped"]);
+    assert_eq!(repeats(60_000, false), ["idle_connection_dropped_again"]);
     assert!(repeats(100, false).is_empty(), "it was not idle");
     assert!(repeats(60_000, true).is_empty(), "it has arrived in the end");
 }

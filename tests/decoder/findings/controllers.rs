@@ -221,7 +221,10 @@ fn other_programs_on_the_port_of_controllers_are_left_alone() {
 
 #[test]
 fn the_side_that_closes_an_unanswered_connection_matters() {
-    assert_eq!(OneClient::knowing(ONE).come_to(ONE, 9, 5, CLOSED).rules(), ["closed_unanswered", "closes_unanswered"]);
+    assert_eq!(
+        OneClient::knowing(ONE).come_to(ONE, 9, 5, CLOSED).rules(),
+        ["closed_unanswered", "closed_unanswered_again"]
+    );
     assert_eq!(OneClient::knowing(ONE).come_to(ONE, 9, 20, GIVEN_UP).rules(), ["gave_up", "silent_controller"]);
     // The server has answered, or the client has not asked. A FIN counts as one byte.
     for sent in [[30, 50], [1, 0]] {
@@ -243,7 +246,7 @@ fn unfinished_logins_are_reported_on_any_port() {
         OneClient { login: Some(login), ..OneClient::default() }.come_to("10.0.0.1:7777", 9, 5, end).rules()
     };
     assert_eq!(rules(NextInLogin::Server, GIVEN_UP), ["sasl_unanswered", "sasl_silent"]);
-    assert_eq!(rules(NextInLogin::Server, CLOSED), ["sasl_cut", "sasl_cuts"]);
+    assert_eq!(rules(NextInLogin::Server, CLOSED), ["sasl_cut", "sasl_cut_again"]);
     for end in [GIVEN_UP, CLOSED] {
         assert_eq!(rules(NextInLogin::Client, end), ["sasl_unfinished", "sasl_never_finished"]);
     }

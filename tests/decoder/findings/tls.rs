@@ -33,8 +33,15 @@ fn findings(failure: &TlsFailure) -> Vec<Told> {
     for day in 1..=3 {
         let at = Sighting { frame: day, time: Timestamp::from_secs(i64::from(day) * DAY_S) };
         let case = EventCase { event, at, tcp: None, side: Side::A, client, server, connection: None, state };
-        let occasion =
-            Occasion { at, site: Site::Frame(day), subject, api: None, aim: None, library: Default::default() };
+        let occasion = Occasion {
+            at,
+            site: Site::Frame(day),
+            sign: None,
+            subject,
+            api: None,
+            aim: None,
+            library: Default::default(),
+        };
         EventCheck::look_at(OF_EVENTS, &case, &mut Reporter::new(journal, occasion));
     }
     of_connections(&analysis).into_iter().map(|(_, told)| told).collect()

@@ -30,7 +30,7 @@ const NO_KEYS: &str = "The program has logged no TLS keys. If it has connected w
 pub fn record(file: &Path, arguments: &Arguments) -> io::Result<Option<PathBuf>> {
     let (recording, name) = (&arguments.recording, file.display());
     let keys = KeyLog::beside(file)?;
-    let mut command = program::command(&recording.program, arguments.json || arguments.table.is_some());
+    let mut command = program::command(&recording.program, arguments.prints_only_report() || arguments.mask);
     command.envs(keys.environment(recording.java_agent.as_deref())?);
 
     // Files are only made when dumpcap works, so that the user can mend what is missing and give the same command again.

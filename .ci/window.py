@@ -1,0 +1,156 @@
+#!/usr/bin/env python3
+"""Tests the window "What is wrong?" in a real Wireshark, on a virtual display.
+
+Usage: .ci/window.py PLUGIN [unittest's arguments]. It needs wireshark, Xvfb, xdotool and xclip.
+With KRAFT_SCREENS=FOLDER, each test leaves a screenshot there; that needs imagemagick.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+PLUGIN = Path(sys.argv.pop(1) if len(sys.argv) > 1 else sys.exit(__doc__))
+NOBODY = 65534
+# As root, Wireshark ignores personal plugins.
+AS_USER = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"] if os.geteuid() == 0 else []
+TITLE = "What is wrong"
+BUTTONS = ["Next trouble", "Its packets", "Mask", "Copy", "Save page"]
+TWO_BROKERS = "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094."
+CAPTURES = {"duplicate": "ok/trouble-duplicate-id.pcap", "address": "ok/clients-wrong-address.pcap"}
+
+
+class Window(unittest.TestCase):
+    def setUp(self):
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        minor = re.search(r"\d+\.\d+", subprocess.check_output(["tshark", "--version"], text=True, stderr=subprocess.DEVNULL))[0]
+        plugins = self.home / f".local/lib/wireshark/plugins/{minor}/epan"
+        plugins.mkdir(parents=True)
+        shutil.copy(PLUGIN, plugins / "kraft.so")
+        shutil.copytree(ROOT / "packaging/profile", self.home / ".config/wireshark/profiles")
+        geometry = {"x": 0, "y": 0, "width": 1440, "height": 800}
+        (self.home / ".config/wireshark/recent_common").write_text("".join(f"gui.geometry_main_{k}: {v}\n" for k, v in geometry.items()))
+        for name, capture in CAPTURES.items():
+            shutil.copy(ROOT / "captures" / capture, self.home / f"{name}.pcap")
+        os.mkfifo(self.home / "live")
+        if AS_USER:
+            subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", self.home], check=True)
+        server = self.start(["Xvfb", "-displayfd", "1", "-screen", "0", "1440x800x24"], stdout=subprocess.PIPE, text=True)
+        self.env = {"PATH": os.environ["PATH"], "DISPLAY": f":{server.stdout.readline().strip()}", "QT_QPA_PLATFORM": "xcb"}
+        self.env |= {"HOME": str(self.home), "XDG_RUNTIME_DIR": str(self.home), "LANG": "C.UTF-8"}
+
+    def tearDown(self):
+        if folder := os.environ.get("KRAFT_SCREENS"):
+            self.tool("import", "-window", "root", f"{folder}/{self._testMethodName}.png")
+        self.assertIsNone(self.wireshark.poll() or None, "Wireshark has crashed")
+
+    def start(self, command, **options):
+        process = self.enterContext(subprocess.Popen(command, stderr=subprocess.DEVNULL, **options))
+        self.addCleanup(process.terminate)
+        return process
+
+    def tool(self, *command):
+        return subprocess.run(command, env=self.env, capture_output=True, text=True, timeout=60).stdout
+
+    def until(self, what, attempt):
+        """The first result of an attempt that is not empty."""
+        deadline = time.monotonic() + 60
+        while not (result := attempt()):
+            self.assertIsNone(self.wireshark.poll(), f"Wireshark has ended before {what}")
+            self.assertLess(time.monotonic(), deadline, f"waited in vain for {what}")
+            time.sleep(0.5)
+        return result
+
+    def find(self, title):
+        return self.tool("xdotool", "search", "--onlyvisible", "--name", title).split()[-1:]
+
+    def press(self, title, *keys):
+        [window] = self.until(f"the window {title}", lambda: self.find(title))
+        self.tool("xdotool", "windowraise", window, "windowfocus", window, "sleep", "0.3", "key", "--delay", "200", *keys, "sleep", "0.3")
+
+    def open(self, title, *arguments):
+        self.wireshark = self.start([*AS_USER, "wireshark", "-C", "KRaft", *arguments], env=self.env, cwd=self.home)
+        self.ask(title)
+
+    def ask(self, title):
+        self.until("the answer", lambda: self.find(TITLE) or self.press(title, "alt+k", "w"))
+
+    def copied(self, words):
+        """What the button Copy gives, as soon as it has these words."""
+
+        def attempt():
+            self.click("Copy")
+            text = self.tool("xclip", "-out", "-selection", "clipboard")
+            return words in text and text
+
+        return self.until(repr(words), attempt)
+
+    def click(self, *buttons):
+        """The places of buttons depend on the font. So this goes there with Tab, from the search field above them."""
+        for button in buttons:
+            self.press(TITLE, "shift")
+            [window] = self.find(TITLE)
+            height = re.search(r"HEIGHT=(\d+)", self.tool("xdotool", "getwindowgeometry", "--shell", window))[1]
+            self.tool("xdotool", "mousemove", "--window", window, "300", str(int(height) - 55), "click", "1")
+            self.press(TITLE, *["Tab"] * (1 + BUTTONS.index(button)), "space")
+
+    def test_the_buttons_lead_through_the_troubles_and_to_their_packets(self):
+        self.open("address.pcap", "-r", "address.pcap")
+        self.assertIn("\nNotes\n", self.copied("Trouble 1 of 1\n  localhost:9999 refuses clients"))
+        self.click("Next trouble")
+        self.assertIn("\nTrouble\n", self.copied("Note 1 of 1\n  Brokers 1, 2 advertise the same address"))
+        self.click("Next trouble", "Its packets")
+        self.assertIn("Brokers 1, 2 advertise", self.copied("Trouble 1 of 1"), "a display filter hides nothing of the answer")
+        self.press("address.pcap", "ctrl+slash", "ctrl+a", "ctrl+c")
+        self.assertEqual(self.tool("xclip", "-out", "-selection", "clipboard"), "kraft.expert.advertised_address or frame.number == 17")
+
+    def test_the_page_is_saved_with_masked_names_and_overwrites_nothing(self):
+        self.open("duplicate.pcap", "-r", "duplicate.pcap")
+        self.copied(TWO_BROKERS)
+        self.click("Mask")
+        self.assertNotIn("127.0.0.1", self.copied("host-1:19092"))
+        for name in "kafka.html", "kafka-2.html":
+            self.click("Save page")
+            self.press("Save the answer", "Return")
+            page = self.until(name, lambda: (self.home / name).exists() and (self.home / name).read_text())
+            self.assertIn("change one: host-1:19092 and host-1:19094", page)
+            self.assertNotIn("127.0.0.1", page)
+
+    def test_it_survives_a_reload_another_file_and_being_closed(self):
+        self.open("duplicate.pcap", "-r", "duplicate.pcap")
+        self.copied(TWO_BROKERS)
+        self.press("duplicate.pcap", "ctrl+r", "ctrl+o")
+        self.press("Open Capture File", "ctrl+a")
+        self.tool("xdotool", "type", f"{self.home}/address.pcap")
+        self.until("the other file", lambda: self.find("address.pcap") or self.tool("xdotool", "key", "Return", "sleep", "1"))
+        self.assertNotIn(TWO_BROKERS, self.copied("localhost:9999 refuses clients"))
+        self.click("Its packets")
+        self.press(TITLE, "Escape")
+        self.press("address.pcap", "ctrl+r", "alt+k", "w", "alt+k", "w")
+        self.copied("localhost:9999 refuses clients")
+        self.press("address.pcap", "ctrl+w")
+        self.click("Next trouble", "Its packets", "Mask", "Copy")
+        self.press("Wireshark Network Analyzer", "ctrl+q")
+        self.assertEqual(self.wireshark.wait(60), 0)
+
+    def test_it_follows_a_live_capture(self):
+        capture, pipe = (self.home / "duplicate.pcap").read_bytes(), os.open(self.home / "live", os.O_RDWR)
+        self.addCleanup(os.close, pipe)
+        os.write(pipe, capture[:12_000])
+        self.open("live", "-k", "-i", "./live")
+        self.assertNotIn(TWO_BROKERS, self.copied("No trouble found"))
+        os.write(pipe, capture[12_000:])
+        self.copied(TWO_BROKERS)
+        self.press(TITLE, "Escape")
+        self.ask("live")
+        self.copied(TWO_BROKERS)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,271 @@
+/*
+ * The menu Kafka, and its window "What is wrong?". This is the text window that Wireshark lends to scripts (epan/funnel.h). It wraps, but
+ * it cannot scroll on command, and a line cannot be clicked. So the chosen trouble stands on top, and buttons lead to its packets.
+ *
+ * While Wireshark applies a filter or reads a file, it handles clicks. So the window may be gone after each call that makes it do that.
+ */
+#include "parts.h"
+
+#include <epan/funnel.h>
+#include <epan/plugin_if.h>
+#include <wsutil/report_message.h>
+
+#define TITLE "What is wrong?"
+#define NO_CAPTURE "Open a capture, or start one. The answer will be here."
+
+/* There is at most one window. */
+static struct {
+    funnel_text_window_t *text; /* NULL if it is closed */
+    char *shown;                /* its text. If that is set again, it scrolls to the top */
+    guint32 chosen;             /* the place of the chosen trouble or note */
+    gboolean is_masked;
+    gboolean has_start;         /* it has had the first frame, and all since */
+    guint32 frame;              /* the last one that it has had */
+} window;
+
+static void
+set_text(const char *text)
+{
+    if (!window.text || g_strcmp0(text, window.shown) == 0)
+        return;
+    g_free(window.shown);
+    window.shown = g_strdup(text);
+    funnel_get_funnel_ops()->set_text(window.text, text);
+}
+
+/* Whether Wireshark has a file or a live capture. */
+static gboolean has_capture;
+
+static kraft_view
+current_view(void)
+{
+    kraft_view view = kraft_window_view(window.chosen, window.is_masked);
+
+    /* In a live capture, troubles come and go. */
+    if (window.chosen > 0 && window.chosen >= view.entries) {
+        window.chosen = 0;
+        view = kraft_window_view(window.chosen, window.is_masked);
+    }
+    return view;
+}
+
+/* Shows the answer, below a line that says what a button has done. Qt takes a text for HTML if its first line looks like that. */
+static void
+show(const char *news)
+{
+    char *line = g_strdelimit(g_strconcat(news ? news : "", news ? "\n\n" : "", NULL), "<&", '?');
+    const char *answer = current_view().text;
+    char *text = g_strconcat(line, answer ? answer : has_capture ? "Waiting for packets ..." : NO_CAPTURE, NULL);
+
+    set_text(text);
+    g_free(text);
+    g_free(line);
+}
+
+/* --- Frames --- */
+
+static void
+reset(void *data _U_)
+{
+    window.has_start = FALSE;
+    window.frame = 0;
+    kraft_window_reset();
+}
+
+static tap_packet_status
+count_messages(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+{
+    kraft_window_packet(pinfo->num);
+    return TAP_PACKET_DONT_REDRAW;
+}
+
+/* Each frame may change the answer: time passes in which nobody has answered. */
+static tap_packet_status
+count_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+{
+    window.has_start |= pinfo->num == 1;
+    window.frame = pinfo->num;
+    return TAP_PACKET_REDRAW;
+}
+
+/* Wireshark calls this every few seconds while it reads, and at the end. */
+static void
+draw(void *data _U_)
+{
+    if (window.has_start)
+        kraft_window_update(window.frame);
+    show(NULL);
+}
+
+static void
+file_opens(void)
+{
+    has_capture = TRUE;
+    if (window.text) {
+        reset(NULL);
+        show(NULL);
+    }
+}
+
+/* The answer for a file must not stay when it is closed. Wireshark also does that before it dissects a file anew. */
+static void
+file_closes(void)
+{
+    has_capture = FALSE;
+    window.chosen = 0;
+    set_text(NO_CAPTURE);
+}
+
+/* --- Buttons --- */
+
+static kraft_bool
+next_trouble(funnel_text_window_t *text _U_, void *data _U_)
+{
+    guint32 frame;
+
+    window.chosen++;
+    frame = current_view().frame;
+    show(current_view().entries > 1 ? NULL : "There is no other trouble or note.");
+    if (frame > 0)
+        plugin_if_goto_frame(frame);
+    return TRUE;
+}
+
+static kraft_bool
+its_packets(funnel_text_window_t *text _U_, void *data _U_)
+{
+    const kraft_view view = current_view();
+    char *filter = g_strdup(view.filter);
+
+    if (!filter) {
+        show("There is no trouble or note, so there are no packets to show.");
+        return TRUE;
+    }
+    plugin_if_apply_filter(filter, TRUE);
+    plugin_if_goto_frame(view.frame);
+    g_free(filter);
+    return TRUE;
+}
+
+static kraft_bool
+mask(funnel_text_window_t *text _U_, void *data _U_)
+{
+    window.is_masked = !window.is_masked;
+    show(NULL);
+    return TRUE;
+}
+
+static kraft_bool
+copy(funnel_text_window_t *text _U_, void *data _U_)
+{
+    GString *answer = g_string_new(current_view().text);
+
+    if (answer->len > 0)
+        funnel_get_funnel_ops()->copy_to_clipboard(answer);
+    show(answer->len > 0 ? "Copied to the clipboard." : "There is no answer to copy.");
+    g_string_free(answer, TRUE);
+    return TRUE;
+}
+
+/* The dialog may outlast the window. */
+static void
+save_as(gchar **fields, void *data _U_)
+{
+    char *said = g_strdup(kraft_window_save(fields[0], window.is_masked));
+
+    if (window.text)
+        show(said);
+    else
+        report_warning("%s", said);
+    g_free(said);
+    g_strfreev(fields);
+}
+
+/* A file in the home folder that does not exist. */
+static char *
+free_path(void)
+{
+    char *path = g_build_filename(g_get_home_dir(), "kafka.html", NULL);
+
+    for (guint number = 2; g_file_test(path, G_FILE_TEST_EXISTS); number++) {
+        g_free(path);
+        path = g_strdup_printf("%s" G_DIR_SEPARATOR_S "kafka-%u.html", g_get_home_dir(), number);
+    }
+    return path;
+}
+
+static kraft_bool
+save_page(funnel_text_window_t *text _U_, void *data _U_)
+{
+    const funnel_ops_t *ops = funnel_get_funnel_ops();
+    char *path = free_path();
+    const char *names[] = { "File", NULL }, *values[] = { path, NULL };
+
+    ops->new_dialog(ops->ops_id, "Save the answer as a web page", names, values, save_as, NULL, NULL);
+    g_free(path);
+    return TRUE;
+}
+
+/* --- The window --- */
+
+/* The data of the listeners only tells them apart. */
+static char of_messages, of_frames;
+
+static void
+closed(void *data _U_)
+{
+    remove_tap_listener(&of_messages);
+    remove_tap_listener(&of_frames);
+    reset(NULL);
+    window.text = NULL;
+    g_clear_pointer(&window.shown, g_free);
+}
+
+static void
+listen_to(const char *tap, void *data, tap_reset_cb on_reset, tap_packet_cb on_packet, tap_draw_cb on_draw)
+{
+    GString *error = register_tap_listener(tap, data, NULL, TL_REQUIRES_NOTHING, on_reset, on_packet, on_draw, NULL);
+
+    if (error)
+        g_error("%s", error->str); /* only if there is no such tap */
+}
+
+static void
+open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
+{
+    static const struct { const char *label; funnel_bt_cb_t click; } buttons[] = {
+        { "Next trouble", next_trouble }, { "Its packets", its_packets }, { "Mask", mask }, { "Copy", copy }, { "Save page...", save_page },
+    };
+    const funnel_ops_t *ops = funnel_get_funnel_ops();
+
+    /* A window cannot be raised. A new one comes to the front. */
+    if (window.text)
+        ops->destroy_text_window(window.text);
+    window.text = ops->new_text_window(ops->ops_id, TITLE);
+    window.chosen = 0;
+    ops->set_close_cb(window.text, closed, NULL);
+    for (size_t i = 0; i < array_length(buttons); i++) {
+        funnel_bt_t *button = g_new0(funnel_bt_t, 1);
+
+        *button = (funnel_bt_t){ .tw = window.text, .func = buttons[i].click, .free_fcn = g_free };
+        ops->add_button(window.text, button, buttons[i].label);
+    }
+    listen_to(KRAFT_TAP, &of_messages, NULL, count_messages, NULL);
+    listen_to("frame", &of_frames, reset, count_frame, draw);
+    kraft_watch();
+    show(NULL);
+    /* Unlike a second reading for taps, this waits if Wireshark is busy. */
+    if (has_capture)
+        ops->redissect_packets(ops->ops_id);
+}
+
+void
+kraft_register_window(void)
+{
+    if (g_strcmp0(g_get_prgname(), "tshark") == 0)
+        return;
+    ext_menubar_add_entry(ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE), "&" TITLE, "Says why Kafka does not work in this capture",
+        open_window, NULL);
+    register_init_routine(file_opens);
+    register_cleanup_routine(file_closes);
+}

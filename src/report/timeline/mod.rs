@@ -1,0 +1,140 @@
+//! The course of a capture, for pictures: what each controller, broker and group was when, and numbers for each interval.
+
+mod lanes;
+mod numbers;
+
+use self::lanes::Lanes;
+use self::numbers::Numbers;
+use super::selection::{CountedPdu, Selection};
+use super::verdict::Causes;
+use crate::bytes::name::Prose;
+use crate::bytes::time::Timestamp;
+use crate::state::State;
+
+/// The course of a capture.
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Timeline {
+    /// Controllers, brokers and groups, in this order.
+    pub lanes: Vec<Lane>,
+    /// The number of those for which there was no room. Those with troubles get it first.
+    pub lanes_left_out: u64,
+    /// The length of an interval in seconds: 1, 2, 4 and so on.
+    pub interval: f64,
+    /// The intervals, from the first frame to the last one.
+    pub intervals: Vec<Interval>,
+    /// The groups whose lag gets largest.
+    pub lags: Vec<GroupLag>,
+}
+
+/// What a controller, a broker or a group was over time.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Lane {
+    /// Who it is: `Controller 3001`.
+    pub name: Prose,
+    /// Its states. Between them, the capture has nothing of it.
+    pub phases: Vec<Phase>,
+    /// The places in [`Report::troubles`](super::Report::troubles) of those that are about it.
+    pub troubles: Vec<usize>,
+    /// The same for [`Report::earlier`](super::Report::earlier).
+    pub earlier: Vec<usize>,
+}
+
+/// A time in one state. Its ends are exact to about a hundredth of the capture.
+#[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Phase {
+    /// The state.
+    pub state: LaneState,
+    /// When it begins.
+    pub start: Timestamp,
+    /// When it ends.
+    pub end: Timestamp,
+}
+
+/// The state of a controller, a broker or a group. Of several in a short time, a phase has the last one in this list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LaneState {
+    /// It sends or answers messages. No more is known.
+    #[default]
+    Active,
+    /// A controller reads the log of the leader.
+    Follower,
+    /// A broker is unfenced.
+    Running,
+    /// A group has no members.
+    Empty,
+    /// The members of a group have their partitions.
+    Stable,
+    /// A controller requests votes.
+    Candidate,
+    /// A controller leads.
+    Leader,
+    /// A broker has requested registration.
+    Registering,
+    /// A broker has requested a controlled shutdown.
+    ShuttingDown,
+    /// It has shut down, or was unregistered.
+    Gone,
+    /// The partitions of a group are being distributed.
+    Rebalancing,
+    /// A streams application lacks its source topics.
+    WaitingForTopics,
+    /// A broker is registered, but may not serve clients.
+    Fenced,
+    /// Its registration was refused.
+    Refused,
+    /// It answers a client with an error.
+    Errors,
+}
+
+/// What has happened in an interval.
+#[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct Interval {
+    /// When it begins.
+    pub start: Timestamp,
+    /// As in [`Capture`](super::Capture).
+    pub records_written: u64,
+    /// As in [`Capture`](super::Capture).
+    pub records_read: u64,
+    /// The number of responses with an error. Those that belong to the normal course do not count.
+    pub errors: u64,
+    /// The mean time of the calls that have ended, in seconds. The wait for records and replication do not count.
+    pub mean_time: Option<f64>,
+    /// The longest one.
+    pub longest_time: Option<f64>,
+}
+
+/// The lag of a group over time.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub struct GroupLag {
+    /// The group.
+    pub group: Prose,
+    /// For each interval from its first fetch or commit to its last one, the number of records that wait as far as these show.
+    pub lag: Vec<Option<i64>>,
+}
+
+/// What is counted for a timeline.
+#[derive(Debug, Default)]
+pub(crate) struct Chronicle {
+    lanes: Lanes,
+    numbers: Numbers,
+}
+
+impl Chronicle {
+    /// Counts the PDU that a selection has just got.
+    pub(crate) fn count(&mut self, seen: &CountedPdu, selection: &Selection, state: &State) {
+        self.lanes.count(seen, state);
+        self.numbers.count(seen, selection);
+    }
+
+    /// The timeline up to now.
+    pub(crate) fn timeline(&self, causes: &Causes, state: &State) -> Timeline {
+        if state.coverage.frames == 0 {
+            return Timeline::default();
+        }
+        let (lanes, lanes_left_out) = self.lanes.drawn(causes, state);
+        let grid = numbers::grid(state);
+        let lags = numbers::lags(self.lanes.groups(), grid, state);
+        Timeline { lanes, lanes_left_out, interval: grid.step.seconds(), intervals: self.numbers.intervals(grid), lags }
+    }
+}

@@ -1,0 +1,64 @@
+//! A capture in which every text is the same name.
+
+use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
+use kraft::internals::schema::{APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, header};
+
+use super::batches;
+use super::capture_writer::{CaptureWriter, End};
+use super::encoder::{encoded, varint};
+
+/// A request and a response of each API in its oldest and newest version, and the metadata log. Every text is this name, and
+/// every error code this one.
+pub fn capture(name: &str, error: i16) -> Vec<u8> {
+    let mut writer = CaptureWriter::new();
+    let calls = APIS.iter().flat_map(|api| [(api, api.versions().first), (api, api.versions().last)]);
+    for (port, (api, version)) in (1024..).zip(calls) {
+        let mut connection = writer.open(port, 9093);
+        for (end, direction) in [(End::Client, Direction::Request), (End::Server, Direction::Response)] {
+            writer.send(&mut connection, end, &message(api, direction, version, (name, error)));
+        }
+    }
+    writer.finish()
+}
+
+fn message(api: &'static Api, direction: Direction, version: i16, (name, error): (&str, i16)) -> Vec<u8> {
+    let (header, header_version) = match direction {
+        Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
+        Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
+    };
+    let choose = |field: &'static Field| match (field.name, field.kind) {
+        ("RequestApiKey", _) => Some(api.request.key.to_be_bytes().to_vec()),
+        ("RequestApiVersion", _) => Some(version.to_be_bytes().to_vec()),
+        ("ErrorCode", Kind::Int16) => Some(error.to_be_bytes().to_vec()),
+        ("AuthBytes", _) => Some(format!("\0{name}\0hunter2").into_bytes()),
+        // Only the records of a snapshot belong to the metadata log.
+        (_, Kind::Records) if api.name == "FetchSnapshot" => Some(metadata_log(name)),
+        (_, Kind::Records) => Some(batches::batch(0, 0, &[batches::keyed(name.as_bytes(), name.as_bytes())])),
+        _ if api.name == "FetchSnapshot" && field.holds == Holds::TopicName => Some(batches::METADATA.into()),
+        _ => value(field, name),
+    };
+    let body = encoded(api.message(direction), version, &choose, b"");
+    let bytes = [encoded(header, header_version, &choose, b""), body].concat();
+    [&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()
+}
+
+fn value(field: &Field, name: &str) -> Option<Vec<u8>> {
+    match field.kind {
+        Kind::String => Some(name.into()),
+        Kind::Uuid => Some(vec![7; 16]),
+        Kind::Bool => Some(vec![1]),
+        _ => None,
+    }
+}
+
+/// A record of each type.
+fn metadata_log(name: &str) -> Vec<u8> {
+    let records = METADATA_RECORDS.iter().flatten().map(|record| {
+        let fields = encoded(record, record.versions.last, &|field| value(field, name), b"");
+        batches::record(
+            0,
+            &[varint(1), varint(record.key as u32), varint(record.versions.last as u32), fields].concat(),
+        )
+    });
+    batches::batch(0, 0, &records.collect::<Vec<_>>())
+}
