@@ -139,6 +139,25 @@ class Window(unittest.TestCase):
         self.press("Wireshark Network Analyzer", "ctrl+q")
         self.assertEqual(self.wireshark.wait(60), 0)
 
+    def test_opening_it_does_not_change_what_a_filter_shows(self):
+        def shows_the_request():
+            self.tool("xdotool", "mousemove", "100", "124", "click", "1")  # the first row
+            self.press("duplicate.pcap", "ctrl+c")
+            return "BrokerRegistration v4 Request" in self.tool("xclip", "-out", "-selection", "clipboard")
+
+        def apply_filter():
+            self.press("duplicate.pcap", "ctrl+slash", "ctrl+a")
+            # Only a second pass knows this field.
+            self.tool("xdotool", "type", "kraft.response_in == 123")
+            self.tool("xdotool", "sleep", "1", "key", "--delay", "500", "Return", "Return", "sleep", "1")
+            return shows_the_request()
+
+        self.wireshark = self.start([*AS_USER, "wireshark", "-r", "duplicate.pcap"], env=self.env, cwd=self.home)
+        self.until("the filter", apply_filter)
+        self.ask("duplicate.pcap")
+        self.copied(TWO_BROKERS)
+        self.assertTrue(shows_the_request())
+
     def test_it_follows_a_live_capture(self):
         capture, pipe = (self.home / "duplicate.pcap").read_bytes(), os.open(self.home / "live", os.O_RDWR)
         self.addCleanup(os.close, pipe)

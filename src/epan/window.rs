@@ -79,11 +79,13 @@ extern "C" fn kraft_window_packet(frame: u32) {
 }
 
 /// The window has had all frames up to this one. Makes a new report, unless more are known: a part of them would give a wrong one.
+/// Returns whether it has made one.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_window_update(frame: u32) {
+extern "C" fn kraft_window_update(frame: u32) -> c_int {
     // SAFETY: Wireshark draws between dissections.
     let Plugin { analysis, listeners, window, .. } = unsafe { plugin() };
-    if frame >= analysis.state.coverage.frames {
+    let is_all = frame >= analysis.state.coverage.frames;
+    if is_all {
         let report = || match listeners.get_mut(WINDOW) {
             Some(listener) => listener.report(analysis),
             None => Listener::new(WINDOW).report(analysis),
@@ -91,6 +93,7 @@ extern "C" fn kraft_window_update(frame: u32) {
         // A panic is a bug in the plugin. The window then says so, instead of what it has said before.
         window.report = Some(catch_unwind(AssertUnwindSafe(report)).map_err(drop));
     }
+    is_all.into()
 }
 
 /// What the window shows, with the entry at this place chosen.

@@ -6,7 +6,7 @@ use crate::state::State;
 use crate::state::changes::{BrokerChange, Change, GroupChange, Round};
 use crate::state::process::Process;
 
-/// The sentence that tells a change.
+/// The sentence that tells a change, unless a rule does.
 pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
     use Change::*;
     Some(match change {
@@ -56,6 +56,7 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
             let after = before.map(|before| say!(", after node {before}", before));
             say!("Node {node} is the leader of epoch {epoch}{after}", node, epoch, after)
         }
+        Resigns { .. } => return None,
         Voters { node, change } => {
             say!("Request to {change}", change = of_voters(node, change, ["add", "remove", "update"]))
         }

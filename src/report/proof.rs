@@ -68,7 +68,12 @@ impl Outlines {
             self.thin_out(journal);
         }
         let CountedPdu { id, at, connection, client, server, api, ref cargo, .. } = *seen;
-        let load = cargo.topics.iter().filter(|it| it.records > 0).find_map(|it| Some((it.topic?, it.records)));
+        // The metadata log has only an id, and records that are copied prove little.
+        let load = cargo
+            .topics
+            .iter()
+            .filter(|it| it.records > 0 && !seen.is_replica)
+            .find_map(|it| Some((it.topic?, it.records)));
         let (is_request, requester) = (seen.direction == Direction::Request, seen.requester(state));
         let kind = Kind { client, requester, server, api, is_request, error: cargo.error, has_records: load.is_some() };
         let change = state.changes.of(id).map(|(_, change)| change).next().filter(|_| !is_request);

@@ -125,6 +125,11 @@ pub enum Change {
         /// The previous leader, if it was another node.
         before: Option<i32>,
     },
+    /// The leader has resigned. A rule tells it, but not each time, and a lane needs it.
+    Resigns {
+        /// The node.
+        node: i32,
+    },
     /// A node starts to read the metadata log.
     Fetches {
         /// The node.

@@ -589,14 +589,15 @@ impl Quorums {
         says_so: bool,
         seen: PduId,
         seen_at: Timestamp,
-    ) {
+    ) -> Option<Change> {
         let known = self.record_message(cluster, node, seen, seen_at);
         known.reach_epoch(epoch);
         *if says_so { &mut known.ended } else { &mut known.gave_up } = epoch;
         let quorum = self.of_mut(cluster);
-        if quorum.leader().is_none_or(|leader| (leader.node, leader.epoch) == (node, epoch)) {
+        quorum.leader().is_none_or(|leader| (leader.node, leader.epoch) == (node, epoch)).then(|| {
             quorum.record_no_leader(epoch, seen, seen_at);
-        }
+            Change::Resigns { node }
+        })
     }
 
     /// Records a request for a vote.

@@ -213,7 +213,7 @@ void kraft_table_show(guint32 table);
 void kraft_table_reset(guint32 table);
 void kraft_window_reset(void);
 void kraft_window_packet(guint32 frame);
-void kraft_window_update(guint32 frame);
+gboolean kraft_window_update(guint32 frame);
 kraft_view kraft_window_view(guint32 chosen, gboolean is_masked);
 const char *kraft_window_save(const char *path, gboolean is_masked);
 

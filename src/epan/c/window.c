@@ -11,6 +11,7 @@
 #include <wsutil/report_message.h>
 
 #define TITLE "What is wrong?"
+#define READING "Reading the capture ... If you have stopped that, choose Kafka > What is wrong? again."
 #define NO_CAPTURE "Open a capture, or start one. The answer will be here."
 
 /* There is at most one window. */
@@ -19,8 +20,9 @@ static struct {
     char *shown;                /* its text. If that is set again, it scrolls to the top */
     guint32 chosen;             /* the place of the chosen trouble or note */
     gboolean is_masked;
-    gboolean has_start;         /* it has had the first frame, and all since */
+    gboolean lacks_start;       /* it was opened while Wireshark was reading, and waits for the next reading */
     guint32 frame;              /* the last one that it has had */
+    guint32 answered;           /* the last one that the answer covers */
 } window;
 
 static void
@@ -49,16 +51,33 @@ current_view(void)
     return view;
 }
 
+/* The answer, or NULL. If it is not for the whole capture, it says so first: "No trouble found" may not be true of the rest. */
+static char *
+answer_text(void)
+{
+    const char *story = current_view().text;
+    ws_info_t *file = NULL;
+
+    plugin_if_get_ws_info(&file);
+    if (!story || !file || !file->ws_info_supported)
+        return g_strdup(story);
+    if (window.answered < file->cf_count && file->cf_state != FILE_READ_IN_PROGRESS)
+        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.\n\n%s", window.answered, file->cf_count, story);
+    if (file->cf_state != FILE_READ_DONE)
+        return g_strdup_printf("So far, up to frame %u:\n\n%s", window.answered, story);
+    return g_strdup(story);
+}
+
 /* Shows the answer, below a line that says what a button has done. Qt takes a text for HTML if its first line looks like that. */
 static void
 show(const char *news)
 {
-    char *line = g_strdelimit(g_strconcat(news ? news : "", news ? "\n\n" : "", NULL), "<&", '?');
-    const char *answer = current_view().text;
-    char *text = g_strconcat(line, answer ? answer : has_capture ? "Waiting for packets ..." : NO_CAPTURE, NULL);
+    char *line = g_strdelimit(g_strconcat(news ? news : "", news ? "\n\n" : "", NULL), "<&", '?'), *answer = answer_text();
+    char *text = g_strconcat(line, answer ? answer : has_capture ? READING : NO_CAPTURE, NULL);
 
     set_text(text);
     g_free(text);
+    g_free(answer);
     g_free(line);
 }
 
@@ -67,7 +86,7 @@ show(const char *news)
 static void
 reset(void *data _U_)
 {
-    window.has_start = FALSE;
+    window.lacks_start = FALSE;
     window.frame = 0;
     kraft_window_reset();
 }
@@ -83,7 +102,6 @@ count_messages(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, cons
 static tap_packet_status
 count_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
 {
-    window.has_start |= pinfo->num == 1;
     window.frame = pinfo->num;
     return TAP_PACKET_REDRAW;
 }
@@ -92,8 +110,8 @@ count_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const v
 static void
 draw(void *data _U_)
 {
-    if (window.has_start)
-        kraft_window_update(window.frame);
+    if (!window.lacks_start && window.frame > 0 && kraft_window_update(window.frame))
+        window.answered = window.frame;
     show(NULL);
 }
 
@@ -156,14 +174,16 @@ mask(funnel_text_window_t *text _U_, void *data _U_)
 }
 
 static kraft_bool
-copy(funnel_text_window_t *text _U_, void *data _U_)
+copy(funnel_text_window_t *clicked _U_, void *data _U_)
 {
-    GString *answer = g_string_new(current_view().text);
+    char *text = answer_text();
+    GString *answer = g_string_new(text);
 
     if (answer->len > 0)
         funnel_get_funnel_ops()->copy_to_clipboard(answer);
     show(answer->len > 0 ? "Copied to the clipboard." : "There is no answer to copy.");
     g_string_free(answer, TRUE);
+    g_free(text);
     return TRUE;
 }
 
@@ -230,6 +250,21 @@ listen_to(const char *tap, void *data, tap_reset_cb on_reset, tap_packet_cb on_p
         g_error("%s", error->str); /* only if there is no such tap */
 }
 
+/*
+ * Wireshark refuses to read the frames again for taps while it is busy. It then dissects them anew when it is done. That is only the last
+ * resort: in a first pass, a display filter sees nothing of later frames, such as kraft.response_in.
+ */
+static void
+read_frames(const funnel_ops_t *ops)
+{
+    ops->retap_packets(ops->ops_id);
+    window.lacks_start = window.text && window.frame == 0;
+    if (window.lacks_start)
+        ops->redissect_packets(ops->ops_id);
+    else if (window.text)
+        draw(NULL);
+}
+
 static void
 open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
 {
@@ -254,9 +289,8 @@ open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U
     listen_to("frame", &of_frames, reset, count_frame, draw);
     kraft_watch();
     show(NULL);
-    /* Unlike a second reading for taps, this waits if Wireshark is busy. */
     if (has_capture)
-        ops->redissect_packets(ops->ops_id);
+        read_frames(ops);
 }
 
 void

@@ -16,7 +16,7 @@ const SHARES: [(&str, &str, &str); 11] = [
     ("transfer", "blue", "a large message passes"),
     ("loss", "red", "a lost packet is not yet sent again"),
     ("broker", "pink", "the broker serves a request"),
-    ("replicas", "purple", "it serves one that followers have to confirm"),
+    ("replicas", "purple", "the broker stores a write or a commit, and waits for its followers"),
     ("group", "yellow", "the coordinator waits for other members"),
     ("throttle", "black", "a quota makes the client pause"),
     ("asked", "green", "the broker waits for records, as asked"),

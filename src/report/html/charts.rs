@@ -157,7 +157,7 @@ fn number(value: f64) -> String {
     match value {
         1e9.. => format!("{} G", rounded(value / 1e9)),
         1e6.. => format!("{} M", rounded(value / 1e6)),
-        1e4.. => format!("{} k", rounded(value / 1e3)),
+        1e3.. => format!("{} k", rounded(value / 1e3)),
         _ => rounded(value).to_string(),
     }
 }

@@ -30,6 +30,7 @@ const fn look(state: LaneState) -> (&'static str, &'static str) {
         LaneState::Stable => ("stable", "green"),
         LaneState::Candidate => ("candidate", "yellow"),
         LaneState::Leader => ("leader", "blue"),
+        LaneState::Resigned => ("resigned", "pink"),
         LaneState::Registering => ("registering", "yellow"),
         LaneState::ShuttingDown => ("shutting down", "pink"),
         LaneState::Gone => ("gone", "pale"),

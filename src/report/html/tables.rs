@@ -29,7 +29,7 @@ pub(super) fn sections(report: &Report, room: Room) -> Markup {
     }
 }
 
-/// If not all rows fit, those with a *Why* get the room first. Empty columns are left out.
+/// If not all rows fit, those with a *Why* get the room first. Empty columns are left out, and so are shares that nobody has.
 fn table(layout: &Section, rows: &[Cells], room: Room) -> Markup {
     let has = |row: &Cells, key: &str| row.get(key).is_some_and(|cell| *cell != Cell::Unknown);
     let (keys, mut shown) = (layout.keys(), rows.iter().collect::<Vec<_>>());
@@ -39,6 +39,9 @@ fn table(layout: &Section, rows: &[Cells], room: Room) -> Markup {
     }
     let mut columns: Vec<_> = layout.columns.iter().zip(keys.iter()).collect();
     columns.retain(|((name, _), key)| *name != FILTER && shown.iter().any(|row| has(row, key)));
+    columns.retain(|((name, _), key)| {
+        !name.ends_with('%') || shown.iter().any(|row| row.get(key).is_some_and(|it| *it != 0))
+    });
     columns.sort_by_key(|((name, _), _)| *name == WHY);
     html! {
         section {

@@ -3,14 +3,13 @@
 use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashMap;
 
+use super::owner::{Owner, Parties, Sender};
 use super::{Lane, LaneState, Phase};
-use crate::bytes::name::{Machine, Name, Prose};
+use crate::bytes::name::{Machine, Name};
 use crate::bytes::pdu::Direction;
-use crate::bytes::series::{FINEST, Grid, MOST_INTERVALS, Series, Stay, merge_into};
-use crate::bytes::time::{Span, Timestamp};
-use crate::findings::sentence::{Value, say};
-use crate::findings::subject::Who;
-use crate::report::entry::{Explained, MOST_SHOWN, prose};
+use crate::bytes::series::{Grid, Series, Stay, merge_into};
+use crate::bytes::time::Timestamp;
+use crate::report::entry::MOST_SHOWN;
 use crate::report::rows::Rows;
 use crate::report::selection::CountedPdu;
 use crate::report::verdict::Causes;
@@ -18,45 +17,19 @@ use crate::state::State;
 use crate::state::changes::{BrokerChange, Change};
 use crate::state::connection::Requester;
 use crate::state::group::GroupState;
-use crate::state::member::{Member, MemberNumber};
-use crate::state::process::ProcessNumber;
-use crate::state::quorum::Role;
 
 /// The maximum number of senders that are followed, and of lanes in a report.
 const MOST_TRACKS: usize = 3_000;
 const MOST_LANES: usize = 200;
 
-/// Who sends messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Sender {
-    Node(MemberNumber),
-    Process(ProcessNumber),
-    /// An address that answers clients.
-    Server(Machine),
-    /// The state has its course.
-    Group(Name),
-}
-
 /// What is known of a sender.
 #[derive(Debug)]
 struct Track {
     sender: Sender,
-    /// Where it answers, if it is a node.
+    /// Where it answers.
     address: Option<Machine>,
     state: LaneState,
     marks: Series<Stay<LaneState>>,
-}
-
-/// Whose lane it is, in the order of the lanes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Owner {
-    /// A node. It may be a second process with this id.
-    Controller(i32, Name, bool),
-    /// All processes with one id and one listener.
-    Broker(i32, Option<Machine>),
-    /// A server of which only an address is known.
-    Server(Machine),
-    Group(Name),
 }
 
 /// The state in each interval, if there is one.
@@ -70,7 +43,8 @@ pub(super) struct Lanes {
 
 impl Lanes {
     fn track(&mut self, sender: Sender) -> &mut Track {
-        self.tracks.of(sender, || Track { sender, address: None, state: LaneState::Active, marks: Series::default() })
+        let address = if let Sender::Server(address) = sender { Some(address) } else { None };
+        self.tracks.of(sender, || Track { sender, address, state: LaneState::Active, marks: Series::default() })
     }
 
     fn mark(&mut self, sender: Sender, time: Timestamp) {
@@ -115,6 +89,7 @@ impl Lanes {
             Change::Refused { process, .. } => (Sender::Process(process), LaneState::Refused),
             Change::Broker(_, what) => (Sender::Process(seen.changed_process(change, state)?), of_broker(what)?),
             Change::Canvasses(_) => (Sender::Node(node?), LaneState::Candidate),
+            Change::Resigns { node } => (member(node)?, LaneState::Resigned),
             Change::Leads { node, before, .. } => {
                 let deposed = before.and_then(member).and_then(|before| self.tracks.get_mut(&before));
                 deposed
@@ -138,13 +113,16 @@ impl Lanes {
     }
 
     /// The lanes, and the number of those that have no room.
-    pub(super) fn drawn(&self, [troubles, earlier, _]: &Causes, state: &State) -> (Vec<Lane>, u64) {
-        let grid = Grid::over(state.coverage.start, state.now, FINEST, MOST_INTERVALS);
+    pub(super) fn drawn(&self, grid: Grid, [troubles, earlier, _]: &Causes, state: &State) -> (Vec<Lane>, u64) {
         let hit = [troubles, earlier]
             .map(|causes| causes.iter().take(MOST_SHOWN).map(|cause| Parties::of(cause)).collect::<Vec<_>>());
         let lane = |(owner, tracks): (Owner, Vec<&Track>)| {
             let [troubles, earlier] = hit.each_ref().map(|all| {
-                (0..).zip(all).filter(|(_, parties)| parties.have(owner, &tracks)).map(|(place, _)| place).collect()
+                (0..)
+                    .zip(all)
+                    .filter(|(_, parties)| parties.have(owner, tracks.iter().filter_map(|it| it.address)))
+                    .map(|(place, _)| place)
+                    .collect()
             });
             let phases = phases(&states(owner, &tracks, grid, state), grid);
             (owner, Lane { name: owner.name(state), phases, troubles, earlier })
@@ -160,13 +138,14 @@ impl Lanes {
     /// The tracks of each lane. The address of a broker, and a process whose listener is unknown, join a lane with their id.
     fn by_owner(&self, state: &State) -> LinkedHashMap<Owner, Vec<&Track>> {
         // Not each connection tells which node answers.
-        let of_nodes: HashSet<Sender> =
-            self.tracks.in_order().filter_map(|it| Some(Sender::Server(it.address?))).collect();
+        let nodes = self.tracks.in_order().filter(|it| matches!(it.sender, Sender::Node(_)));
+        let has_several_clusters = state.has_several_clusters();
+        let of_nodes: HashSet<Sender> = nodes.filter_map(|it| Some(Sender::Server(it.address?))).collect();
         let owned = self
             .tracks
             .in_order()
             .filter(|track| !of_nodes.contains(&track.sender))
-            .filter_map(|track| Some((Owner::of(track.sender, state)?, track)));
+            .filter_map(|track| Some((Owner::of(track.sender, state, has_several_clusters)?, track)));
         let owned: Vec<(Owner, &Track)> = owned.collect();
         let mut listeners = HashMap::default();
         for (owner, _) in &owned {
@@ -207,55 +186,6 @@ const fn of_group(state: GroupState) -> LaneState {
     }
 }
 
-impl Owner {
-    /// A broker reads the metadata log, too, but that makes it no controller.
-    fn of(sender: Sender, state: &State) -> Option<Owner> {
-        Some(match sender {
-            Sender::Node(number) => {
-                let Member { cluster, node, is_second } = state.members.get(number)?;
-                let is_voter = !matches!(state.quorums.role(cluster, node), Role::Observer | Role::Replica);
-                let is_broker =
-                    || state.processes.of_broker(state.named(cluster), node, state.pdus.next_id()).is_some();
-                (is_voter || !is_broker()).then_some(Owner::Controller(node, cluster, is_second))?
-            }
-            Sender::Process(number) => {
-                let process = state.processes.get(number)?;
-                Owner::Broker(process.broker, Some(process.listener).filter(|listener| listener.is_known()))
-            }
-            Sender::Server(server) => match state.advertised.find(server, &state.names).filter(|it| it.is_certain) {
-                Some(advertiser) => advertiser.broker.map_or(Owner::Server(server), |id| Owner::Broker(id, None)),
-                None => Owner::Server(server),
-            },
-            Sender::Group(group) => Owner::Group(group),
-        })
-    }
-
-    fn name(self, state: &State) -> Prose {
-        let name = match self {
-            Owner::Controller(id, cluster, is_second) => {
-                let is_voter = !matches!(state.quorums.role(cluster, id), Role::Observer | Role::Replica);
-                let second = if is_second { ", second process" } else { "" };
-                say!("{what} {id}{second}", what = if is_voter { "Controller" } else { "Node" }, id, second)
-            }
-            Owner::Broker(id, listener) => say!("Broker {id}{at}", id, at = listener.map(|it| say!(" at {it}", it))),
-            Owner::Server(server) if state.advertised.find(server, &state.names).is_some() => {
-                say!("Broker at {server}", server)
-            }
-            Owner::Server(server) => say!("Server {server}", server),
-            Owner::Group(group) => say!("Group {group}", group),
-        };
-        prose(|out| name.write(&state.names, out))
-    }
-
-    /// For how long it may be silent although it runs: somewhat longer than from one fetch or heartbeat to the next one.
-    const fn pause(self) -> Span {
-        match self {
-            Owner::Controller(..) => Span::secs(2),
-            Owner::Broker(..) | Owner::Server(_) | Owner::Group(_) => Span::secs(6),
-        }
-    }
-}
-
 /// The state of an owner in each interval. What an address answers only counts where nothing else is known of its broker.
 fn states(owner: Owner, tracks: &[&Track], grid: Grid, state: &State) -> Vec<Option<LaneState>> {
     let [mut own, mut of_servers]: [Marks; 2] = [vec![None; grid.len], vec![None; grid.len]];
@@ -291,8 +221,10 @@ fn without_pauses(marks: &Marks, pause: usize) -> Vec<Option<LaneState>> {
             LaneState::Errors => is_pause.then_some(LaneState::Active),
             state => is_pause.then_some(state),
         });
-        states.push(run[0].map(|stay| stay.greatest));
-        states.extend(std::iter::repeat_n(goes_on, run.len() - 1));
+        // If a greater state hides the last one, that gets the next interval, or the very last one.
+        let hidden = run[0].filter(|stay| stay.last != stay.greatest).map(|stay| stay.last);
+        states.push(hidden.filter(|_| states.len() + 1 == marks.len()).or(run[0].map(|stay| stay.greatest)));
+        states.extend((1..run.len()).map(|place| goes_on.or(hidden.filter(|_| place == 1))));
     }
     states
 }
@@ -304,48 +236,4 @@ fn phases(states: &[Option<LaneState>], grid: Grid) -> Vec<Phase> {
         Some(Phase { state: run[0]?, start: grid.start_of(end - run.len()), end: grid.start_of(end) })
     };
     states.chunk_by(|one, next| one == next).filter_map(phase).collect()
-}
-
-/// All whom the troubles with one cause are about, or whom they name.
-#[derive(Debug, Default)]
-struct Parties {
-    brokers: HashSet<i32>,
-    nodes: HashSet<i32>,
-    servers: HashSet<Machine>,
-    names: HashSet<Name>,
-}
-
-impl Parties {
-    fn of(cause: &[Explained]) -> Parties {
-        let mut all = Parties::default();
-        for Explained { trouble, said, .. } in cause {
-            match trouble.subject.who {
-                Who::Broker(_, id) => _ = all.brokers.insert(id),
-                Who::Node(_, id) => _ = all.nodes.insert(id),
-                Who::Quorum(_) | Who::Client(_) => {}
-            }
-            for (_, value) in said.cause.values() {
-                match value {
-                    Value::Node(id) if matches!(trouble.subject.who, Who::Client(_)) => _ = all.brokers.insert(*id),
-                    Value::Node(id) => _ = all.nodes.insert(*id),
-                    Value::Nodes(ids) => all.nodes.extend(ids.iter()),
-                    Value::Machine(server) => _ = all.servers.insert(*server),
-                    Value::Name(name) => _ = all.names.insert(*name),
-                    _ => {}
-                }
-            }
-        }
-        all
-    }
-
-    fn have(&self, owner: Owner, tracks: &[&Track]) -> bool {
-        let has_address = tracks.iter().any(|it| matches!(it.sender, Sender::Server(at) if self.servers.contains(&at)));
-        has_address
-            || match owner {
-                Owner::Controller(id, ..) => self.nodes.contains(&id),
-                Owner::Broker(id, _) => self.brokers.contains(&id) || self.nodes.contains(&id),
-                Owner::Server(_) => false,
-                Owner::Group(group) => self.names.contains(&group),
-            }
-    }
 }

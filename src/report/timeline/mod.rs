@@ -2,13 +2,15 @@
 
 mod lanes;
 mod numbers;
+mod owner;
 
 use self::lanes::Lanes;
 use self::numbers::Numbers;
 use super::selection::{CountedPdu, Selection};
 use super::verdict::Causes;
 use crate::bytes::name::Prose;
-use crate::bytes::time::Timestamp;
+use crate::bytes::series::{FINEST, Grid, MOST_INTERVALS};
+use crate::bytes::time::{Span, Timestamp};
 use crate::state::State;
 
 /// The course of a capture.
@@ -69,6 +71,8 @@ pub enum LaneState {
     Candidate,
     /// A controller leads.
     Leader,
+    /// It has resigned as the leader.
+    Resigned,
     /// A broker has requested registration.
     Registering,
     /// A broker has requested a controlled shutdown.
@@ -118,11 +122,15 @@ pub struct GroupLag {
 pub(crate) struct Chronicle {
     lanes: Lanes,
     numbers: Numbers,
+    /// The earliest and the latest time of a PDU. A clock may step back, so these may be outside of the first and the last frame.
+    span: Option<(Timestamp, Timestamp)>,
 }
 
 impl Chronicle {
     /// Counts the PDU that a selection has just got.
     pub(crate) fn count(&mut self, seen: &CountedPdu, selection: &Selection, state: &State) {
+        let time = seen.at.time;
+        self.span = Some(self.span.map_or((time, time), |(first, last)| (first.min(time), last.max(time))));
         self.lanes.count(seen, state);
         self.numbers.count(seen, selection);
     }
@@ -132,8 +140,11 @@ impl Chronicle {
         if state.coverage.frames == 0 {
             return Timeline::default();
         }
-        let (lanes, lanes_left_out) = self.lanes.drawn(causes, state);
-        let grid = numbers::grid(state);
+        let (start, end) = (state.coverage.start.min(state.now), state.coverage.start.max(state.now));
+        let (start, end) = self.span.map_or((start, end), |(first, last)| (first.min(start), last.max(end)));
+        let (lanes, lanes_left_out) = self.lanes.drawn(Grid::over(start, end, FINEST, MOST_INTERVALS), causes, state);
+        // Shorter intervals would mostly show chance.
+        let grid = Grid::over(start, end, Span::secs(1), MOST_INTERVALS / 2);
         let lags = numbers::lags(self.lanes.groups(), grid, state);
         Timeline { lanes, lanes_left_out, interval: grid.step.seconds(), intervals: self.numbers.intervals(grid), lags }
     }

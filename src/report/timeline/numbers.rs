@@ -11,8 +11,6 @@ use crate::report::selection::{CountedPdu, Selection};
 use crate::state::State;
 use crate::state::group::Lag;
 
-/// The maximum number of intervals. Shorter ones would mostly show chance.
-const MOST_INTERVALS: usize = 128;
 /// The number of groups whose lag one chart can show.
 const MOST_LAGS: usize = 5;
 
@@ -87,11 +85,6 @@ impl Numbers {
         all.reverse();
         all
     }
-}
-
-/// The intervals of a capture.
-pub(super) fn grid(state: &State) -> Grid {
-    Grid::over(state.coverage.start, state.now, Span::secs(1), MOST_INTERVALS)
 }
 
 /// The largest lags of these groups. Each ends with the lag that the table of groups has.

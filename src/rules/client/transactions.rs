@@ -70,7 +70,7 @@ fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
                 "Let this producer commit or abort it, or start it again. Else it ends after its transaction.timeout.ms"
             }
             None => {
-                "Find its producer with kafka-transactions.sh describe-producers, and start that again. Else it ends after its transaction.timeout.ms"
+                "Find its producer with kafka-transactions.sh describe-producers, and restart that producer. Else it ends after its transaction.timeout.ms"
             }
         };
         Some(Conclusion::of(Who::Client(client), open.seen, cause, remedy).about(target))

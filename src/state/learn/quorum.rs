@@ -198,7 +198,9 @@ fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, st
     }
     let Some(node) = claim.node else { return };
     match quorum_message.what {
-        QuorumContent::Ends => quorums.gives_up(cluster, (node, claim.epoch), true, seen, seen_at),
+        QuorumContent::Ends => {
+            state.changes.note(seen, quorums.gives_up(cluster, (node, claim.epoch), true, seen, seen_at))
+        }
         QuorumContent::Begins { voter } => {
             quorums.record_message(cluster, node, seen, seen_at);
             voter.into_iter().for_each(|voter| quorums.of_mut(cluster).elects(voter));
@@ -206,7 +208,7 @@ fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, st
         _ => {}
     }
     if let Some(given_up) = given_up {
-        quorums.gives_up(cluster, given_up, false, seen, seen_at);
+        state.changes.note(seen, quorums.gives_up(cluster, given_up, false, seen, seen_at));
     }
     // A refused node only learns the last known leader. Only messages from the leader, or from voters that follow it, prove
     // that it is still running.
