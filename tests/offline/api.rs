@@ -11,7 +11,7 @@ fn the_library_has_these_public_names() {
     names.sort_unstable();
     assert_eq!(
         names.join(" "),
-        "Capture Cell Cells Certainty Entry Event Message Messages News NotRead Prose Reader \
-         Reading Reason Report Severity Span Step Style Timestamp Value Verdict messages report report_from"
+        "Capture Cell Cells Certainty Entry Event Exhibit GroupLag Interval Lane LaneState Message Messages News NotRead Phase Prose Reader \
+         Reading Reason Report Severity Span Step Style Timeline Timestamp Value Verdict messages report report_from"
     );
 }

@@ -29,7 +29,7 @@ fn a_leader_that_was_killed_does_not_lead_until_the_next_one_does() {
     let report = report("ok/failover-kafka-4.4");
     let [old, _, new, broker] = &lanes(&report)[..] else { panic!("{:?}", lanes(&report)) };
     assert_eq!(*old, ("Controller 3000", vec![Follower, Candidate, Leader, Follower]));
-    assert_eq!(*new, ("Controller 3002", vec![Follower, Candidate, Leader]));
+    assert_eq!(*new, ("Controller 3002", vec![Follower, Candidate, Leader, Resigned]));
     assert!(broker.1.starts_with(&[Registering, Fenced, Running]) && broker.1.ends_with(&[Gone]), "{broker:?}");
     let [old, new] = [0, 2].map(|lane| report.timeline.lanes[lane].phases[2]);
     assert!((1.5..2.5).contains(&(new.start - old.end).seconds()), "{old:?} {new:?}");

@@ -133,7 +133,7 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
     for (changed, is_kept) in [("recent", false), ("dfilter_buttons", true), ("new", true)] {
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).expect("a folder can be made");
-        for file in ["preferences", "colorfilters", "dfilter_buttons", "recent"] {
+        for file in ["preferences", "colorfilters", "dfilter_buttons", "io_graphs", "recent"] {
             fs::copy(root().join("packaging/profile/KRaft").join(file), folder.join(file))
                 .expect("a file can be copied");
         }
