@@ -141,7 +141,7 @@ class Window(unittest.TestCase):
 
     def test_opening_it_does_not_change_what_a_filter_shows(self):
         def shows_the_request():
-            self.tool("xdotool", "mousemove", "100", "124", "click", "1")  # the first row
+            self.tool("xdotool", "mousemove", "100", "118", "click", "1")  # the first row
             self.press("duplicate.pcap", "ctrl+c")
             return "BrokerRegistration v4 Request" in self.tool("xclip", "-out", "-selection", "clipboard")
 
