@@ -43,7 +43,6 @@ pub fn record(offset_delta: i32, value: &[u8]) -> Vec<u8> {
 }
 
 /// The first record of a batch, with a key.
-#[cfg(feature = "plugin")]
 pub fn keyed(key: &[u8], value: &[u8]) -> Vec<u8> {
     let body = [&[0, 0, 0][..], &varint(key.len() as i32), key, &varint(value.len() as i32), value, &[0]].concat();
     [&varint(body.len() as i32)[..], &body].concat()

@@ -2,16 +2,11 @@
 //! malformed, unusual or incomplete ones.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
-#[cfg(feature = "plugin")]
-use std::{
-    env,
-    panic::{AssertUnwindSafe, catch_unwind},
-    sync::atomic::{AtomicUsize, Ordering},
-    thread,
-};
+use std::{env, fs, thread};
 
 /// Every file of both folders, in order of path.
 pub fn files() -> Vec<PathBuf> {
@@ -33,7 +28,6 @@ pub fn all_captures() -> Vec<PathBuf> {
 }
 
 /// Captures on which the plugin was once wrong. They have no golden text.
-#[cfg(feature = "plugin")]
 pub fn cases() -> Vec<PathBuf> {
     listing(&Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/cases"))
         .into_iter()
@@ -70,7 +64,6 @@ impl<T> PerCapture<T> {
 /// Some of the captures, for tests that run tshark for a long time: every sixth, starting with number `from`. Tests that start
 /// with different numbers cover more captures together. `KRAFT_CAPTURES=all` tests all of them;
 /// `KRAFT_CAPTURES=few` is for the chroots with other versions of Wireshark.
-#[cfg(feature = "plugin")]
 pub fn some_of(captures: Vec<PathBuf>, from: usize) -> Vec<PathBuf> {
     let step = match env::var("KRAFT_CAPTURES").as_deref() {
         Ok("all") => 1,
@@ -81,7 +74,6 @@ pub fn some_of(captures: Vec<PathBuf>, from: usize) -> Vec<PathBuf> {
 }
 
 /// What becomes of each of them, by all processors at once. If one fails, the others are still tested.
-#[cfg(feature = "plugin")]
 pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let take = || {

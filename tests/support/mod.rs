@@ -21,8 +21,8 @@ pub mod fuzz;
 pub mod instructions;
 pub mod kafka_json;
 pub mod load;
-#[cfg(feature = "plugin")]
 pub mod one_name;
+#[cfg(feature = "plugin")]
 pub mod pdml;
 #[cfg(feature = "plugin")]
 pub mod printed;
