@@ -139,13 +139,13 @@ file_closes(void)
 static kraft_bool
 next_trouble(funnel_text_window_t *text _U_, void *data _U_)
 {
-    guint32 frame;
+    kraft_view view;
 
     window.chosen++;
-    frame = current_view().frame;
-    show(current_view().entries > 1 ? NULL : "There is no other trouble or note.");
-    if (frame > 0)
-        plugin_if_goto_frame(frame);
+    view = current_view();
+    show(view.entries > 1 ? NULL : "There is no other trouble or note.");
+    if (view.frame > 0)
+        plugin_if_goto_frame(view.frame);
     return TRUE;
 }
 
