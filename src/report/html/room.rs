@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use crate::bytes::text::beginning;
 use crate::report::entry::MOST_SHOWN;
 use crate::report::text::lines::{counted, harmless};
+use crate::report::timeline::MOST_LANES;
 
 /// The limits of a page. If it gets too large with them, they are halved.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +22,7 @@ pub(super) struct Room {
 
 impl Room {
     /// As much as a person reads.
-    pub(super) const WHOLE: Room = Room { entries: MOST_SHOWN, lanes: 200, rows: 100, bytes: 8192 };
+    pub(super) const WHOLE: Room = Room { entries: MOST_SHOWN, lanes: MOST_LANES, rows: 100, bytes: 8192 };
 
     /// Half of it, as long as that has room for a trouble.
     pub(super) fn halved(self) -> Option<Room> {

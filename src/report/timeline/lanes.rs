@@ -4,7 +4,7 @@ use foldhash::{HashMap, HashSet};
 use hashlink::LinkedHashMap;
 
 use super::owner::{Owner, Parties, Sender};
-use super::{Lane, LaneState, Phase};
+use super::{Lane, LaneState, MOST_LANES, Phase};
 use crate::bytes::name::{Machine, Name};
 use crate::bytes::pdu::Direction;
 use crate::bytes::series::{Grid, Series, Stay, merge_into};
@@ -18,9 +18,8 @@ use crate::state::changes::{BrokerChange, Change};
 use crate::state::connection::Requester;
 use crate::state::group::GroupState;
 
-/// The maximum number of senders that are followed, and of lanes in a report.
+/// The maximum number of senders that are followed.
 const MOST_TRACKS: usize = 3_000;
-const MOST_LANES: usize = 200;
 
 /// What is known of a sender.
 #[derive(Debug)]

@@ -13,6 +13,9 @@ use crate::bytes::series::{FINEST, Grid, MOST_INTERVALS};
 use crate::bytes::time::{Span, Timestamp};
 use crate::state::State;
 
+/// The maximum number of lanes in a report.
+pub(crate) const MOST_LANES: usize = 200;
+
 /// The course of a capture.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Timeline {
