@@ -18,7 +18,7 @@ const FAILURE: &CStr = c"A bug of this dissector: please report it with the capt
 /// What the window shows.
 #[derive(Debug, Default)]
 pub(super) struct Window {
-    /// The last report of all frames, or the panic that came instead. It stays while Wireshark reads the frames again for a filter.
+    /// The last report of all frames that were read, or the panic that came instead. It stays while Wireshark reads the frames again for a filter.
     report: Option<Result<Report, ()>>,
     /// The texts that were last lent to C.
     text: CString,

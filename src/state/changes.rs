@@ -1,7 +1,7 @@
 //! What has changed in the capture, in order, each change with the PDU that shows it.
 //!
-//! The first pass writes it, when a message updates the state. A change that a rule reports is not in here, because the finding says
-//! more. Of a repetition, only its PDU is stored, so that a filter can count it.
+//! The first pass writes it, when a message updates the state. A change that a rule reports is only in here if a lane of the timeline
+//! needs it, because the finding says more. Of a repetition, only its PDU is stored, so that a filter can count it.
 
 use super::process::ProcessNumber;
 use crate::bytes::bounded::BoundedMap;
