@@ -233,46 +233,51 @@ fn many_log_dirs(case: &Case, report: &mut Reporter) {
     }
 }
 
-/// The maximum number of unsupported levels that are reported. Kafka has seven features.
-const MAX_LEVELS: usize = 8;
+/// The maximum number of ranges that are reported. Kafka has seven features.
+const MAX_RANGES: usize = 8;
 
-/// If a feature is missing, the controller assumes 1-1 for metadata.version, and 0-0 for others.
+/// If a feature is missing, the controller assumes 1-1 for metadata.version, and 0-0 for others. Those others are one finding: they have
+/// the same place and the same remedy.
 fn level_not_supported(case: &Case, report: &mut Reporter) {
-    let mut found = 0;
-    for (name, level, seen) in finalized(case) {
-        let Some((_, list)) = case.message.count(FEATURES) else { return };
-        let bytes = case.state.names.bytes(name);
-        let offered = features(case).find(|feature| *feature.name == *bytes);
-        let is_metadata_version = *bytes == *METADATA_VERSION;
-        let (place, min, max) = offered.as_ref().map_or_else(
-            || (list, i64::from(is_metadata_version), i64::from(is_metadata_version)),
-            |feature| (feature.view.place(), feature.min, feature.max),
-        );
-        let not_captured = offered.is_none() && !case.is_whole;
-        if level == 0 || not_captured || (min <= level && level <= max) {
+    const UPGRADE: &str = "Upgrade this broker: likely refused with UNSUPPORTED_VERSION (35)";
+    let Some((_, list)) = case.message.count(FEATURES) else { return };
+    let (offered, mut ranges) = (features(case), 0);
+    let (mut first_missing, mut missing) = (None, 0_usize);
+    for (feature, level, seen) in finalized(case).filter(|(_, level, _)| *level != 0) {
+        let name = case.state.names.bytes(feature);
+        let is_metadata_version = *name == *METADATA_VERSION;
+        let (place, min, max) = match offered.clone().find(|it| *it.name == *name) {
+            Some(it) => (it.view.place(), it.min, it.max),
+            None if !case.is_whole => continue,
+            None if is_metadata_version => (list, 1, 1),
+            None => {
+                first_missing.get_or_insert((feature, level, seen));
+                missing += 1;
+                continue;
+            }
+        };
+        if (min..=max).contains(&level) || ranges == MAX_RANGES {
             continue;
         }
-        found += 1;
-        if found > MAX_LEVELS {
-            break;
-        }
+        ranges += 1;
         // The controller checks log directories first.
-        let remedy = match is_metadata_version && too_old_for_log_dirs(case).is_some() {
-            true => "Upgrade this broker",
-            false => "Upgrade this broker: likely refused with UNSUPPORTED_VERSION (35)",
-        };
-        let (feature, level) = (name, if is_metadata_version { Value::Level(level) } else { Value::Number(level) });
-        let cause = match is_metadata_version || offered.is_some() {
-            true => say!(
-                "The broker supports {feature} {min}-{max}, but the finalized level is {level}",
-                feature,
-                min,
-                max,
-                level
-            ),
-            false => say!("The broker does not support {feature}, but level {level} is finalized", feature, level),
-        };
+        let remedy =
+            if is_metadata_version && too_old_for_log_dirs(case).is_some() { "Upgrade this broker" } else { UPGRADE };
+        let level = if is_metadata_version { Value::Level(level) } else { Value::Number(level) };
+        let cause = say!(
+            "The broker supports {feature} {min}-{max}, but the finalized level is {level}",
+            feature,
+            min,
+            max,
+            level
+        );
         report.find(place, Some(seen), cause, remedy);
+    }
+    if let Some((feature, level, seen)) = first_missing {
+        let more = (missing > 1).then(|| say!(". It lacks {missing} finalized features in all", missing));
+        let cause =
+            say!("The broker does not support {feature}, but level {level} is finalized{more}", feature, level, more);
+        report.find(list, Some(seen), cause, UPGRADE);
     }
 }
 

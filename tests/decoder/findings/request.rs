@@ -181,6 +181,26 @@ const FEATURES: &[Pair] = &[
                with UNSUPPORTED_VERSION (35)",
     },
     Pair {
+        // All features that a broker lacks are one finding.
+        rule: "level_not_supported",
+        said: |talk| {
+            let levels = [("group.version", 1), ("share.version", 0), ("transaction.version", 2)];
+            asks_knowing(talk, &finalized(&levels), NEWEST, &registration(1));
+        },
+        unsaid: |talk| {
+            asks_knowing(
+                talk,
+                &finalized(&[("group.version", 0), ("transaction.version", 0)]),
+                NEWEST,
+                &registration(1),
+            );
+        },
+        at: "Features",
+        by: Some(2),
+        says: "The broker does not support group.version, but level 1 is finalized. It lacks 2 finalized features in all. \
+               Upgrade this broker: likely refused with UNSUPPORTED_VERSION (35)",
+    },
+    Pair {
         // Without log directories the controller refuses with another code first.
         rule: "level_not_supported",
         said: |talk| asks_in(talk, 1, 26),
