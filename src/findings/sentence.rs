@@ -251,14 +251,29 @@ impl Sentence {
 
     /// The topic or partition that it names, if the same cause may hit others.
     pub(crate) fn target(&self) -> Option<Target> {
-        self.values()
-            .into_iter()
-            .find_map(|(_, value)| if let Value::Target(target) = value { Some(*target) } else { None })
+        if let Value::Target(target) = self.find(&|value| matches!(value, Value::Target(_)))? {
+            Some(*target)
+        } else {
+            None
+        }
     }
 
     /// Whether it names a broker or node.
     pub(crate) fn names_node(&self, node: i32) -> bool {
-        self.values().iter().any(|(_, value)| matches!(value, Value::Node(id) if *id == node))
+        self.find(&|value| matches!(value, Value::Node(id) if *id == node)).is_some()
+    }
+
+    /// Whether it names the client that has the trouble.
+    pub(crate) fn names_party(&self) -> bool {
+        self.find(&|value| matches!(value, Value::Party(_))).is_some()
+    }
+
+    /// The first value of a kind, also in its parts. The history asks this for each finding, so nothing is allocated.
+    fn find(&self, is_it: &dyn Fn(&Value) -> bool) -> Option<&Value> {
+        self.values.iter().find_map(|value| match value {
+            Value::Part(part) => part.find(is_it),
+            _ => is_it(value).then_some(value),
+        })
     }
 
     /// Writes it for people.

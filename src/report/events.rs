@@ -16,7 +16,7 @@ use crate::bytes::time::Timestamp;
 use crate::facts::errors::Target;
 use crate::findings::journal::Journal;
 use crate::findings::rule::{Evidence, Rule, Tier};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Sentence, say};
 use crate::findings::streak::Streak;
 use crate::findings::subject::{Party, Subject, Who};
 use crate::findings::trouble::{Explanation, Finding, Trouble, TroubleId};
@@ -214,8 +214,7 @@ fn is_found(change: Change, findings: &[Finding], journal: &Journal) -> bool {
 }
 
 fn key(said: &Explanation, who: Who) -> Key {
-    let is_named = || said.cause.values().iter().any(|(_, value)| matches!(value, Value::Party(_)));
-    let party = (!matches!(who, Who::Client(_)) || is_named()).then(|| who.party());
+    let party = (!matches!(who, Who::Client(_)) || said.cause.names_party()).then(|| who.party());
     Key::Finding(FixedState::default().hash_one((&said.cause, said.cause.target(), &said.remedy)), party)
 }
 
