@@ -3,7 +3,7 @@
 //! affected.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::tape::{Event, MOST_EVENTS, Tape};
@@ -19,6 +19,7 @@ use crate::support::floods::{
 };
 use crate::support::fuzz::{self, connection, opening, sound};
 use crate::support::random::Random;
+use crate::support::stopwatch::timed;
 
 /// Connections of damaged PDUs.
 const ROUNDS: usize = 3_000;
@@ -83,7 +84,7 @@ fn damaged_files_break_nothing() {
 
 /// Events of one element and of all that is open around it.
 const OVER_LIMIT: usize = 32;
-/// How long one of them may take in a build without optimisation, on a machine that does other things too.
+/// The CPU time that one of them may take in a build without optimisation.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 #[test]
@@ -91,9 +92,7 @@ fn large_messages_are_fast_and_their_events_are_limited() {
     let mut bytes = Vec::new();
     for Flood { what, answers, beginning, pattern } in FLOODS {
         write_flood(beginning, pattern, SIZE, &mut bytes);
-        let began = Instant::now();
-        let events = dissected(*answers, &bytes);
-        let took = began.elapsed();
+        let (events, took) = timed(|| dissected(*answers, &bytes));
         println!("{what}: {events} events, {took:?}");
         assert!(events <= MOST_EVENTS + OVER_LIMIT, "{what}: {events} events");
         assert!(took < PATIENCE, "{what}: {took:?}");
@@ -196,9 +195,7 @@ fn many_different_elements_do_not_take_long() {
         bytes.extend([0x81, 0x80, 0x04]);
         (0..=u16::MAX).for_each(|i| bytes.extend(element(i)));
         let bytes = sized(bytes);
-        let began = Instant::now();
-        let events = dissected(None, &bytes);
-        let took = began.elapsed();
+        let (events, took) = timed(|| dissected(None, &bytes));
         println!("{what}: {events} events, {took:?}");
         assert!(events > 1 << 16 && took < PATIENCE, "{what}: {events} events, {took:?}");
     }

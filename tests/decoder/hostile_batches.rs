@@ -1,7 +1,7 @@
 //! Tests malicious record batches: truncated, changed, with wrong lengths, and with compression bombs in every codec and
 //! framing. Each fault must be reported, its cost must be limited, and the next batch and message must not be affected.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::expert::Severity;
@@ -22,8 +22,9 @@ use crate::support::corpus::captures;
 use crate::support::damage::damaged;
 use crate::support::fuzz::{batches, codecs, sound};
 use crate::support::random::Random;
+use crate::support::stopwatch::timed;
 
-/// How long one thing may take in a build without optimisation, on a machine that does other things too.
+/// The CPU time that one thing may take in a build without optimisation.
 const PATIENCE: Duration = Duration::from_secs(40);
 /// What comes out of one batch at most.
 const SIZE: usize = 16 << 20;
@@ -109,14 +110,14 @@ fn no_payload_of_the_smallest_parts_takes_long() {
     ];
     for (what, codec, beginning, part) in parts {
         let payload = [beginning, &part.repeat(PAYLOAD / part.len())].concat();
-        let (began, mut out) = (Instant::now(), Vec::new());
-        let outcome = decompress(codec, &payload, false, &mut Limit::default(), &mut out);
-        println!("{codec:?}, {what}: {outcome:?}, {} bytes, {:?}", out.len(), began.elapsed());
+        let mut out = Vec::new();
+        let (outcome, took) = timed(|| decompress(codec, &payload, false, &mut Limit::default(), &mut out));
+        println!("{codec:?}, {what}: {outcome:?}, {} bytes, {:?}", out.len(), took);
         // Those that take microseconds each are counted.
         let is_counted = matches!((codec, what), (Codec::Gzip, "members of nothing" | "members of a byte"))
             || (codec == Codec::Zstd && what != "frames that are skipped");
         assert_eq!(outcome == Outcome::Bounded(Bound::Parts), is_counted, "{codec:?}, {what}");
-        assert!(began.elapsed() < PATIENCE, "{codec:?}, {what}");
+        assert!(took < PATIENCE, "{codec:?}, {what}");
     }
 }
 
@@ -242,17 +243,13 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
         // Four of them are all that a message may become.
         let records = [one.repeat(4), counted(0, form.number().into(), 1, &form.packed(&record(0, b"v")))].concat();
         let (mut tape, mut peak) = (Tape::new(), 0);
-        let began = Instant::now();
-        let cost = allocation_counter::measure(|| {
-            tape = fetched(batches::FETCHED, &records);
-            peak = tape.decompressed();
+        let (cost, took) = timed(|| {
+            allocation_counter::measure(|| {
+                tape = fetched(batches::FETCHED, &records);
+                peak = tape.decompressed();
+            })
         });
-        println!(
-            "{form:?}: {} bytes become {peak}, {} allocated at most, {:?}",
-            records.len(),
-            cost.bytes_max,
-            began.elapsed()
-        );
+        println!("{form:?}: {} bytes become {peak}, {} allocated at most, {:?}", records.len(), cost.bytes_max, took);
         assert_eq!(peak, 4 * SIZE, "{form:?}");
         let last = *each_batch(&tape).last().expect("batches");
         let bound =
@@ -261,7 +258,7 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
         // The buffers, as they grow to twice their size, and the events.
         let most = (2 * 4 * SIZE + 3 * MAX_EVENTS * size_of::<Event>()) as u64 + 2 * records.len() as u64;
         assert!(cost.bytes_max < most, "{form:?}: {} bytes", cost.bytes_max);
-        assert!(began.elapsed() < PATIENCE, "{form:?}");
+        assert!(took < PATIENCE, "{form:?}");
     }
 }
 

@@ -1,12 +1,13 @@
 //! Tests that the memory for a capture does not grow with its length, and that no small one takes much.
 
 use std::io::{self, Read};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kraft::{Reason, Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::floods::sized;
+use crate::support::stopwatch::timed;
 use crate::support::worst::{ALL, Talk};
 
 /// A capture that is made while it is read, round by round.
@@ -120,9 +121,9 @@ fn large_messages_that_never_end_make_room_and_the_report_says_so() {
 #[test]
 fn no_capture_costs_more_than_its_size_allows() {
     for worst in ALL {
-        let (capture, began) = (Talk::capture(worst.make), Instant::now());
-        let (report, megabytes) = measured(&capture[..]);
+        let capture = Talk::capture(worst.make);
+        let ((report, megabytes), took) = timed(|| measured(&capture[..]));
         assert!(report.capture.frames > 0 && megabytes < 64, "{}: {megabytes} MB", worst.what);
-        assert!(began.elapsed() < Duration::from_secs(20), "{}: {:?}", worst.what, began.elapsed());
+        assert!(took < Duration::from_secs(20), "{}: {:?}", worst.what, took);
     }
 }

@@ -30,6 +30,7 @@ pub mod produce;
 pub mod protocols;
 pub mod random;
 pub mod rows;
+pub mod stopwatch;
 pub mod talk;
 pub mod tiling;
 pub mod told;
