@@ -9,6 +9,7 @@ use std::ffi::{CString, c_char};
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use super::register::INTERNAL_ERROR;
 use super::{Plugin, plugin, sys};
 use crate::analysis::Analysis;
 use crate::bytes::name::Prose;
@@ -111,8 +112,7 @@ extern "C" fn kraft_table_show(table: u32) {
 /// What a table shows if the plugin has failed on it.
 fn failure(table: u32) -> Vec<Section> {
     let mut sections = Listener::new(table as usize).sections(&Analysis::new());
-    sections[0].rows =
-        vec![only_text(&sections[0], "A bug of this dissector: please report it with the capture".into())];
+    sections[0].rows = vec![only_text(&sections[0], INTERNAL_ERROR.summary.into())];
     sections
 }
 

@@ -6,14 +6,12 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use super::register::INTERNAL_ERROR;
 use super::{Plugin, plugin, sys};
 use crate::report::Report;
 use crate::report::listeners::{Listener, WINDOW};
 use crate::report::mask::Mask;
 use crate::report::text::Style;
-
-/// What the window says after a panic.
-const FAILURE: &CStr = c"A bug of this dissector: please report it with the capture.";
 
 /// What the window shows.
 #[derive(Debug, Default)]
@@ -43,6 +41,13 @@ impl Window {
         (self.text, self.filter) = (CString::new(text).ok()?, CString::new(entry.map_or("", |it| &it.filter)).ok()?);
         let filter = if self.filter.is_empty() { std::ptr::null() } else { self.filter.as_ptr() };
         Some(sys::kraft_view { text: self.text.as_ptr(), entries, filter, frame })
+    }
+
+    /// Lends a text to C. Without one, the plugin has failed, and says so.
+    fn lend(&mut self, text: Option<String>) -> *const c_char {
+        let failure = || CString::new(INTERNAL_ERROR.summary).unwrap_or_default();
+        self.text = text.and_then(|text| CString::new(text).ok()).unwrap_or_else(failure);
+        self.text.as_ptr()
     }
 
     /// Saves the page, and says what has come of it.
@@ -102,8 +107,10 @@ extern "C" fn kraft_window_view(chosen: u32, is_masked: c_int) -> sys::kraft_vie
     // SAFETY: Wireshark draws, and handles clicks, between dissections.
     let window = &mut unsafe { plugin() }.window;
     let view = catch_unwind(AssertUnwindSafe(|| window.view(chosen as usize, is_masked != 0))).ok().flatten();
-    let text = if window.report.is_some() { FAILURE.as_ptr() } else { std::ptr::null() };
-    view.unwrap_or(sys::kraft_view { text, entries: 0, filter: std::ptr::null(), frame: 0 })
+    view.unwrap_or_else(|| {
+        let text = if window.report.is_some() { window.lend(None) } else { std::ptr::null() };
+        sys::kraft_view { text, entries: 0, filter: std::ptr::null(), frame: 0 }
+    })
 }
 
 /// Saves the page in a new file, whose path is UTF-8. Returns what has come of it.
@@ -112,6 +119,5 @@ extern "C" fn kraft_window_save(path: *const c_char, is_masked: c_int) -> *const
     // SAFETY: as above. The path is a string of the dialog, which lives until this returns.
     let (window, path) = unsafe { (&mut plugin().window, CStr::from_ptr(path).to_string_lossy()) };
     let said = catch_unwind(AssertUnwindSafe(|| window.save(&path, is_masked != 0)));
-    window.text = said.ok().and_then(|said| CString::new(said).ok()).unwrap_or_else(|| FAILURE.to_owned());
-    window.text.as_ptr()
+    window.lend(said.ok())
 }
