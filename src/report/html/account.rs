@@ -82,3 +82,23 @@ fn bar(row: &Cells, room: Room) -> Markup {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::SHARES;
+    use crate::analysis::Analysis;
+    use crate::report::selection::Selection;
+    use crate::report::tables::table::Table;
+    use crate::report::tables::time::TimeTable;
+
+    #[test]
+    fn each_share_of_the_table_has_a_color() {
+        let sections = TimeTable::default().sections(&Analysis::new(), &Selection::default());
+        let shares = sections[0].columns.iter().filter_map(|(name, _)| name.strip_suffix(" %"));
+        let (mut in_table, mut in_bars) =
+            (shares.map(str::to_lowercase).collect::<Vec<_>>(), SHARES.map(|(name, ..)| name));
+        in_table.sort_unstable();
+        in_bars.sort_unstable();
+        assert_eq!(in_table, in_bars);
+    }
+}

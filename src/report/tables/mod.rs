@@ -8,7 +8,7 @@ mod failures;
 pub(crate) mod groups;
 pub(crate) mod quorum;
 pub(crate) mod table;
-mod time;
+pub(super) mod time;
 pub(crate) mod topics;
 mod why;
 
