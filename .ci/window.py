@@ -91,6 +91,13 @@ class Window(unittest.TestCase):
 
         return self.until(repr(words), attempt)
 
+    def shown(self):
+        """The text in the window. Unlike Copy, it has the line that says what a button has done."""
+        self.press(TITLE, "shift")
+        self.tool("xdotool", "mousemove", "--window", *self.find(TITLE), "300", "100", "click", "1")
+        self.press(TITLE, "ctrl+a", "ctrl+c")
+        return self.tool("xclip", "-out", "-selection", "clipboard")
+
     def click(self, *buttons):
         """The places of buttons depend on the font. So this goes there with Tab, from the search field above them."""
         for button in buttons:
@@ -121,6 +128,15 @@ class Window(unittest.TestCase):
             page = self.until(name, lambda: (self.home / name).exists() and (self.home / name).read_text())
             self.assertIn("change one: host-1:19092 and host-1:19094", page)
             self.assertNotIn("127.0.0.1", page)
+        # The name that the dialog offers is taken meanwhile.
+        self.click("Save page")
+        self.press("Save the answer", "shift")
+        taken = self.home / "kafka-3.html"
+        taken.write_text("of somebody else")
+        taken.chmod(0o666)
+        self.press("Save the answer", "Return")
+        self.until("the refusal", lambda: f"Not saved: {taken} exists" in self.shown())
+        self.assertEqual(taken.read_text(), "of somebody else")
 
     def test_it_survives_a_reload_another_file_and_being_closed(self):
         self.open("duplicate.pcap", "-r", "duplicate.pcap")
