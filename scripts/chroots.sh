@@ -208,14 +208,15 @@ is_wanted() { [[ $1 == "$version" || $1 == "$version".* ]]; }
 
 has_wireshark() { is_wanted "$(version_of tshark --version)" && is_wanted "$(version_of pkg-config --modversion wireshark)"; }
 
-# Copies the working tree to an empty folder. The build output is kept in a folder beside it.
+# Copies the working tree to an empty folder. The build output is kept in a folder beside it. All files get new times:
+# cargo only compares these, and would take what it has built from another checkout if that was later.
 copy_checkout() {
     rm -rf -- "$1"
     mkdir -p "$1" "$1/../target"
     ln -s ../target "$1/target"
     git -c safe.directory="$PWD" ls-files -z --cached --others --exclude-standard |
         while IFS= read -r -d '' file; do [[ ! -e $file && ! -L $file ]] || printf '%s\0' "$file"; done |
-        tar --create --null --no-recursion --files-from=- | tar --extract --no-same-owner --directory="$1"
+        tar --create --null --no-recursion --files-from=- | tar --extract --touch --no-same-owner --directory="$1"
 }
 
 # This machine's cargo settings, such as the registry.
