@@ -22,10 +22,10 @@ use criterion::{BatchSize, Throughput};
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::Decodable;
 use kraft::internals::analysis::{Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, Sighting};
+use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
-use kraft::internals::decode::message::Wanted;
+use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::Direction;
 use load::{REQUEST_BYTES, REQUEST_HEADER, RESPONSE_BYTES, RESPONSE_HEADER, VERSION};
@@ -101,7 +101,7 @@ fn tape(criterion: &mut Criterion) {
     let partitions = fetched::partitions();
     group.throughput(Throughput::Bytes(partitions.len() as u64));
     group.bench_function("fetched", |bencher| {
-        bencher.iter(|| fetched_to_tape(black_box(&partitions), || Wanted::Metadata, &mut tape));
+        bencher.iter(|| fetched_to_tape(black_box(&partitions), || RecordsWanted::Metadata, &mut tape));
     });
     group.finish();
 }
@@ -157,9 +157,9 @@ fn records(criterion: &mut Criterion) {
     let (plain, log) = (fetched::records(), fetched::metadata_log());
     let count = Throughput::Elements(fetched::RECORDS);
     for (name, bytes, wanted) in [
-        ("nobody looks", &plain, (|| Wanted::Metadata) as fn() -> Wanted),
-        ("all", &plain, || Wanted::All),
-        ("metadata log", &log, || Wanted::Metadata),
+        ("nobody looks", &plain, (|| RecordsWanted::Metadata) as fn() -> RecordsWanted),
+        ("all", &plain, || RecordsWanted::All),
+        ("metadata log", &log, || RecordsWanted::Metadata),
     ] {
         let mut tape = Tape::new();
         for (unit, throughput) in [("bytes", Throughput::Bytes(bytes.len() as u64)), ("records", count.clone())] {
@@ -188,7 +188,7 @@ fn conversation(criterion: &mut Criterion) {
     let mut exchange = converse(exchange(), 1);
     let (again, bytes) = (exchange.ask(PAIRS), load::request());
     let pdu = Pdu {
-        sighting: exchange.analysis.state.pdus.sighting(again.id.expect("it is recorded")).expect("so"),
+        frame: exchange.analysis.state.pdus.frame_ref(again.id.expect("it is recorded")).expect("so"),
         ..pdu(&bytes, Direction::Request)
     };
     let Exchange { analysis, tape, .. } = &mut exchange;
@@ -231,11 +231,11 @@ fn pdu(bytes: &[u8], direction: Direction) -> Pdu<'_> {
     Pdu {
         captured: bytes,
         length: bytes.len() as u32,
-        sighting: Sighting { frame: 1, time: Timestamp(0) },
+        frame: FrameRef { frame: 1, time: Timestamp(0) },
         connection: ConnectionId(0),
         sender: if direction == Direction::Request { Side::A } else { Side::B },
         server: Some(Side::B),
-        stray: false,
-        records: || kraft::internals::decode::message::Wanted::All,
+        is_stray: false,
+        wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
     }
 }

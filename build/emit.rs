@@ -75,9 +75,9 @@ impl Emitter {
         let key = message.key.unwrap_or(-1);
         let _ = write!(
             self.messages,
-            "    /// {name} {}.\n    pub static {constant}: Message = Message {{ id: {id}, key: {key}, versions: {versions}, flexible: {flexible}, \
-             root: Field {{ name: {name:?}, kind: Kind::Struct(&super::parts::{fields}), versions: Versions::ALL, nullable: Versions::NONE, tag: None, \
-             names: Names::None, style: Style::Plain, holds: Holds::Nothing, classic: false, filter: None, span: {} }}, first: {first}, secret: {secret}, configs: {configs} }};\n",
+            "    /// {name} {}.\n    pub static {constant}: MessageSpec = MessageSpec {{ id: {id}, key: {key}, versions: {versions}, flexible: {flexible}, \
+             root: FieldSpec {{ name: {name:?}, kind: FieldType::Struct(&super::parts::{fields}), versions: Versions::ALL, nullable: Versions::NONE, tag: None, \
+             names: ValueNames::None, style: FieldStyle::Plain, content: FieldContent::Nothing, classic: false, filter: None, span: {} }}, first: {first}, secret: {secret}, configs: {configs} }};\n",
             told(message.versions),
             span + 1,
         );
@@ -93,11 +93,11 @@ impl Emitter {
             self.fields.push(format!("&parts::{array}[{i}]"));
             let (kind, below) = match field.element() {
                 Some(_) => self.array(message, field, path),
-                None if is_plain(&field.kind) => (format!("Kind::{}", camel(&field.kind)), 0),
+                None if is_plain(&field.kind) => (format!("FieldType::{}", camel(&field.kind)), 0),
                 None => {
                     let path = [path, std::slice::from_ref(&field.name)].concat();
                     let (fields, span) = self.structure(message, &field.fields, &path);
-                    (format!("Kind::Struct(&{fields})"), span)
+                    (format!("FieldType::Struct(&{fields})"), span)
                 }
             };
             debug_assert_eq!(self.fields.len(), place + 1 + below);
@@ -112,7 +112,7 @@ impl Emitter {
             let _ = writeln!(text, "        {written},");
             total += below + 1;
         }
-        let _ = write!(self.parts, "    pub static {array}: [Field; {}] = [\n{text}    ];\n", fields.len());
+        let _ = write!(self.parts, "    pub static {array}: [FieldSpec; {}] = [\n{text}    ];\n", fields.len());
         (array, total)
     }
 
@@ -122,17 +122,17 @@ impl Emitter {
         self.fields.push(format!("&parts::{element}"));
         let name = naming::element(field);
         let (inner, below) = if is_plain(kind) {
-            (format!("Kind::{}", camel(kind)), 0)
+            (format!("FieldType::{}", camel(kind)), 0)
         } else {
             let path = [path, std::slice::from_ref(&name)].concat();
             let (fields, span) = self.structure(message, &field.fields, &path);
-            (format!("Kind::Struct(&{fields})"), span)
+            (format!("FieldType::Struct(&{fields})"), span)
         };
         let filter = self.names.element_of(message, path, field);
         let place = CurrentField { message, field, filter };
         let written = self.field(&place, &name, &inner, kind, below + 1);
-        let _ = writeln!(self.parts, "    pub static {element}: Field = {written};");
-        (format!("Kind::Array(&{element})"), below + 1)
+        let _ = writeln!(self.parts, "    pub static {element}: FieldSpec = {written};");
+        (format!("FieldType::Array(&{element})"), below + 1)
     }
 
     fn part(&mut self, letter: &str) -> String {
@@ -143,9 +143,9 @@ impl Emitter {
     fn field(&mut self, place: &CurrentField, name: &str, kind: &str, facts_kind: &str, span: usize) -> String {
         let CurrentField { message, field, filter } = place;
         let is_element = field.element() == Some(facts_kind);
-        let is_array = kind.starts_with("Kind::Array");
+        let is_array = kind.starts_with("FieldType::Array");
         let style = if is_array { "Plain" } else { self.style(message, field) };
-        let names = if is_array { "Names::None" } else { self.names_of(message, field, facts_kind) };
+        let names = if is_array { "ValueNames::None" } else { self.names_of(message, field, facts_kind) };
         let holds = if is_array { "Nothing" } else { self.holds(message, field) };
         let class = if style == "Secret" { "None" } else { class(kind) };
         let unit = if is_array { self.unit(message, field) } else { None };
@@ -155,7 +155,7 @@ impl Emitter {
             if is_element { (Some((0, i16::MAX)), None, None) } else { (field.versions, field.nullable, field.tag) };
         let tag = tag.map_or("None".to_owned(), |tag| format!("Some({tag})"));
         format!(
-            "Field {{ name: {name:?}, kind: {kind}, versions: {}, nullable: {}, tag: {tag}, names: {names}, style: Style::{style}, holds: Holds::{holds}, classic: {}, \
+            "FieldSpec {{ name: {name:?}, kind: {kind}, versions: {}, nullable: {}, tag: {tag}, names: {names}, style: FieldStyle::{style}, content: FieldContent::{holds}, classic: {}, \
              filter: Some({place}), span: {span} }}",
             range(versions),
             range(nullable),
@@ -213,10 +213,10 @@ impl Emitter {
 
     fn names_of(&mut self, message: &MessageFacts, field: &FieldFacts, kind: &str) -> &'static str {
         if !matches!(kind, "int8" | "int16" | "int32" | "int64" | "uvarint" | "uuid") {
-            return "Names::None";
+            return "ValueNames::None";
         }
         let rule = overlay::NAMES.iter().find(|(rules, _)| self.follows(rules, message, field));
-        rule.map_or("Names::None", |(_, names)| *names)
+        rule.map_or("ValueNames::None", |(_, names)| *names)
     }
 
     fn holds(&mut self, message: &MessageFacts, field: &FieldFacts) -> &'static str {
@@ -288,17 +288,17 @@ impl Emitter {
             &mut out,
             "All messages, by their ids.",
             "MESSAGES",
-            "&Message",
+            "&MessageSpec",
             messages.iter().map(|message| format!("&messages::{}", constant(&message.name))),
         );
-        list(&mut out, "All fields, by message and ordinal.", "FIELDS", "&Field", self.fields.into_iter());
-        list(&mut out, "All filters.", "FILTERS", "Filter", self.filters.iter().map(FilterEntry::written));
+        list(&mut out, "All fields, by message and ordinal.", "FIELDS", "&FieldSpec", self.fields.into_iter());
+        list(&mut out, "All filters.", "FILTERS", "FilterSpec", self.filters.iter().map(FilterEntry::written));
         list(&mut out, "All APIs, by their keys.", "APIS", "Api", apis(messages).into_iter());
         list(
             &mut out,
             "All records of the metadata log, by their numbers.",
             "METADATA_RECORDS",
-            "Option<&Message>",
+            "Option<&MessageSpec>",
             records(messages).into_iter(),
         );
         out
@@ -316,7 +316,7 @@ impl FilterEntry {
         };
         let unit = unit.map_or("None".to_owned(), |(one, many)| format!("Some((c{one:?}, c{many:?}))"));
         format!(
-            "Filter {{ name: c\"kraft.{name}\", title: c{title:?}, about: c{about:?}, class: Class::{class}, names: {names}, unit: {unit} }}"
+            "FilterSpec {{ name: c\"kraft.{name}\", title: c{title:?}, description: c{about:?}, filter_type: FilterType::{class}, names: {names}, unit: {unit} }}"
         )
     }
 }
@@ -350,13 +350,11 @@ fn apis(messages: &[MessageFacts]) -> Vec<String> {
         let exceptions = overlay::EXCEPTIONS
             .iter()
             .find(|(of, _)| *of == name)
-            .map_or("Exceptions::NONE".to_owned(), |(_, fields)| {
-                format!("Exceptions {{ {fields}, ..Exceptions::NONE }}")
-            });
+            .map_or("ApiQuirks::NONE".to_owned(), |(_, fields)| format!("ApiQuirks {{ {fields}, ..ApiQuirks::NONE }}"));
         let (asked, answered) = (constant(&request.name), constant(&response.name));
         format!(
             "Api {{ name: {name:?}, request: &messages::{asked}, response: &messages::{answered}, on_controllers: {on_controllers}, \
-             exceptions: {exceptions} }}"
+             quirks: {exceptions} }}"
         )
     };
     by_key.into_iter().enumerate().map(row).collect()
@@ -388,19 +386,19 @@ fn has(rules: &[&str], message: &MessageFacts, fields: &[FieldFacts]) -> bool {
 /// The type of a filter.
 fn class(kind: &str) -> &'static str {
     match kind.split('(').next().unwrap_or_default() {
-        "Kind::Bool" => "Bool",
-        "Kind::Int8" => "Int8",
-        "Kind::Int16" => "Int16",
-        "Kind::Uint16" => "Uint16",
-        "Kind::Int32" | "Kind::Varint" => "Int32",
-        "Kind::Crc" => "Crc",
-        "Kind::Uint32" | "Kind::Uvarint" | "Kind::Array" | "Kind::Tags" => "Uint32",
-        "Kind::Int64" | "Kind::Varlong" => "Int64",
-        "Kind::Float64" => "Float64",
-        "Kind::Uuid" => "Uuid",
-        "Kind::String" => "String",
-        "Kind::Bytes" | "Kind::Records" | "Kind::Rest" => "Bytes",
-        "Kind::Struct" => "None",
+        "FieldType::Bool" => "Bool",
+        "FieldType::Int8" => "Int8",
+        "FieldType::Int16" => "Int16",
+        "FieldType::Uint16" => "Uint16",
+        "FieldType::Int32" | "FieldType::Varint" => "Int32",
+        "FieldType::Crc" => "Crc",
+        "FieldType::Uint32" | "FieldType::Uvarint" | "FieldType::Array" | "FieldType::Tags" => "Uint32",
+        "FieldType::Int64" | "FieldType::Varlong" => "Int64",
+        "FieldType::Float64" => "Float64",
+        "FieldType::Uuid" => "Uuid",
+        "FieldType::String" => "String",
+        "FieldType::Bytes" | "FieldType::Records" | "FieldType::Rest" => "Bytes",
+        "FieldType::Struct" => "None",
         other => panic!("{other} is no kind"),
     }
 }

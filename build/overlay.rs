@@ -4,8 +4,8 @@
 /// The names of values: fields, and the Rust expression of their names. A field is given as `Field` or `Message.Field`, where
 /// the message includes its suffix (Request, Response, Record). The first matching rule applies.
 pub const NAMES: &[(&[&str], &str)] = &[
-    (&["*ErrorCode"], "Names::ErrorCodes"),
-    (&["ApiVersionsResponse.ApiKey", "RequestHeader.RequestApiKey"], "Names::ApiKeys"),
+    (&["*ErrorCode"], "ValueNames::ErrorCodes"),
+    (&["ApiVersionsResponse.ApiKey", "RequestHeader.RequestApiKey"], "ValueNames::ApiKeys"),
     (
         &[
             "LogDirs",
@@ -15,11 +15,11 @@ pub const NAMES: &[(&[&str], &str)] = &[
             "AssignReplicasToDirsRequest.Id",
             "AssignReplicasToDirsResponse.Id",
         ],
-        "Names::DirectoryIds",
+        "ValueNames::DirectoryIds",
     ),
-    (&["TopicId"], "Names::TopicIds"),
-    (&["SecurityProtocol"], "Names::Enumeration(values::SECURITY_PROTOCOLS)"),
-    (&["IsolationLevel"], "Names::Enumeration(values::ISOLATION_LEVELS)"),
+    (&["TopicId"], "ValueNames::TopicIds"),
+    (&["SecurityProtocol"], "ValueNames::Enumeration(values::SECURITY_PROTOCOLS)"),
+    (&["IsolationLevel"], "ValueNames::Enumeration(values::ISOLATION_LEVELS)"),
     (
         &[
             "ConfigRecord.ResourceType",
@@ -32,19 +32,19 @@ pub const NAMES: &[(&[&str], &str)] = &[
             "ListConfigResourcesResponse.ResourceType",
             "ListConfigResourcesRequest.ResourceTypes",
         ],
-        "Names::Enumeration(values::CONFIG_RESOURCES)",
+        "ValueNames::Enumeration(values::CONFIG_RESOURCES)",
     ),
-    (&["ResourceType", "ResourceTypeFilter"], "Names::Enumeration(values::RESOURCE_TYPES)"),
-    (&["PatternType", "PatternTypeFilter", "ResourcePatternType"], "Names::Enumeration(values::PATTERN_TYPES)"),
-    (&["PermissionType"], "Names::Enumeration(values::PERMISSION_TYPES)"),
-    (&["Operation"], "Names::Enumeration(values::ACL_OPERATIONS)"),
-    (&["ConfigSource", "DescribeConfigsResponse.Source"], "Names::Enumeration(values::CONFIG_SOURCES)"),
-    (&["ConfigType"], "Names::Enumeration(values::CONFIG_TYPES)"),
-    (&["ConfigOperation"], "Names::Enumeration(values::CONFIG_OPERATIONS)"),
-    (&["KeyType"], "Names::Enumeration(values::COORDINATOR_TYPES)"),
-    (&["ElectionType"], "Names::Enumeration(values::ELECTION_TYPES)"),
-    (&["Acks"], "Names::Enumeration(values::ACKS)"),
-    (&["ListOffsetsRequest.Timestamp"], "Names::Special(values::OFFSET_TIMES)"),
+    (&["ResourceType", "ResourceTypeFilter"], "ValueNames::Enumeration(values::RESOURCE_TYPES)"),
+    (&["PatternType", "PatternTypeFilter", "ResourcePatternType"], "ValueNames::Enumeration(values::PATTERN_TYPES)"),
+    (&["PermissionType"], "ValueNames::Enumeration(values::PERMISSION_TYPES)"),
+    (&["Operation"], "ValueNames::Enumeration(values::ACL_OPERATIONS)"),
+    (&["ConfigSource", "DescribeConfigsResponse.Source"], "ValueNames::Enumeration(values::CONFIG_SOURCES)"),
+    (&["ConfigType"], "ValueNames::Enumeration(values::CONFIG_TYPES)"),
+    (&["ConfigOperation"], "ValueNames::Enumeration(values::CONFIG_OPERATIONS)"),
+    (&["KeyType"], "ValueNames::Enumeration(values::COORDINATOR_TYPES)"),
+    (&["ElectionType"], "ValueNames::Enumeration(values::ELECTION_TYPES)"),
+    (&["Acks"], "ValueNames::Enumeration(values::ACKS)"),
+    (&["ListOffsetsRequest.Timestamp"], "ValueNames::Special(values::OFFSET_TIMES)"),
     (
         &[
             "FetchRequest.ReplicaId",
@@ -52,7 +52,7 @@ pub const NAMES: &[(&[&str], &str)] = &[
             "OffsetForLeaderEpochRequest.ReplicaId",
             "FetchSnapshotRequest.ReplicaId",
         ],
-        "Names::Special(values::REPLICAS)",
+        "ValueNames::Special(values::REPLICAS)",
     ),
     (
         &[
@@ -62,9 +62,9 @@ pub const NAMES: &[(&[&str], &str)] = &[
             "MetadataResponse.ControllerId",
             "DescribeClusterResponse.ControllerId",
         ],
-        "Names::Special(values::NODES)",
+        "ValueNames::Special(values::NODES)",
     ),
-    (&["MatchType"], "Names::Enumeration(values::MATCH_TYPES)"),
+    (&["MatchType"], "ValueNames::Enumeration(values::MATCH_TYPES)"),
     (
         &[
             "AlterUserScramCredentialsRequest.Mechanism",
@@ -72,32 +72,35 @@ pub const NAMES: &[(&[&str], &str)] = &[
             "UserScramCredentialRecord.Mechanism",
             "RemoveUserScramCredentialRecord.Mechanism",
         ],
-        "Names::Enumeration(values::SCRAM_MECHANISMS)",
+        "ValueNames::Enumeration(values::SCRAM_MECHANISMS)",
     ),
-    (&["UpgradeType"], "Names::Enumeration(values::UPGRADE_TYPES)"),
-    (&["LeaderRecoveryState"], "Names::Enumeration(values::RECOVERY_STATES)"),
-    (&["EndpointType"], "Names::Enumeration(values::ENDPOINT_TYPES)"),
-    (&["BrokerRegistrationChangeRecord.Fenced"], "Names::Enumeration(values::FENCING_CHANGES)"),
-    (&["BrokerRegistrationChangeRecord.InControlledShutdown"], "Names::Enumeration(values::SHUTDOWN_CHANGES)"),
-    (&["ZkMigrationState"], "Names::Enumeration(values::MIGRATION_STATES)"),
+    (&["UpgradeType"], "ValueNames::Enumeration(values::UPGRADE_TYPES)"),
+    (&["LeaderRecoveryState"], "ValueNames::Enumeration(values::RECOVERY_STATES)"),
+    (&["EndpointType"], "ValueNames::Enumeration(values::ENDPOINT_TYPES)"),
+    (&["BrokerRegistrationChangeRecord.Fenced"], "ValueNames::Enumeration(values::FENCING_CHANGES)"),
+    (&["BrokerRegistrationChangeRecord.InControlledShutdown"], "ValueNames::Enumeration(values::SHUTDOWN_CHANGES)"),
+    (&["ZkMigrationState"], "ValueNames::Enumeration(values::MIGRATION_STATES)"),
     (
         &["CompressionType", "AcceptedCompressionTypes", "Batches.Compression", "MessageSets.Compression"],
-        "Names::Enumeration(values::COMPRESSION_TYPES)",
+        "ValueNames::Enumeration(values::COMPRESSION_TYPES)",
     ),
-    (&["AcknowledgeTypes"], "Names::Enumeration(values::ACKNOWLEDGE_TYPES)"),
-    (&["DeliveryState"], "Names::Enumeration(values::DELIVERY_STATES)"),
-    (&["ShareAcquireMode"], "Names::Enumeration(values::ACQUIRE_MODES)"),
-    (&["MemberType"], "Names::Enumeration(values::MEMBER_TYPES)"),
-    (&["StatusCode"], "Names::Enumeration(values::STREAMS_STATUS)"),
-    (&["LeaderAndIsrRequest.Type", "UpdateMetadataRequest.Type"], "Names::Enumeration(values::CONTROL_REQUEST_TYPES)"),
-    (&["NodeType"], "Names::Enumeration(values::STREAMS_NODES)"),
-    (&["TopologyDescriptionStatus"], "Names::Enumeration(values::DESCRIPTION_STATUS)"),
-    (&["LeaderAndIsrRequest.Leader", "UpdateMetadataRequest.Leader"], "Names::Special(values::OLD_LEADERS)"),
-    (&["PartitionChangeRecord.Leader"], "Names::Special(values::CHANGED_LEADERS)"),
-    (&["MetadataRecords.Type"], "Names::MetadataRecords"),
-    (&["ControlRecordTypeSchema.Type", "ControlRecords.Type"], "Names::Enumeration(values::CONTROL_RECORDS)"),
-    (&["CrcStatus"], "Names::Enumeration(values::CHECKSUMS)"),
-    (&["Batches.TimestampType"], "Names::Enumeration(values::TIMESTAMP_TYPES)"),
+    (&["AcknowledgeTypes"], "ValueNames::Enumeration(values::ACKNOWLEDGE_TYPES)"),
+    (&["DeliveryState"], "ValueNames::Enumeration(values::DELIVERY_STATES)"),
+    (&["ShareAcquireMode"], "ValueNames::Enumeration(values::ACQUIRE_MODES)"),
+    (&["MemberType"], "ValueNames::Enumeration(values::MEMBER_TYPES)"),
+    (&["StatusCode"], "ValueNames::Enumeration(values::STREAMS_STATUS)"),
+    (
+        &["LeaderAndIsrRequest.Type", "UpdateMetadataRequest.Type"],
+        "ValueNames::Enumeration(values::CONTROL_REQUEST_TYPES)",
+    ),
+    (&["NodeType"], "ValueNames::Enumeration(values::STREAMS_NODES)"),
+    (&["TopologyDescriptionStatus"], "ValueNames::Enumeration(values::DESCRIPTION_STATUS)"),
+    (&["LeaderAndIsrRequest.Leader", "UpdateMetadataRequest.Leader"], "ValueNames::Special(values::OLD_LEADERS)"),
+    (&["PartitionChangeRecord.Leader"], "ValueNames::Special(values::CHANGED_LEADERS)"),
+    (&["MetadataRecords.Type"], "ValueNames::MetadataRecords"),
+    (&["ControlRecordTypeSchema.Type", "ControlRecords.Type"], "ValueNames::Enumeration(values::CONTROL_RECORDS)"),
+    (&["CrcStatus"], "ValueNames::Enumeration(values::CHECKSUMS)"),
+    (&["Batches.TimestampType"], "ValueNames::Enumeration(values::TIMESTAMP_TYPES)"),
 ];
 
 /// Fields whose values are never shown.
@@ -140,7 +143,7 @@ pub const TIMES: &[&str] = &["*Timestamp", "*TimestampMs", "LogAppendTimeMs", "T
 /// Sets of ACL operations.
 pub const OPERATIONS: &[&str] = &["*AuthorizedOperations"];
 
-/// What the bytes of a field contain, as a `Holds`.
+/// What the bytes of a field contain, as a `FieldContent`.
 pub const HOLDS: &[(&[&str], &str)] = &[
     (&["FetchResponse.Topic", "FetchSnapshotResponse.Name", "ProduceRequest.Name"], "TopicName"),
     (&["FetchResponse.TopicId", "ProduceRequest.TopicId", "ShareFetchResponse.TopicId"], "TopicId"),
@@ -180,11 +183,11 @@ pub const UNITS: &[(&[&str], &str, &str)] =
 pub const FILTERS: &[(&str, &str)] =
     &[("RequestHeader.RequestApiKey", "api_key"), ("RequestHeader.RequestApiVersion", "api_version")];
 
-/// The exceptions of APIs on the wire, see `Exceptions`.
+/// The exceptions of APIs on the wire, see `ApiQuirks`.
 pub const EXCEPTIONS: &[(&str, &str)] = &[
-    ("ControlledShutdown", "bare_request_header: Versions::range(0, 0)"),
+    ("ControlledShutdown", "header_without_client_id: Versions::range(0, 0)"),
     ("SaslHandshake", "raw_tokens_follow: Versions::range(0, 0)"),
-    ("ApiVersions", "plain_response_header: true, refuses_in_oldest: true"),
+    ("ApiVersions", "always_response_header_v0: true, error_response_in_v0: true"),
 ];
 
 /// Whether the name of a field says that its value may be secret. A key is only secret if it consists of bytes.

@@ -29,7 +29,7 @@
 //! ```
 //!
 //! [`report_from`] takes any reader. A [`Reader`] merges several captures, takes other ports, and follows a capture that still runs. The
-//! library does not decrypt TLS: the report then has [`Reason::Encrypted`].
+//! library does not decrypt TLS: the report then has [`NotReadReason::Encrypted`].
 
 // ```text
 // Wireshark (epan) ─┐  segments, PDUs, and what                 ┌─► Tape + Summary ─► protocol tree, columns, `Message`
@@ -109,16 +109,16 @@ pub mod internals {
 
 // The public API is this list. All else is `pub(crate)`, unless tests need it.
 pub use bytes::expert::Severity;
-pub use bytes::name::Prose;
-pub use bytes::time::{Span, Timestamp};
+pub use bytes::name::RedactableText;
+pub use bytes::time::{TimeDelta, Timestamp};
 pub use findings::sentence::Certainty;
-pub use offline::reader::{Messages, Reader, Reading, Step, messages, report, report_from};
-pub use report::entry::{Entry, Exhibit};
+pub use offline::reader::{IncrementalReader, Messages, ReadStep, Reader, messages, report, report_from};
+pub use report::entry::{Entry, EvidenceItem};
 pub use report::events::Event;
 pub use report::message::Message;
-pub use report::news::News;
 pub use report::rows::{Cell, Cells};
 pub use report::text::Style;
-pub use report::timeline::{GroupLag, Interval, Lane, LaneState, Phase, Timeline};
+pub use report::timeline::{GroupLag, Interval, Lane, LaneSegment, LaneState, Timeline};
+pub use report::updates::ProblemUpdate;
 pub use report::value::Value;
-pub use report::{Capture, NotRead, Reason, Report, Verdict};
+pub use report::{CaptureSummary, NotRead, NotReadReason, Report, Verdict};

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::{env, fs};
 
 use kraft::internals::bytes::tape::Tape;
-use kraft::internals::decode::message::Wanted;
+use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::schema::Direction;
 use work::{Exchange, fetched_to_tape, to_tape};
 
@@ -58,7 +58,7 @@ fn decode(direction: Direction, bytes: &[u8], times: i32) {
 fn decode_fetched(bytes: &[u8], times: i32) {
     let mut tape = Tape::new();
     repeat(times, |_| {
-        fetched_to_tape(black_box(bytes), || Wanted::Metadata, &mut tape);
+        fetched_to_tape(black_box(bytes), || RecordsWanted::Metadata, &mut tape);
         black_box(&tape);
     });
 }

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use captured::{as_sent, first_pass};
 use kraft::Reader;
 use kraft::internals::analysis::Pass;
-use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value};
+use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
 use kraft::internals::decode::records::SET_VALUE;
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
-use kraft::internals::schema::{self, Direction, Kind};
+use kraft::internals::schema::{self, Direction, FieldType};
 use kraft_fuzz::{batches, codecs, connection, pdu};
 
 #[path = "../../tests/support/captured.rs"]
@@ -77,9 +77,9 @@ fn seed(here: &Path, capture: &Path) {
 }
 
 /// What stands in fields of records.
-fn of_batches(pdu: &[u8], events: &[Event]) -> Vec<Vec<u8>> {
-    let of = |event: &Event| match *event {
-        Event::Open { field, at, len, prefix, .. } if matches!(schema::field(field)?.kind, Kind::Records) => {
+fn of_batches(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
+    let of = |event: &TapeEvent| match *event {
+        TapeEvent::Open { field, at, len, prefix, .. } if matches!(schema::field(field)?.kind, FieldType::Records) => {
             let records = pdu.get(at as usize + usize::from(prefix)..(at + len) as usize)?;
             let is_metadata = pdu.windows(18).any(|text| text == b"__cluster_metadata");
             let holder = if is_metadata { batches::METADATA } else { batches::PRODUCED };
@@ -92,18 +92,18 @@ fn of_batches(pdu: &[u8], events: &[Event]) -> Vec<Vec<u8>> {
 }
 
 /// What is decompressed.
-fn of_codecs(pdu: &[u8], events: &[Event]) -> Vec<Vec<u8>> {
+fn of_codecs(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
     const RECORDS_OF_BATCH: FieldId = BATCHES.id_of("RecordBatch.Records");
     const CODECS: [FieldId; 2] =
         [BATCHES.id_of("RecordBatch.Compression"), MESSAGE_SETS.id_of("RecordSet.Compression")];
     let (mut seeds, mut codec) = (Vec::new(), 0);
     for pair in events.windows(2) {
-        if let Event::Leaf { field, value: Value::Int(number), .. } = pair[0] {
+        if let TapeEvent::Leaf { field, value: FieldValue::Int(number), .. } = pair[0] {
             if CODECS.contains(&field) {
                 codec = number as u8;
             }
         }
-        let [Event::Open { field: outer, at, len, prefix, .. }, Event::Buffer { .. }] = *pair else { continue };
+        let [TapeEvent::Open { field: outer, at, len, prefix, .. }, TapeEvent::Buffer { .. }] = *pair else { continue };
         let what = match outer {
             RECORDS_OF_BATCH => codec.saturating_sub(1),
             SET_VALUE => codec.saturating_sub(1) | codecs::LEGACY | codecs::MAGIC_1,

@@ -1,10 +1,10 @@
 //! Fuzzes record batches. An input consists of two bytes, which select the surrounding message, and the bytes of the batches.
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::Sighting;
-use kraft::internals::bytes::tape::{Event, Tape};
+use kraft::internals::bytes::pdu::FrameRef;
+use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
-use kraft::internals::decode::message::Wanted;
+use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
 
 use super::sound::{show, sound};
@@ -36,7 +36,7 @@ pub struct Message {
 struct Seen<'a> {
     pdu: Pdu<'a>,
     summary: Summary,
-    events: Vec<Event>,
+    events: Vec<TapeEvent>,
 }
 
 /// Dissects the messages that hold the batches, looks at all of them again, backwards, and shows them in all ways if `shown`.
@@ -52,19 +52,19 @@ pub fn try_out(input: &[u8], shown: bool) {
         _ => chunks(records, usize::from(size) + 1),
     };
     let (mut analysis, mut tape, mut text) = (Analysis::new(), Tape::new(), String::new());
-    let connection = analysis.state.connect(None);
+    let connection = analysis.state.add_connection(None);
     let mut seen = Vec::new();
     for (number, Message { bytes, answers }) in messages.iter().enumerate() {
         let frame = 2 * number as u32 + 2;
         let pdu = Pdu {
             captured: bytes,
             length: bytes.len() as u32,
-            sighting: Sighting { frame, time: Timestamp(frame.into()) },
+            frame: FrameRef { frame, time: Timestamp(frame.into()) },
             connection,
             sender: if answers.is_some() { Side::B } else { Side::A },
             server: Some(Side::B),
-            stray: false,
-            records: || Wanted::All,
+            is_stray: false,
+            wanted_records: || RecordsWanted::All,
         };
         if let Some([key, version]) = answers {
             let asked = [&[0, 0, 0, 10, 0, *key, 0, *version][..], &bytes[4..8], &[0xff, 0xff]].concat();

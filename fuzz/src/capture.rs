@@ -1,14 +1,14 @@
 //! Any bytes as a capture file: the formats, tunnels, TCP, TLS, certificates and DNS, all rules, the tables, and the report as text.
 
-use kraft::internals::report::listeners::Listener;
-use kraft::{Reader, Report, Step, Style};
+use kraft::internals::report::taps::Tap;
+use kraft::{ReadStep, Reader, Report, Style};
 
 /// Reads the input as a capture. Nothing may panic, and the report must not depend on when the past is forgotten.
 pub fn try_out(input: &[u8]) {
     let reader = || Reader::new().stream("", input);
     let Ok(mut reading) = reader().start() else { return };
-    while (0..8).all(|_| reading.step() != Step::End) {
-        reading.news();
+    while (0..8).all(|_| reading.step() != ReadStep::End) {
+        reading.problem_updates();
     }
     let report = reading.report();
     // Each of the other checks takes as long, so an input gets one of them.
@@ -16,11 +16,11 @@ pub fn try_out(input: &[u8]) {
         0 => print(&report),
         1 => assert!(reader().messages().expect("it was a capture").count() as u64 <= report.capture.messages),
         _ => {
-            let mut run = reader().watch(Listener::of_all()).expect("it was a capture");
-            while run.step() != Step::End {
-                run.host.forget_past();
+            let mut run = reader().observe(Tap::unfiltered()).expect("it was a capture");
+            while run.step() != ReadStep::End {
+                run.processor.evict_old_state();
             }
-            let other = run.host.sink.watcher.report(&run.host.sink.analysis);
+            let other = run.processor.sink.observer.report(&run.processor.sink.analysis);
             assert_eq!(other, Report { verdict: other.verdict, not_read: other.not_read.clone(), ..report });
         }
     }

@@ -1,7 +1,7 @@
 //! Fuzzes decompression. An input consists of one byte, which selects the codec and the surrounding message, and the compressed
 //! bytes.
 
-use kraft::internals::decode::compression::{Codec, Limit, Outcome, decompress};
+use kraft::internals::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
 
 use super::batches;
 
@@ -15,9 +15,11 @@ pub const MAGIC_1: u8 = 8;
 pub const METADATA: u8 = 16;
 
 /// A bound that inputs meet.
-const SMALL: Limit = Limit { size: 1000, ratio: 256, free: Limit::FREE, parts: 1000 };
+const SMALL: DecompressLimits =
+    DecompressLimits { size: 1000, ratio: 256, ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT, parts: 1000 };
 /// One that many do not meet.
-const LARGE: Limit = Limit { size: 1 << 16, ratio: 256, free: Limit::FREE, parts: 1000 };
+const LARGE: DecompressLimits =
+    DecompressLimits { size: 1 << 16, ratio: 256, ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT, parts: 1000 };
 
 /// Decompresses the bytes, then dissects the batch or message that holds them.
 ///
@@ -26,7 +28,7 @@ const LARGE: Limit = Limit { size: 1 << 16, ratio: 256, free: Limit::FREE, parts
 pub fn try_out(input: &[u8], shown: bool) {
     let Some((&what, payload)) = input.split_first() else { return };
     let number = (what & CODEC) + 1;
-    let codec = Codec::of(number.into()).expect("the four codecs are 1 to 4");
+    let codec = Codec::from_attributes(number.into()).expect("the four codecs are 1 to 4");
     bounded(codec, payload, what & LEGACY != 0);
     let records = match what & LEGACY {
         0 => batch(number, payload),
@@ -44,7 +46,9 @@ fn bounded(codec: Codec, payload: &[u8], legacy: bool) {
     assert!(all.len() <= LARGE.size && some.len() <= SMALL.size, "more than may");
     assert!(all.starts_with(&some), "a bound changes what comes out");
     match small {
-        Outcome::Bounded(_) => assert!(large != Outcome::Whole || all.len() > SMALL.size, "{large:?} is bounded below"),
+        DecompressOutcome::LimitReached(_) => {
+            assert!(large != DecompressOutcome::Complete || all.len() > SMALL.size, "{large:?} is bounded below")
+        }
         _ => assert_eq!((small, some.len()), (large, all.len()), "a bound that was not met changes what comes out"),
     }
     let mut again = Vec::new();

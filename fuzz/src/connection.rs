@@ -5,11 +5,11 @@
 //! `src/epan/c/shim.c`): it reassembles PDUs that span several segments.
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, PduId, Sighting};
-use kraft::internals::bytes::tape::{Event, Tape};
+use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
+use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::framing::Segment;
-use kraft::internals::net::recognize::{Sender, Side, opens_connection};
+use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
 
 use super::sound::{show, sound};
 use super::told::told;
@@ -67,7 +67,7 @@ struct Seen {
     captured: Vec<u8>,
     about: Pdu<'static>,
     summary: Summary,
-    events: Vec<Event>,
+    events: Vec<TapeEvent>,
 }
 
 struct Capture {
@@ -87,8 +87,9 @@ struct Capture {
 /// If something that must hold does not.
 pub fn try_out(input: &[u8], shown: bool) {
     let mut analysis = Analysis::new();
-    let connections = [1, 2]
-        .map(|host| analysis.state.connect(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()])));
+    let connections = [1, 2].map(|host| {
+        analysis.state.add_connection(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()]))
+    });
     let (tape, flows) = (Tape::new(), Default::default());
     let mut capture = Capture { analysis, tape, connections, flows, time_ns: 0, frame: 0, seen: Vec::new() };
     let mut rest = input;
@@ -128,25 +129,25 @@ impl Capture {
         let length = captured.len() as u32 + missing;
         let segment = Segment { captured: &captured, length, sequence, max_size: MAX_SIZE };
         let connection_id = self.connections[connection];
-        if flags & OPENS != 0 && opens_connection(&captured, length, MAX_SIZE, Sender::Client, &mut self.tape) {
+        if flags & OPENS != 0 && is_kafka_connection(&captured, length, MAX_SIZE, SenderRole::Client, &mut self.tape) {
             self.analysis.state.connection_mut(connection_id).client = Some(sender);
         }
         let about = Pdu {
             captured: &[],
             length: 0,
-            sighting: Sighting { frame: self.frame, time: Timestamp(self.time_ns) },
+            frame: FrameRef { frame: self.frame, time: Timestamp(self.time_ns) },
             connection: connection_id,
             sender,
             server: (flags & OPENS == 0).then_some(Side::B),
-            stray: false,
-            records: || kraft::internals::decode::message::Wanted::All,
+            is_stray: false,
+            wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
         };
         let Some(first) = self.analysis.state.connection_mut(connection_id).first_pdu(sender, &segment) else {
-            return self.pdu(&captured, Pdu { length, stray: true, ..about });
+            return self.pdu(&captured, Pdu { length, is_stray: true, ..about });
         };
         let (stray, rest) = captured.split_at(first as usize);
         if first > 0 {
-            self.pdu(stray, Pdu { length: first, stray: true, ..about });
+            self.pdu(stray, Pdu { length: first, is_stray: true, ..about });
         }
         let pending = self.pdus(rest, missing, about);
         let flow = &mut self.flows[connection][usize::from(side)];
@@ -195,7 +196,8 @@ impl Capture {
             let pdu = Pdu { captured, ..*about };
             let again = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut self.tape);
             assert_eq!(self.tape.events(), events, "another look shows something else");
-            let of = |summary: &Summary| (summary.id, summary.api, summary.nature, summary.request, summary.time);
+            let of =
+                |summary: &Summary| (summary.id, summary.api, summary.kind, summary.request, summary.response_time);
             assert_eq!(of(first), of(&again), "another look knows something else");
             if shown {
                 show(&pdu, &self.tape, &again, &self.analysis, &mut text);

@@ -2,7 +2,7 @@
 //! the first segment.
 
 use kraft::internals::bytes::tape::Tape;
-use kraft::internals::net::recognize::{Sender, opens_connection, request_likeness};
+use kraft::internals::net::recognize::{SenderRole, is_kafka_connection, request_likelihood};
 
 use super::tiling::tiled;
 
@@ -17,31 +17,31 @@ pub fn try_out(input: &[u8]) {
     let Some((missing, captured)) = input.split_first_chunk() else { return };
     let length = captured.len() as u32 + u32::from(u16::from_be_bytes(*missing));
     let mut tape = Tape::new();
-    let opens = opens_connection(captured, length, MAX_SIZE, Sender::Client, &mut tape);
+    let opens = is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, &mut tape);
     assert!(!opens || !captured.is_empty(), "nothing opens a connection");
     tiled_or_empty(&tape);
     assert_eq!(
         opens,
-        opens_connection(captured, length, MAX_SIZE, Sender::Client, &mut tape),
+        is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, &mut tape),
         "it depends on what was asked before"
     );
-    request_likeness(captured, length);
+    request_likelihood(captured, length);
     for max_size in [0, 1000, u32::MAX] {
-        opens_connection(captured, length, max_size, Sender::Client, &mut tape);
+        is_kafka_connection(captured, length, max_size, SenderRole::Client, &mut tape);
     }
 }
 
 /// The tape of the last request that was tried, which begins behind the size prefix.
 fn tiled_or_empty(tape: &Tape) {
-    use kraft::internals::bytes::tape::Event;
+    use kraft::internals::bytes::tape::TapeEvent;
     if tape.is_empty() {
         return;
     }
-    let size = Event::Leaf {
+    let size = TapeEvent::Leaf {
         field: kraft::internals::schema::header::SIZE,
         at: 0,
         len: 4,
-        value: kraft::internals::bytes::tape::Value::Int(0),
+        value: kraft::internals::bytes::tape::FieldValue::Int(0),
     };
     tiled(&[&[size], tape.events()].concat());
 }

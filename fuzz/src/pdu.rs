@@ -2,7 +2,7 @@
 //! and version of a response; the third describes how the PDU was captured.
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::pdu::Sighting;
+use kraft::internals::bytes::pdu::FrameRef;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
@@ -38,12 +38,12 @@ pub fn try_out(input: &[u8], shown: bool) {
     let pdu = Pdu {
         captured: &captured,
         length,
-        sighting: Sighting { frame: 2, time: Timestamp(2) },
-        connection: analysis.state.connect(None),
+        frame: FrameRef { frame: 2, time: Timestamp(2) },
+        connection: analysis.state.add_connection(None),
         sender,
         server: Some(Side::B),
-        stray: false,
-        records: || kraft::internals::decode::message::Wanted::All,
+        is_stray: false,
+        wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
     };
     if let (true, Some(id)) = (is_response, captured.get(4..8)) {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
@@ -58,5 +58,5 @@ pub fn try_out(input: &[u8], shown: bool) {
     let events = tape.events().to_vec();
     let again = analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
     assert_eq!(tape.events(), events, "another look shows something else");
-    assert_eq!((first.api, first.nature, first.time), (again.api, again.nature, again.time));
+    assert_eq!((first.api, first.kind, first.response_time), (again.api, again.kind, again.response_time));
 }

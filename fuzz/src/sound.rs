@@ -2,9 +2,9 @@
 
 use kraft::internals::analysis::{Analysis, Pdu, Summary};
 use kraft::internals::bytes::fault::StopReason;
-use kraft::internals::bytes::tape::MAX_EVENTS;
-use kraft::internals::bytes::tape::{Event, Tape};
-use kraft::internals::report::statistics::Tally;
+use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
+use kraft::internals::bytes::tape::{Tape, TapeEvent};
+use kraft::internals::report::statistics::PduStats;
 
 use super::dump;
 
@@ -12,7 +12,7 @@ use super::tiling::tiled;
 
 /// Events that a byte can give at most, not counting notes: of these one PDU has [`MAX_NOTES`].
 const EVENTS_PER_BYTE: usize = 3;
-/// Notes of one PDU: so many errors (`Tape::note`), and one that says why decoding has stopped.
+/// Notes of one PDU: so many errors (`Tape::add_fault`), and one that says why decoding has stopped.
 const MAX_NOTES: usize = 10_001;
 /// Events that belong to no byte.
 const EVENTS_PER_PDU: usize = 8;
@@ -26,7 +26,7 @@ const EVENTS_OVER_LIMIT: usize = 32;
 pub fn sound(pdu: &Pdu, tape: &Tape) {
     let (captured, events) = (pdu.captured.len() as u32, tape.events());
     let end = tiled(events);
-    match tape.stop().map(|stop| (stop.at, stop.why)) {
+    match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
             assert_eq!(end, at, "what was decoded does not end where it stopped");
             assert!(at <= captured && captured < at + needs, "{needs} bytes at {at} were captured");
@@ -34,31 +34,31 @@ pub fn sound(pdu: &Pdu, tape: &Tape) {
         }
         _ => assert_eq!(end, captured, "what was decoded does not end with what was captured"),
     }
-    let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * (captured as usize + tape.decompressed());
-    let notes = tape.notes().count();
+    let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * (captured as usize + tape.buffered_bytes());
+    let notes = tape.faults().count();
     // Large messages may have as many events as bytes, and twice as many in records.
-    let most = MAX_EVENTS.max(2 * captured as usize) + EVENTS_OVER_LIMIT;
+    let most = BASE_EVENT_LIMIT.max(2 * captured as usize) + EVENTS_OVER_LIMIT;
     assert!(notes <= MAX_NOTES && events.len() <= most, "{notes} notes, {} events", events.len());
     assert!(events.len() - notes <= limit, "{} events of {captured} bytes", events.len());
     notes_are_inside(pdu.length, events);
 }
 
 /// Every note is about bytes of what it stands in: the PDU, or a buffer.
-fn notes_are_inside(length: u32, events: &[Event]) {
+fn notes_are_inside(length: u32, events: &[TapeEvent]) {
     let mut lengths = vec![length];
     for event in events {
         let innermost = lengths.last_mut().expect("what closes was opened");
         match *event {
-            Event::Open { .. } => {
+            TapeEvent::Open { .. } => {
                 let same = *innermost;
                 lengths.push(same);
             }
-            Event::Close => drop(lengths.pop()),
-            Event::Buffer { len, .. } => *innermost = len,
-            Event::Note { at, len, .. } => {
+            TapeEvent::Close => drop(lengths.pop()),
+            TapeEvent::Buffer { len, .. } => *innermost = len,
+            TapeEvent::Fault { at, len, .. } => {
                 assert!(at.checked_add(len).is_some_and(|end| end <= *innermost), "{event:?} is not inside");
             }
-            Event::Leaf { .. } => {}
+            TapeEvent::Leaf { .. } => {}
         }
     }
 }
@@ -82,6 +82,6 @@ pub fn show(pdu: &Pdu, tape: &Tape, summary: &Summary, analysis: &Analysis, text
     assert!(!text.is_empty(), "a PDU without a line");
     dump::tree(pdu, tape, summary, text);
     let mut rows = 0;
-    Tally::of(summary, pdu.connection, pdu.captured, tape, analysis).count(analysis, &mut |_, _| rows += 1);
+    PduStats::new(summary, pdu.connection, pdu.captured, tape, analysis).count(analysis, &mut |_, _| rows += 1);
     assert!(rows > 0, "a PDU that counts as nothing");
 }

@@ -8,7 +8,7 @@ use crate::bytes::tape::FieldId;
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::net::pdus::NamedBroker;
 use crate::schema::{self, Direction, header};
-use crate::state::time::clock::Timing;
+use crate::state::latency::tracker::Timing;
 
 impl Summary {
     /// The header fields of a request that are also shown in its response, with their values.
@@ -26,7 +26,7 @@ impl Analysis {
         let (key, _) = response.api.filter(|_| response.direction == Direction::Response)?;
         let NamedBroker::Id(broker) = self.state.pdus.named_broker(response.id?)? else { return None };
         let request = schema::api(key)?.request;
-        Some((request.field_id(schema::broker_id(request)?), broker))
+        Some((request.field_id(schema::broker_id_ord(request)?), broker))
     }
 
     /// For a response: the client id of its request.
@@ -38,12 +38,12 @@ impl Analysis {
 
     /// For a response: the times of its call.
     pub fn timing_of(&self, response: &Summary) -> Option<Timing> {
-        self.state.times.timings.get(response.request.and(response.id)?)
+        self.state.latency.timings.get(response.request.and(response.id)?)
     }
 
     /// Reads the name of a topic id, if it is known. The state shares the name, so it is only lent.
     pub(crate) fn read_topic_name<T>(&self, id: [u8; 16], read: impl FnOnce(&[u8]) -> T) -> Option<T> {
-        match self.state.names.topic(id) {
+        match self.state.names.topic_name(id) {
             Some((name, _)) => Some(read(&self.state.names.bytes(name))),
             None => (id == METADATA_TOPIC_ID).then(|| read(METADATA_TOPIC)),
         }
@@ -51,6 +51,6 @@ impl Analysis {
 
     /// The frame that has the name of a topic id.
     pub(crate) fn frame_of_topic_name(&self, id: [u8; 16]) -> Option<u32> {
-        self.state.pdus.frame(self.state.names.topic(id)?.1)
+        self.state.pdus.frame(self.state.names.topic_name(id)?.1)
     }
 }

@@ -4,10 +4,10 @@ use super::Analysis;
 use super::pdu::Summary;
 use crate::bytes::expert::Severity;
 use crate::bytes::fault::Fault;
-use crate::bytes::tape::{Event, Tape, View};
+use crate::bytes::tape::{StructView, Tape, TapeEvent};
 use crate::bytes::text::write_number;
-use crate::decode::message::Inner;
-use crate::findings::trouble::Finding;
+use crate::decode::message::ForwardedMessage;
+use crate::findings::problem::Finding;
 use crate::net::pdus::PduKind;
 use crate::schema::{self, Direction};
 use crate::summary;
@@ -17,20 +17,22 @@ impl Summary {
     pub fn write_line(&self, pdu: &[u8], tape: &Tape, analysis: &Analysis, out: &mut String) {
         let start = out.len();
         self.write_info(pdu, tape, out);
-        summary::topics::write_name(tape.events(), pdu, &analysis.state, start, out);
+        summary::topics::replace_topic_id_with_name(tape.events(), pdu, &analysis.state, start, out);
         self.write_reason(analysis, out);
     }
 
     /// Writes what the message itself tells: API, version, direction, and what identifies the message.
     pub fn write_info(&self, pdu: &[u8], tape: &Tape, out: &mut String) {
-        match self.nature {
+        match self.kind {
             PduKind::Message => self.write_message_info(pdu, tape, out),
             PduKind::SaslToken => {
                 out.push_str("SASL token");
-                summary::sasl::write_told(pdu.get(4..).unwrap_or_default(), out);
+                summary::sasl::write_token_claims(pdu.get(4..).unwrap_or_default(), out);
             }
             PduKind::Stray
-                if tape.notes().any(|event| matches!(event, Event::Note { fault: Fault::NotReassembled, .. })) =>
+                if tape
+                    .faults()
+                    .any(|event| matches!(event, TapeEvent::Fault { fault: Fault::NotReassembled, .. })) =>
             {
                 out.push_str("Bytes outside of any known message, reassembly is off");
             }
@@ -81,23 +83,25 @@ impl Summary {
             out.push_str(", its request was not captured");
         }
         if let Some(body) = self.body {
-            let view = View::new(tape.body(), pdu, body.id);
-            summary::write_line(body, &view, out);
+            let view = StructView::new(tape.body(), pdu, body.id);
+            summary::write_message_summary(body, &view, out);
             summary::write_throttle(body, &view, out);
         }
         self.write_inner_info(pdu, tape, out);
-        if tape.notes().any(|event| matches!(event, Event::Note { fault: Fault::FrameLength { .. }, .. })) {
+        if tape.faults().any(|event| matches!(event, TapeEvent::Fault { fault: Fault::FrameLength { .. }, .. })) {
             out.push_str(", framing lost");
         }
     }
 
     /// Writes the message inside an Envelope: `: CreateTopics v7 Request, ...`.
     fn write_inner_info(&self, pdu: &[u8], tape: &Tape, out: &mut String) {
-        let Some(Inner { api: (key, version), message }) = self.inner else { return };
-        let (Some(api), Some(view)) = (schema::api(key), View::inside(tape.events(), pdu, message.id)) else { return };
+        let Some(ForwardedMessage { api: (key, version), message }) = self.inner else { return };
+        let (Some(api), Some(view)) = (schema::api(key), StructView::nested(tape.events(), pdu, message.id)) else {
+            return;
+        };
         out.extend([": ", api.name, " v"]);
         write_number(version, out);
         out.push_str(if self.direction == Direction::Request { " Request" } else { " Response" });
-        summary::write_line(message, &view, out);
+        summary::write_message_summary(message, &view, out);
     }
 }

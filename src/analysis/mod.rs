@@ -1,40 +1,40 @@
 //! The only entry. A host passes PDUs and what TCP, TLS and DNS show; Wireshark and the offline tests get the same tape and the
 //! same troubles.
 
+mod classify;
+mod conversation;
+mod diagnose;
 mod encrypted;
 mod events;
 mod generated;
 mod info;
-mod judge;
-mod owner;
 mod pdu;
-mod place;
-mod purposes;
 mod read;
+mod resolve;
 mod snapshot;
 
 use std::net::IpAddr;
 
 use foldhash::HashSet;
 
-use crate::bytes::name::Page;
-use crate::bytes::pdu::{ConnectionId, Direction, PduId, Sighting};
+use crate::bytes::name::TextSink;
+use crate::bytes::pdu::{ConnectionId, Direction, FrameRef, PduId};
 use crate::bytes::tape::Tape;
 use crate::bytes::time::Timestamp;
 use crate::findings::journal::Journal;
+use crate::findings::problem::{Finding, Site};
 use crate::findings::rule::Evidence;
 use crate::findings::streak::Streak;
-use crate::findings::trouble::{Finding, Site};
-use crate::net::dns::NameAnswer;
-use crate::net::framing::Snap;
+use crate::net::dns::DnsResponse;
+use crate::net::framing::SnapLength;
 use crate::net::tcp::TcpFrame;
-use crate::net::wire::Tick;
-use crate::rules::symptoms::calls::owed;
+use crate::net::tcp_timing::TcpHeader;
+use crate::rules::symptoms::requests::owed;
 use crate::state::State;
-use crate::state::learn::time;
+use crate::state::update::latency;
 
+pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
 pub use events::TlsSegment;
-pub(crate) use owner::{Arrival, Owner, may_be_opening};
 pub use pdu::{Pass, Pdu, Summary};
 
 /// Everything that is known of a capture. The first pass fills it.
@@ -47,7 +47,7 @@ pub struct Analysis {
     /// Whether the user does not have messages put together from segments.
     pub(crate) is_reassembly_off: bool,
     /// The snap length, for a host that cannot put cut segments together.
-    pub(crate) snap: Snap,
+    pub(crate) snap: SnapLength,
 }
 
 impl Analysis {
@@ -60,56 +60,60 @@ impl Analysis {
     /// rules. The first look records the PDU; later looks only read.
     pub fn dissect(&mut self, pdu: &Pdu, look: Pass, tape: &mut Tape) -> Summary {
         tape.clear();
-        let (mut summary, placed) = place::place(pdu, look, &mut self.state);
-        read::read(&mut summary, pdu, look, self.is_reassembly_off, &mut self.state, tape);
+        let (mut summary, placed) = conversation::identify(pdu, look, &mut self.state);
+        read::decode_pdu(&mut summary, pdu, look, self.is_reassembly_off, &mut self.state, tape);
         if let Some(placed) = placed {
-            judge::judge(&summary, &placed, pdu, tape, &mut self.state, &mut self.journal);
+            diagnose::diagnose(&summary, &placed, pdu, tape, &mut self.state, &mut self.journal);
         }
         summary
     }
 
     /// A frame has passed, whatever is in it. `start` is the time of the first one in the file.
-    pub fn see_frame(&mut self, at: Sighting, start: Timestamp) {
+    pub fn on_frame(&mut self, at: FrameRef, start: Timestamp) {
         (self.state.now, self.state.coverage.frames, self.state.coverage.start) = (at.time, at.frame, start);
     }
 
     /// A frame of a connection has come in the first pass. The messages in it are not yet read.
     #[inline]
-    pub fn see_tick(&mut self, connection: ConnectionId, tick: &Tick) {
-        time::ticks(connection, tick, &mut self.state);
+    pub fn on_tcp_header(&mut self, connection: ConnectionId, tick: &TcpHeader) {
+        latency::on_tcp_header(connection, tick, &mut self.state);
     }
 
     /// Processes a frame of TCP. `connection` is set if anything was read on it.
-    pub fn see_tcp(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
-        events::see_tcp(frame, connection, &mut self.state, &mut self.journal);
+    pub fn on_tcp_frame(&mut self, frame: &TcpFrame, connection: Option<ConnectionId>) {
+        events::on_tcp_frame(frame, connection, &mut self.state, &mut self.journal);
     }
 
     /// Reads a segment with TLS records. Returns whether more of the connection could tell something.
-    pub fn see_tls(&mut self, tls: &TlsSegment) -> bool {
-        events::see_tls(tls, &mut self.state, &mut self.journal)
+    pub fn on_tls_segment(&mut self, tls: &TlsSegment) -> bool {
+        events::on_tls_segment(tls, &mut self.state, &mut self.journal)
     }
 
     /// Reads a DNS message that is sent to `asker`.
-    pub(crate) fn see_dns(&mut self, message: &[u8], asker: Option<IpAddr>, at: Sighting) {
-        if let Some(answer) = NameAnswer::read(message) {
-            events::see_name(&answer, asker, at, &mut self.state, &mut self.journal);
+    pub(crate) fn on_dns_message(&mut self, message: &[u8], asker: Option<IpAddr>, at: FrameRef) {
+        if let Some(answer) = DnsResponse::parse(message) {
+            events::on_dns_response(&answer, asker, at, &mut self.state, &mut self.journal);
         }
     }
 
     /// Whether a trouble may be lost if a connection is forgotten now.
-    pub(crate) fn has_stake_in(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn has_overdue_request(&self, connection: ConnectionId) -> bool {
         owed(self.state.connection(connection)).is_some()
     }
 
     /// Forgets what only a later pass would need. A host without one calls this now and then, between two frames, and says which streams
     /// and connections it still follows.
-    pub(crate) fn forget_past(&mut self, stream_goes_on: impl Fn(u32) -> bool, goes_on: impl Fn(ConnectionId) -> bool) {
+    pub(crate) fn evict_history(
+        &mut self,
+        stream_goes_on: impl Fn(u32) -> bool,
+        goes_on: impl Fn(ConnectionId) -> bool,
+    ) {
         let Analysis { state, journal, .. } = self;
         state.streams.retain(stream_goes_on);
-        state.forget_connections(goes_on);
-        let mut needed: HashSet<PduId> = state.cited_pdus().collect();
+        state.evict_connections(goes_on);
+        let mut needed: HashSet<PduId> = state.referenced_pdus().collect();
         // What has become of the attempt before the last one may be the newest news of a broker.
-        let attempts = state.brokers.values().filter_map(|broker| Some(broker.last?.request));
+        let attempts = state.brokers.values().filter_map(|broker| Some(broker.last_attempt?.request));
         let earlier = attempts
             .flat_map(|request| journal.findings_of(request))
             .filter(|it| it.rule.evidence == Evidence::RetryOf);
@@ -117,12 +121,12 @@ impl Analysis {
         let answers = needed.iter().filter(|pdu| state.pdus.direction(**pdu) == Some(Direction::Request));
         let answers: Vec<PduId> = answers.filter_map(|request| state.pdus.partner_id(*request)).collect();
         needed.extend(answers);
-        state.forget_pdus(&needed);
-        journal.forget_pdus(&needed);
+        state.evict_pdus(&needed);
+        journal.retain_pdus(&needed);
     }
 
     /// Writes the text of a finding.
-    pub fn write(&self, finding: &Finding, out: &mut impl Page) {
+    pub fn write_finding(&self, finding: &Finding, out: &mut impl TextSink) {
         match self.journal.explanation(finding) {
             Some(said) => said.write(&self.state.names, out),
             None => out.text().push_str(finding.rule.summary),
@@ -130,18 +134,18 @@ impl Analysis {
     }
 
     /// The frame that proves a finding. For one about a connection, it is the first event of its kind.
-    pub fn evidence(&self, finding: &Finding) -> Option<u32> {
+    pub fn evidence_frame(&self, finding: &Finding) -> Option<u32> {
         match finding.site {
             Site::Pdu(_) => self.state.pdus.frame(finding.evidence?),
             Site::Frame(frame) => {
-                Some(self.journal.trouble(finding.trouble)?.streak.first.frame).filter(|first| *first != frame)
+                Some(self.journal.problem(finding.problem)?.occurrences.first.frame).filter(|first| *first != frame)
             }
         }
     }
 
     /// How often a finding has happened, if it stands for several times.
-    pub fn repetitions(&self, finding: &Finding) -> Option<Streak> {
-        let trouble = self.journal.trouble(finding.trouble).filter(|_| finding.counts_repetitions)?;
-        (trouble.streak.count > 1).then_some(trouble.streak)
+    pub fn occurrences(&self, finding: &Finding) -> Option<Streak> {
+        let trouble = self.journal.problem(finding.problem).filter(|_| finding.counts_repetitions)?;
+        (trouble.occurrences.count > 1).then_some(trouble.occurrences)
     }
 }

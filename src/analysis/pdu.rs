@@ -1,13 +1,13 @@
 //! The input of dissection, and its result.
 
-use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
+use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use crate::bytes::tape::FieldId;
-use crate::bytes::time::Span;
-use crate::decode::message::{Inner, Wanted};
+use crate::bytes::time::TimeDelta;
+use crate::decode::message::{ForwardedMessage, RecordsWanted};
 use crate::net::pdus::PduKind;
 use crate::net::recognize::Side;
 use crate::schema::messages::{SASL_AUTHENTICATE_REQUEST, SASL_AUTHENTICATE_RESPONSE};
-use crate::schema::{self, Direction, Message, header};
+use crate::schema::{self, Direction, MessageSpec, header};
 
 /// A PDU and its position in the capture.
 #[derive(Clone, Copy, Debug)]
@@ -18,7 +18,7 @@ pub struct Pdu<'a> {
     /// segment.
     pub length: u32,
     /// The frame that completes it.
-    pub sighting: Sighting,
+    pub frame: FrameRef,
     /// The connection it belongs to.
     pub connection: ConnectionId,
     /// The side that sent it.
@@ -26,9 +26,9 @@ pub struct Pdu<'a> {
     /// The side that is the server according to its port, if known.
     pub server: Option<Side>,
     /// On the first look: whether framing is lost, so that the bytes cannot be assigned to a message.
-    pub stray: bool,
+    pub is_stray: bool,
     /// Returns which records are needed. It is called only for PDUs with records or undecoded bytes.
-    pub records: fn() -> Wanted,
+    pub wanted_records: fn() -> RecordsWanted,
 }
 
 /// Whether the PDU is seen for the first time.
@@ -48,22 +48,22 @@ pub struct Summary {
     /// The direction.
     pub direction: Direction,
     /// The kind of data.
-    pub nature: PduKind,
+    pub kind: PduKind,
     /// API key and version. For a response, they come from its request.
     pub api: Option<(i16, i16)>,
     /// The decoded message; `None` if the body was not decoded.
-    pub body: Option<&'static Message>,
+    pub body: Option<&'static MessageSpec>,
     /// The version that the body was decoded with.
     pub body_version: i16,
     /// The message inside an Envelope.
-    pub inner: Option<Inner>,
+    pub inner: Option<ForwardedMessage>,
     /// The request of a response.
     pub request: Option<PduId>,
     /// The frame and time of the request or response that belongs to the PDU. In the first pass, the response to a request is
     /// not known yet.
-    pub partner: Option<Sighting>,
+    pub partner: Option<FrameRef>,
     /// For a response, the time since its request.
-    pub time: Option<Span>,
+    pub response_time: Option<TimeDelta>,
 }
 
 impl Summary {
@@ -73,11 +73,11 @@ impl Summary {
     }
 
     /// The field that contains a SASL token, if there is one.
-    pub fn token(&self) -> Option<FieldId> {
+    pub fn sasl_token_field(&self) -> Option<FieldId> {
         const ASKED: FieldId = SASL_AUTHENTICATE_REQUEST.id_of("AuthBytes");
         const ANSWERED: FieldId = SASL_AUTHENTICATE_RESPONSE.id_of("AuthBytes");
         match self.body {
-            _ if self.nature == PduKind::SaslToken => Some(header::UNDECODED),
+            _ if self.kind == PduKind::SaslToken => Some(header::UNDECODED),
             Some(body) => [ASKED, ANSWERED].into_iter().find(|field| field.message == body.id),
             None => None,
         }
@@ -86,7 +86,7 @@ impl Summary {
     /// Whether bytes that cannot be decoded may be secret: those of an unknown API, of no known message, and of a message that
     /// has secrets in its known versions.
     pub(crate) fn may_hide_secrets(&self) -> bool {
-        let api = self.api.filter(|_| self.nature == PduKind::Message).and_then(|(key, _)| schema::api(key));
+        let api = self.api.filter(|_| self.kind == PduKind::Message).and_then(|(key, _)| schema::api(key));
         api.is_none_or(|api| api.message(self.direction).secret)
     }
 }

@@ -11,12 +11,12 @@ use hashlink::linked_hash_map::RawEntryMut;
 #[derive(Clone, Debug)]
 pub struct BoundedMap<K: Eq + Hash, V, const MOST: usize> {
     entries: LinkedHashMap<K, V, RandomState>,
-    forgotten: u64,
+    evictions: u64,
 }
 
 impl<K: Eq + Hash, V, const MOST: usize> Default for BoundedMap<K, V, MOST> {
     fn default() -> Self {
-        BoundedMap { entries: LinkedHashMap::default(), forgotten: 0 }
+        BoundedMap { entries: LinkedHashMap::default(), evictions: 0 }
     }
 }
 
@@ -32,8 +32,8 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     }
 
     /// The same, but `new` makes the value if there is none.
-    pub(crate) fn get_or(&mut self, key: K, new: impl FnOnce() -> V) -> &mut V {
-        self.make_room(&key);
+    pub(crate) fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> V) -> &mut V {
+        self.evict_if_full(&key);
         match self.entries.raw_entry_mut().from_key(&key) {
             RawEntryMut::Occupied(mut known) => {
                 known.to_back();
@@ -48,21 +48,21 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     where
         V: Default,
     {
-        self.get_or(key, V::default)
+        self.get_or_insert_with(key, V::default)
     }
 
     /// Sets the value of a key. Returns the entry that had to make room, if one did.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
-        let idlest = self.make_room(&key);
+        let idlest = self.evict_if_full(&key);
         self.entries.insert(key, value);
         idlest
     }
 
-    fn make_room(&mut self, key: &K) -> Option<(K, V)> {
+    fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
         if self.entries.len() < MOST || self.entries.contains_key(key) {
             return None;
         }
-        self.forgotten += 1;
+        self.evictions += 1;
         self.entries.pop_front()
     }
 
@@ -82,12 +82,12 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     }
 
     /// The entry, if there is exactly one.
-    pub(crate) fn only(&self) -> Option<(K, &V)> {
+    pub(crate) fn single_entry(&self) -> Option<(K, &V)> {
         self.iter().next().filter(|_| self.len() == 1)
     }
 
     /// Gives each entry another key.
-    pub(crate) fn rekey(&mut self, new: impl Fn(K) -> K) {
+    pub(crate) fn map_keys(&mut self, new: impl Fn(K) -> K) {
         self.entries = self.entries.drain().map(|(key, value)| (new(key), value)).collect();
     }
 
@@ -102,8 +102,8 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
     }
 
     /// The number of entries that had to make room.
-    pub fn forgotten(&self) -> u64 {
-        self.forgotten
+    pub fn evictions(&self) -> u64 {
+        self.evictions
     }
 }
 
@@ -118,6 +118,6 @@ mod tests {
             *map.entry(key) += 1;
         }
         assert_eq!(map.iter().collect::<Vec<_>>(), [('c', &1), ('a', &4)]);
-        assert_eq!((map.insert('a', 0), map.insert('d', 0), map.forgotten()), (None, Some(('c', 1)), 2));
+        assert_eq!((map.insert('a', 0), map.insert('d', 0), map.evictions()), (None, Some(('c', 1)), 2));
     }
 }

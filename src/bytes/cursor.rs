@@ -5,9 +5,9 @@ use std::cell::Cell;
 /// Remembers where the last search ended. Wireshark reads frames in order, so the next search nearly always ends at the same place
 /// or at the next one. A binary search would read memory all over the list.
 #[derive(Debug, Default)]
-pub(crate) struct Cursor(Cell<usize>);
+pub(crate) struct SearchCursor(Cell<usize>);
 
-impl Cursor {
+impl SearchCursor {
     /// The same as [`partition_point`](slice::partition_point): the number of entries at the start for which `is_before` is true.
     pub(crate) fn partition_point<T>(&self, list: &[T], is_before: impl Fn(&T) -> bool) -> usize {
         let ends_at = |place: &usize| {
@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn finds_the_same_as_a_binary_search_in_any_order() {
-        let follower = Cursor::default();
+        let follower = SearchCursor::default();
         for list in [&[2, 4, 4, 7, 9][..], &[5], &[]] {
             for wanted in [0, 1, 2, 3, 4, 5, 7, 8, 9, 10, 10, 4, 3, 9, 2, 1, 7, 0, 10, 5] {
                 let found = follower.partition_point(list, |entry| *entry <= wanted);

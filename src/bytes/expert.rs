@@ -17,7 +17,7 @@ pub enum Severity {
 
 /// Wireshark's expert groups (`PI_MALFORMED` and so on).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Group {
+pub enum ExpertGroup {
     /// The bytes break the encoding.
     Malformed,
     /// Bytes that the plugin cannot read: unknown, but not necessarily wrong.
@@ -40,14 +40,14 @@ pub struct ExpertInfo {
     /// How serious it is.
     pub severity: Severity,
     /// Wireshark's expert group.
-    pub group: Group,
+    pub group: ExpertGroup,
     /// One line for Wireshark's list of expert items. The text of a single finding has the details.
     pub summary: &'static str,
 }
 
 impl ExpertInfo {
     /// A kind of expert item.
-    pub const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> ExpertInfo {
+    pub const fn new(name: &'static str, severity: Severity, group: ExpertGroup, summary: &'static str) -> ExpertInfo {
         ExpertInfo { name, severity, group, summary }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::expert::{ExpertInfo, Group, Severity};
+use super::expert::{ExpertGroup, ExpertInfo, Severity};
 
 /// Something wrong or unusual in the bytes themselves. There are three groups: Kafka rejects the message; Kafka accepts it; and
 /// limits of this plugin.
@@ -123,7 +123,7 @@ pub enum Fault {
     /// A part of a record batch in a chunk of a snapshot.
     PartOfBatch {
         /// The reason why the part is not decoded.
-        part: Part,
+        part: BatchPart,
     },
     /// The message has more values than the plugin shows.
     TooManyValues {
@@ -134,24 +134,24 @@ pub enum Fault {
 
 /// Which part of a record batch a chunk of a snapshot contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
+pub enum BatchPart {
     /// The start of the batch.
-    Beginning,
+    Start,
     /// Its end, which an earlier response already contained.
-    Again,
+    RepeatedEnd,
     /// Neither its start nor its end.
-    Midst,
+    Middle,
     /// Unknown, because the start was not captured.
     Unknown,
     /// Any part of a batch that is too large to be reassembled.
     TooLarge,
 }
 
-use Group::{Malformed, Protocol, Undecoded};
+use ExpertGroup::{Malformed, Protocol, Undecoded};
 use Severity::{Chat, Error, Note, Warn};
 
-/// The rules of all faults. [`Fault::rule`] selects one.
-pub static RULES: [ExpertInfo; 26] = [
+/// The rules of all faults. [`Fault::expert_info`] selects one.
+pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
     ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
     ExpertInfo::new("count_too_large", Error, Malformed, "Array count exceeds the bytes left"),
     ExpertInfo::new("varint_too_long", Error, Malformed, "Varint is longer than five bytes"),
@@ -181,7 +181,7 @@ pub static RULES: [ExpertInfo; 26] = [
 ];
 
 impl Fault {
-    /// The index of this fault's rule in [`RULES`].
+    /// The index of this fault's rule in [`FAULT_EXPERT_INFOS`].
     pub(crate) const fn index(self) -> usize {
         match self {
             Fault::Truncated { .. } => 0,
@@ -214,8 +214,8 @@ impl Fault {
     }
 
     /// The rule, which determines the expert item in Wireshark.
-    pub fn rule(self) -> &'static ExpertInfo {
-        &RULES[self.index()]
+    pub fn expert_info(self) -> &'static ExpertInfo {
+        &FAULT_EXPERT_INFOS[self.index()]
     }
 }
 
@@ -265,11 +265,11 @@ impl fmt::Display for Fault {
             }
             Fault::OtherProtocol => f.write_str("is not Kafka's protocol"),
             Fault::PartOfBatch { part } => f.write_str(match part {
-                Part::Beginning => "the beginning of a batch that a later response completes",
-                Part::Again => "was sent before: an earlier response shows the batch that ends here",
-                Part::Midst => "the middle of a batch that began in an earlier response and ends in a later one",
-                Part::Unknown => "part of a batch whose beginning was not captured",
-                Part::TooLarge => "part of a batch that is too large to reassemble",
+                BatchPart::Start => "the beginning of a batch that a later response completes",
+                BatchPart::RepeatedEnd => "was sent before: an earlier response shows the batch that ends here",
+                BatchPart::Middle => "the middle of a batch that began in an earlier response and ends in a later one",
+                BatchPart::Unknown => "part of a batch whose beginning was not captured",
+                BatchPart::TooLarge => "part of a batch that is too large to reassemble",
             }),
             Fault::TooManyValues { limit } => write!(f, "has more than {limit} values; the rest is not shown"),
         }
@@ -294,10 +294,10 @@ mod tests {
 
     #[test]
     fn every_fault_has_the_rule_of_its_place() {
-        let names: std::collections::HashSet<_> = RULES.iter().map(|rule| rule.name).collect();
-        assert_eq!(names.len(), RULES.len());
-        assert_eq!(Fault::TooManyValues { limit: 1 }.rule().name, "too_many_values");
-        assert_eq!(Fault::NegativeLength { length: -2 }.rule().name, "negative_length");
-        assert_eq!(Fault::TrailingBytes { count: 1 }.rule().name, "trailing_bytes");
+        let names: std::collections::HashSet<_> = FAULT_EXPERT_INFOS.iter().map(|rule| rule.name).collect();
+        assert_eq!(names.len(), FAULT_EXPERT_INFOS.len());
+        assert_eq!(Fault::TooManyValues { limit: 1 }.expert_info().name, "too_many_values");
+        assert_eq!(Fault::NegativeLength { length: -2 }.expert_info().name, "negative_length");
+        assert_eq!(Fault::TrailingBytes { count: 1 }.expert_info().name, "trailing_bytes");
     }
 }

@@ -11,7 +11,7 @@ use foldhash::{HashMap, HashSet};
 
 use super::bounded::BoundedMap;
 use super::pdu::PduId;
-use super::text::{beginning, kafka_uuid, write_text};
+use super::text::{kafka_uuid, truncate_utf8, write_text};
 
 /// What a name is the name of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -31,9 +31,9 @@ pub enum NameKind {
     /// Another id: of a transaction, a static member, a process or a directory.
     Id,
     /// What a server says in its own words.
-    Words,
+    ServerMessage,
     /// What is mostly the same at all sites: a feature, a mechanism, an assignor, a library, the name of a listener.
-    Term,
+    Keyword,
     /// A capture file.
     File,
 }
@@ -41,7 +41,7 @@ pub enum NameKind {
 impl NameKind {
     const ALL: [NameKind; 10] = {
         use NameKind::*;
-        [Host, User, Client, Group, Topic, Cluster, Id, Words, Term, File]
+        [Host, User, Client, Group, Topic, Cluster, Id, ServerMessage, Keyword, File]
     };
 }
 
@@ -53,15 +53,15 @@ const MAX_BYTES: usize = MAX_NAMES * MAX_LENGTH;
 /// server, whose end may be what matters.
 const MAX_LENGTH: usize = 256;
 /// How much of a client id is shown in a text.
-const SHOWN_OF_CLIENT: usize = 64;
+const MAX_CLIENT_ID_SHOWN: usize = 64;
 
-/// A name in a [`Dictionary`]: its kind in the upper byte, and its number among those of this kind.
+/// A name in a [`NameTable`]: its kind in the upper byte, and its number among those of this kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(NonZeroU32);
 
 impl Name {
     /// The lowest in the order of names.
-    pub(crate) const FIRST: Name = Name(NonZeroU32::MIN);
+    pub(crate) const MIN: Name = Name(NonZeroU32::MIN);
 
     const fn new(kind: NameKind, number: usize) -> Name {
         Name(NonZeroU32::MIN.saturating_add((kind as u32) << 24 | number as u32))
@@ -84,20 +84,20 @@ impl Name {
 
 /// How people know a machine: `broker-1:9092` or `10.0.0.5`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Machine {
+pub struct Endpoint {
     /// Its host name or IP address.
     pub(crate) host: Name,
     /// The port of its listener; 0 if only the host matters.
     pub(crate) port: u16,
 }
 
-impl Machine {
+impl Endpoint {
     /// A machine whose address was not captured.
-    pub(crate) const UNKNOWN: Machine = Machine::at(Name::new(NameKind::Host, MAX_NAMES));
+    pub(crate) const UNKNOWN: Endpoint = Endpoint::host_only(Name::new(NameKind::Host, MAX_NAMES));
 
     /// A host, whatever its ports are.
-    pub(crate) const fn at(host: Name) -> Machine {
-        Machine { host, port: 0 }
+    pub(crate) const fn host_only(host: Name) -> Endpoint {
+        Endpoint { host, port: 0 }
     }
 
     /// Whether its address is known.
@@ -113,58 +113,58 @@ pub(crate) fn is_loopback(host: &[u8]) -> bool {
 
 /// All names of a capture. Adding one does not need a mutable reference, because rules only read the state.
 #[derive(Debug, Default)]
-pub struct Dictionary {
-    shelves: RefCell<[Shelf; NameKind::ALL.len()]>,
+pub struct NameTable {
+    interners: RefCell<[Interner; NameKind::ALL.len()]>,
     addresses: RefCell<HashMap<IpAddr, Name>>,
     /// The topic ids that have stood for a name.
-    stand_ins: RefCell<HashMap<u128, Name>>,
+    topic_placeholders: RefCell<HashMap<u128, Name>>,
     /// The name of each topic id, and the PDU that said it first.
     topics: BoundedMap<u128, (Name, PduId), MAX_NAMES>,
 }
 
 /// The names of one kind. None is ever removed, because everything refers to them.
 #[derive(Debug, Default)]
-struct Shelf {
-    by_number: Vec<Rc<[u8]>>,
+struct Interner {
+    names: Vec<Rc<[u8]>>,
     numbers: HashMap<Rc<[u8]>, usize>,
     /// The last one that was searched for. Often the next one is the same.
     last: usize,
     /// The bytes of all.
-    bytes: usize,
+    total_bytes: usize,
     /// How often there was no room.
-    refused: u64,
+    overflows: u64,
 }
 
-impl Shelf {
-    fn number(&mut self, bytes: &[u8]) -> usize {
-        if self.by_number.get(self.last).is_some_and(|last| **last == *bytes) {
+impl Interner {
+    fn intern(&mut self, bytes: &[u8]) -> usize {
+        if self.names.get(self.last).is_some_and(|last| **last == *bytes) {
             return self.last;
         }
-        let next = if self.bytes + bytes.len() > MAX_BYTES { MAX_NAMES } else { self.by_number.len() };
+        let next = if self.total_bytes + bytes.len() > MAX_BYTES { MAX_NAMES } else { self.names.len() };
         self.last = self.numbers.get(bytes).copied().unwrap_or(next);
         if self.last == MAX_NAMES {
-            self.refused += 1;
-        } else if self.last == self.by_number.len() {
-            self.bytes += bytes.len();
-            self.by_number.push(bytes.into());
-            self.numbers.insert(Rc::clone(&self.by_number[self.last]), self.last);
+            self.overflows += 1;
+        } else if self.last == self.names.len() {
+            self.total_bytes += bytes.len();
+            self.names.push(bytes.into());
+            self.numbers.insert(Rc::clone(&self.names[self.last]), self.last);
         }
         self.last
     }
 }
 
-impl Dictionary {
+impl NameTable {
     /// A name, which is added if it is new.
-    pub fn of(&self, kind: NameKind, bytes: &[u8]) -> Name {
-        let is_whole = matches!(kind, NameKind::Client | NameKind::Words);
-        let bytes = if is_whole || bytes.len() <= MAX_LENGTH { bytes } else { beginning(bytes, MAX_LENGTH) };
-        Name::new(kind, self.shelves.borrow_mut()[kind as usize].number(bytes))
+    pub fn intern(&self, kind: NameKind, bytes: &[u8]) -> Name {
+        let is_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
+        let bytes = if is_whole || bytes.len() <= MAX_LENGTH { bytes } else { truncate_utf8(bytes, MAX_LENGTH) };
+        Name::new(kind, self.interners.borrow_mut()[kind as usize].intern(bytes))
     }
 
     /// The host with this IP address.
     pub fn host(&self, address: IpAddr) -> Name {
         self.known_host(address).unwrap_or_else(|| {
-            let host = self.of(NameKind::Host, address.to_string().as_bytes());
+            let host = self.intern(NameKind::Host, address.to_string().as_bytes());
             self.addresses.borrow_mut().extend(host.is_known().then_some((address, host)));
             host
         })
@@ -176,75 +176,80 @@ impl Dictionary {
     }
 
     /// The machine with this IP address and port.
-    pub fn machine(&self, address: SocketAddr) -> Machine {
-        Machine { host: self.host(address.ip()), port: address.port() }
+    pub fn endpoint(&self, address: SocketAddr) -> Endpoint {
+        Endpoint { host: self.host(address.ip()), port: address.port() }
     }
 
     /// The bytes of a name.
     pub fn bytes(&self, name: Name) -> Rc<[u8]> {
-        self.read(name, |bytes| bytes.cloned().unwrap_or_default())
+        self.with_bytes(name, |bytes| bytes.cloned().unwrap_or_default())
     }
 
     /// Whether a name is these bytes.
-    pub(crate) fn is(&self, name: Name, bytes: &[u8]) -> bool {
-        self.read(name, |known| known.is_some_and(|known| **known == *bytes))
+    pub(crate) fn equals(&self, name: Name, bytes: &[u8]) -> bool {
+        self.with_bytes(name, |known| known.is_some_and(|known| **known == *bytes))
     }
 
-    fn read<T>(&self, name: Name, read: impl FnOnce(Option<&Rc<[u8]>>) -> T) -> T {
-        read(self.shelves.borrow()[name.kind() as usize].by_number.get(name.number()))
+    fn with_bytes<T>(&self, name: Name, read: impl FnOnce(Option<&Rc<[u8]>>) -> T) -> T {
+        read(self.interners.borrow()[name.kind() as usize].names.get(name.number()))
     }
 
     /// The name of a topic id, and the PDU that said it first.
-    pub fn topic(&self, id: [u8; 16]) -> Option<(Name, PduId)> {
+    pub fn topic_name(&self, id: [u8; 16]) -> Option<(Name, PduId)> {
         self.topics.get(&u128::from_be_bytes(id)).copied()
     }
 
     /// The name of a topic id. As long as that is unknown, the id stands for it.
-    pub(crate) fn topic_or_id(&self, id: [u8; 16]) -> Name {
+    pub(crate) fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
         let stand_in = || {
             let (key, known) =
-                (u128::from_be_bytes(id), self.stand_ins.borrow().get(&u128::from_be_bytes(id)).copied());
+                (u128::from_be_bytes(id), self.topic_placeholders.borrow().get(&u128::from_be_bytes(id)).copied());
             known.unwrap_or_else(|| {
-                let name = self.of(NameKind::Id, kafka_uuid(id).as_bytes());
-                self.stand_ins.borrow_mut().extend(name.is_known().then_some((key, name)));
+                let name = self.intern(NameKind::Id, kafka_uuid(id).as_bytes());
+                self.topic_placeholders.borrow_mut().extend(name.is_known().then_some((key, name)));
                 name
             })
         };
-        self.topic(id).map_or_else(stand_in, |(name, _)| name)
+        self.topic_name(id).map_or_else(stand_in, |(name, _)| name)
     }
 
     /// The ids that stand for topics whose names are still unknown.
     pub(crate) fn unnamed_topics(&self) -> HashSet<Name> {
-        self.stand_ins.borrow().iter().filter(|(id, _)| self.topics.get(id).is_none()).map(|(_, name)| *name).collect()
+        self.topic_placeholders
+            .borrow()
+            .iter()
+            .filter(|(id, _)| self.topics.get(id).is_none())
+            .map(|(_, name)| *name)
+            .collect()
     }
 
     /// Whether the name of any topic id is known.
-    pub(crate) fn has_topics(&self) -> bool {
+    pub(crate) fn has_topic_names(&self) -> bool {
         !self.topics.is_empty()
     }
 
     /// Records the name of a topic id. The zero id is ignored.
-    pub(crate) fn name_topic(&mut self, id: [u8; 16], name: Name, seen: PduId) {
+    pub(crate) fn record_topic_name(&mut self, id: [u8; 16], name: Name, seen: PduId) {
         if id != [0; 16] && name.is_known() {
-            self.topics.get_or(u128::from_be_bytes(id), || (name, seen));
+            self.topics.get_or_insert_with(u128::from_be_bytes(id), || (name, seen));
         }
     }
 
     /// How often there was no room for a name.
-    pub(crate) fn forgotten(&self) -> u64 {
-        self.shelves.borrow().iter().map(|shelf| shelf.refused).sum::<u64>() + self.topics.forgotten()
+    pub(crate) fn evictions(&self) -> u64 {
+        self.interners.borrow().iter().map(|shelf| shelf.overflows).sum::<u64>() + self.topics.evictions()
     }
 
     /// Writes a name for people.
-    pub(crate) fn write(&self, name: Name, out: &mut impl Page) {
+    pub(crate) fn write(&self, name: Name, out: &mut impl TextSink) {
         let most = match name.kind() {
-            NameKind::Client => SHOWN_OF_CLIENT,
-            NameKind::Words => usize::MAX,
+            NameKind::Client => MAX_CLIENT_ID_SHOWN,
+            NameKind::ServerMessage => usize::MAX,
             _ => MAX_LENGTH,
         };
-        self.read(name, |bytes| match bytes {
-            Some(bytes) => out.name(name.kind(), |text| {
-                write_text(beginning(bytes, most), text);
+        self.with_bytes(name, |bytes| match bytes {
+            Some(bytes) => out.write_name(name.kind(), |text| {
+                write_text(truncate_utf8(bytes, most), text);
                 text.push_str(if bytes.len() > most { "..." } else { "" });
             }),
             None => out.text().push_str("(unknown)"),
@@ -252,8 +257,8 @@ impl Dictionary {
     }
 
     /// Writes the address of a machine.
-    pub(crate) fn write_machine(&self, machine: Machine, out: &mut impl Page) {
-        let Machine { host, port } = machine;
+    pub(crate) fn write_endpoint(&self, machine: Endpoint, out: &mut impl TextSink) {
+        let Endpoint { host, port } = machine;
         if !machine.is_known() {
             return out.text().push_str("an unknown address");
         }
@@ -268,24 +273,24 @@ impl Dictionary {
 }
 
 /// What texts are written to.
-pub trait Page {
+pub trait TextSink {
     /// The text so far.
     fn text(&mut self) -> &mut String;
 
     /// Begins the next sentence. Returns where the last one has ended.
-    fn full_stop(&mut self) -> usize {
+    fn end_sentence(&mut self) -> usize {
         let (end, is_question) = (self.text().len(), self.text().ends_with('?'));
         self.text().push_str(if is_question { " " } else { ". " });
         end
     }
 
     /// Adds a name of this kind.
-    fn name(&mut self, _: NameKind, write: impl FnOnce(&mut String)) {
+    fn write_name(&mut self, _: NameKind, write: impl FnOnce(&mut String)) {
         write(self.text());
     }
 }
 
-impl Page for String {
+impl TextSink for String {
     fn text(&mut self) -> &mut String {
         self
     }
@@ -293,47 +298,47 @@ impl Page for String {
 
 /// A text that knows where its names are, so that nobody has to search for them. It reads like a `str`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Prose {
+pub struct RedactableText {
     /// The text.
     pub text: String,
     /// The bytes of each name in it, from left to right. JSON does not keep them.
     pub(crate) names: Vec<(Range<usize>, NameKind)>,
 }
 
-impl Prose {
+impl RedactableText {
     /// The same without spare memory, for a report that keeps thousands.
-    pub(crate) fn tight(self) -> Prose {
-        Prose { text: self.text.as_str().into(), names: self.names.as_slice().into() }
+    pub(crate) fn compact(self) -> RedactableText {
+        RedactableText { text: self.text.as_str().into(), names: self.names.as_slice().into() }
     }
 
     /// Adds another text.
-    pub(crate) fn push(&mut self, other: &Prose) {
+    pub(crate) fn push(&mut self, other: &RedactableText) {
         let start = self.text.len();
         self.text.push_str(&other.text);
         self.names.extend(other.names.iter().map(|(bytes, kind)| (start + bytes.start..start + bytes.end, *kind)));
     }
 }
 
-impl From<String> for Prose {
+impl From<String> for RedactableText {
     /// A text without names.
-    fn from(text: String) -> Prose {
-        Prose { text, names: Vec::new() }
+    fn from(text: String) -> RedactableText {
+        RedactableText { text, names: Vec::new() }
     }
 }
 
-impl Page for Prose {
+impl TextSink for RedactableText {
     fn text(&mut self) -> &mut String {
         &mut self.text
     }
 
-    fn name(&mut self, kind: NameKind, write: impl FnOnce(&mut String)) {
+    fn write_name(&mut self, kind: NameKind, write: impl FnOnce(&mut String)) {
         let start = self.text.len();
         write(&mut self.text);
         self.names.push((start..self.text.len(), kind));
     }
 }
 
-impl Deref for Prose {
+impl Deref for RedactableText {
     type Target = str;
 
     fn deref(&self) -> &str {
@@ -341,25 +346,25 @@ impl Deref for Prose {
     }
 }
 
-impl Display for Prose {
+impl Display for RedactableText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.text)
     }
 }
 
-impl PartialEq<&str> for Prose {
+impl PartialEq<&str> for RedactableText {
     fn eq(&self, other: &&str) -> bool {
         self.text == *other
     }
 }
 
-impl<'de> serde::Deserialize<'de> for Prose {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Prose, D::Error> {
-        String::deserialize(deserializer).map(Prose::from)
+impl<'de> serde::Deserialize<'de> for RedactableText {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<RedactableText, D::Error> {
+        String::deserialize(deserializer).map(RedactableText::from)
     }
 }
 
-impl serde::Serialize for Prose {
+impl serde::Serialize for RedactableText {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.text)
     }
@@ -379,17 +384,17 @@ mod tests {
 
     #[test]
     fn many_topics_leave_room_for_other_names() {
-        let names = Dictionary::default();
-        let known = (0..MAX_NAMES + 2).filter(|i| names.of(NameKind::Topic, &i.to_be_bytes()).is_known());
-        assert_eq!((known.count(), names.forgotten()), (MAX_NAMES, 2));
-        let client = names.of(NameKind::Client, b"shop");
+        let names = NameTable::default();
+        let known = (0..MAX_NAMES + 2).filter(|i| names.intern(NameKind::Topic, &i.to_be_bytes()).is_known());
+        assert_eq!((known.count(), names.evictions()), (MAX_NAMES, 2));
+        let client = names.intern(NameKind::Client, b"shop");
         assert_eq!((client.kind(), &*names.bytes(client)), (NameKind::Client, &b"shop"[..]));
     }
 
     #[test]
     fn a_text_knows_where_its_names_are() {
-        let (names, mut prose) = (Dictionary::default(), Prose::default());
-        names.write_machine(names.machine("[::1]:9092".parse().unwrap()), &mut prose);
+        let (names, mut prose) = (NameTable::default(), RedactableText::default());
+        names.write_endpoint(names.endpoint("[::1]:9092".parse().unwrap()), &mut prose);
         assert_eq!((&*prose.text, &prose.names[..]), ("[::1]:9092", &[(1..4, NameKind::Host)][..]));
     }
 }

@@ -12,7 +12,7 @@ pub struct PduId(pub u32);
 
 /// The frame and time at which a PDU was complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sighting {
+pub struct FrameRef {
     /// Number of the frame that completes it.
     pub frame: u32,
     /// Time of that frame.
@@ -21,7 +21,7 @@ pub struct Sighting {
 
 /// A PDU that shows something, with its frame and time. The PDU itself may be forgotten by the time that a rule names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Witness {
+pub(crate) struct PduRef {
     /// The PDU.
     pub(crate) pdu: PduId,
     /// Its frame.
@@ -30,15 +30,15 @@ pub(crate) struct Witness {
     pub(crate) time: Timestamp,
 }
 
-impl Witness {
+impl PduRef {
     /// A PDU that was complete there and then.
-    pub(crate) const fn new(pdu: PduId, Sighting { frame, time }: Sighting) -> Witness {
-        Witness { pdu, frame, time }
+    pub(crate) const fn new(pdu: PduId, FrameRef { frame, time }: FrameRef) -> PduRef {
+        PduRef { pdu, frame, time }
     }
 
     /// Its frame and time.
-    pub(crate) const fn sighting(self) -> Sighting {
-        Sighting { frame: self.frame, time: self.time }
+    pub(crate) const fn frame_ref(self) -> FrameRef {
+        FrameRef { frame: self.frame, time: self.time }
     }
 }
 

@@ -16,12 +16,12 @@ pub(crate) struct Varint {
     /// Its encoded length, 1 to 5 bytes.
     pub(crate) len: u8,
     /// Unnecessary padding, or more than 32 bits.
-    pub(crate) oddity: Option<Fault>,
+    pub(crate) fault: Option<Fault>,
 }
 
 /// A cursor over the captured bytes of one PDU. A failed read does not move it.
 #[derive(Clone, Copy, Debug)]
-pub struct Reader<'a> {
+pub struct ByteReader<'a> {
     captured: &'a [u8],
     /// The bytes that can be read: captured, and before `end`.
     rest: &'a [u8],
@@ -32,13 +32,13 @@ pub struct Reader<'a> {
 /// A decoder that owns a reader.
 pub(crate) trait HasReader<'a> {
     /// Its reader.
-    fn reader(&mut self) -> &mut Reader<'a>;
+    fn reader(&mut self) -> &mut ByteReader<'a>;
 
-    /// Lets `read` see only the next `size` bytes, as in [`Reader::part`]. Then goes on where it has stopped.
+    /// Lets `read` see only the next `size` bytes, as in [`ByteReader::limited`]. Then goes on where it has stopped.
     #[inline]
-    fn within<T>(&mut self, size: u32, read: impl FnOnce(&mut Self) -> T) -> T {
+    fn with_limit<T>(&mut self, size: u32, read: impl FnOnce(&mut Self) -> T) -> T {
         let end = self.reader().end;
-        *self.reader() = self.reader().part(size);
+        *self.reader() = self.reader().limited(size);
         let result = read(self);
         let reader = self.reader();
         (reader.end, reader.rest) = (end, reader.between(reader.pos, end));
@@ -46,17 +46,17 @@ pub(crate) trait HasReader<'a> {
     }
 }
 
-impl<'a> HasReader<'a> for Reader<'a> {
-    fn reader(&mut self) -> &mut Reader<'a> {
+impl<'a> HasReader<'a> for ByteReader<'a> {
+    fn reader(&mut self) -> &mut ByteReader<'a> {
         self
     }
 }
 
-impl<'a> Reader<'a> {
+impl<'a> ByteReader<'a> {
     /// A reader at offset 0 of a PDU. `length` is its length on the wire; `captured` may be shorter.
-    pub fn new(captured: &'a [u8], length: u32) -> Reader<'a> {
+    pub fn new(captured: &'a [u8], length: u32) -> ByteReader<'a> {
         let captured = &captured[..captured.len().min(length as usize)];
-        Reader { captured, rest: captured, pos: 0, end: length }
+        ByteReader { captured, rest: captured, pos: 0, end: length }
     }
 
     /// Offset of the next byte.
@@ -67,13 +67,13 @@ impl<'a> Reader<'a> {
 
     /// Bytes left in the frame (or in the [`part`](Reader::part)), captured or not.
     #[inline]
-    pub fn left(&self) -> u32 {
+    pub fn remaining(&self) -> u32 {
         self.end - self.pos
     }
 
     /// Bytes left that were captured.
     #[inline]
-    pub(crate) fn captured_left(&self) -> u32 {
+    pub(crate) fn captured_remaining(&self) -> u32 {
         self.rest.len() as u32
     }
 
@@ -96,9 +96,9 @@ impl<'a> Reader<'a> {
 
     /// A reader for the next `size` bytes, which cannot leave them. The caller must have checked that so many are left.
     #[inline]
-    pub(crate) fn part(&self, size: u32) -> Reader<'a> {
-        debug_assert!(size <= self.left());
-        Reader { rest: self.rest.get(..size as usize).unwrap_or(self.rest), end: self.pos + size, ..*self }
+    pub(crate) fn limited(&self, size: u32) -> ByteReader<'a> {
+        debug_assert!(size <= self.remaining());
+        ByteReader { rest: self.rest.get(..size as usize).unwrap_or(self.rest), end: self.pos + size, ..*self }
     }
 
     /// The captured bytes between two offsets.
@@ -119,7 +119,7 @@ impl<'a> Reader<'a> {
                 self.pos += N as u32;
                 Ok(*bytes)
             }
-            None => Err(self.halt(N as u64)),
+            None => Err(self.shortage(N as u64)),
         }
     }
 
@@ -135,13 +135,13 @@ impl<'a> Reader<'a> {
                 self.pos += len as u32;
                 Ok(bytes)
             }
-            None => Err(self.halt(len)),
+            None => Err(self.shortage(len)),
         }
     }
 
     /// Skips the next byte if it equals `byte`.
     #[inline(always)]
-    pub(crate) fn next_is(&mut self, byte: u8) -> bool {
+    pub(crate) fn skip_byte_if(&mut self, byte: u8) -> bool {
         let is_it = self.rest.first() == Some(&byte);
         if is_it {
             self.rest = &self.rest[1..];
@@ -166,7 +166,7 @@ impl<'a> Reader<'a> {
     /// Reads bytes after a length of one byte: an unsigned varint of the length plus 1, as in compact strings. `None` if the
     /// length is null or longer, or if bytes are missing.
     #[inline(always)]
-    pub(crate) fn short_text(&mut self) -> Option<&'a [u8]> {
+    pub(crate) fn short_compact_string(&mut self) -> Option<&'a [u8]> {
         let [length @ 1..0x80, rest @ ..] = self.rest else { return None };
         let (text, rest) = rest.split_at_checked(usize::from(*length) - 1)?;
         self.rest = rest;
@@ -182,7 +182,7 @@ impl<'a> Reader<'a> {
         if let [low @ 0x80..=0xff, high @ 1..0x80, rest @ ..] = self.rest {
             self.rest = rest;
             self.pos += 2;
-            return Ok(Varint { value: u32::from(low & 0x7f) | u32::from(*high) << 7, len: 2, oddity: None });
+            return Ok(Varint { value: u32::from(low & 0x7f) | u32::from(*high) << 7, len: 2, fault: None });
         }
         let mut value = 0u64;
         for (len, byte) in (1..=5u8).zip(self.rest) {
@@ -195,11 +195,11 @@ impl<'a> Reader<'a> {
                     _ if value > u64::from(u32::MAX) => Some(Fault::VarintOverflow),
                     _ => None,
                 };
-                return Ok(Varint { value: value as u32, len, oddity });
+                return Ok(Varint { value: value as u32, len, fault: oddity });
             }
         }
         if self.rest.len() < 5 {
-            return Err(self.halt(self.rest.len() as u64 + 1));
+            return Err(self.shortage(self.rest.len() as u64 + 1));
         }
         Err(StopReason::Fault(Fault::VarintTooLong))
     }
@@ -228,16 +228,16 @@ impl<'a> Reader<'a> {
             }
         }
         if self.rest.len() < 10 {
-            return Err(self.halt(self.rest.len() as u64 + 1));
+            return Err(self.shortage(self.rest.len() as u64 + 1));
         }
         Err(StopReason::Fault(Fault::VarintTooLong))
     }
 
     /// The reason why `needs` bytes cannot be read from here.
     #[cold]
-    pub(crate) fn halt(&self, needs: u64) -> StopReason {
-        if needs > u64::from(self.left()) {
-            StopReason::Fault(Fault::Truncated { needs, left: self.left() })
+    pub(crate) fn shortage(&self, needs: u64) -> StopReason {
+        if needs > u64::from(self.remaining()) {
+            StopReason::Fault(Fault::Truncated { needs, left: self.remaining() })
         } else {
             StopReason::NotCaptured { needs: needs as u32 }
         }
@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     fn varint(bytes: &[u8]) -> Result<Varint, StopReason> {
-        Reader::new(bytes, bytes.len() as u32).varint()
+        ByteReader::new(bytes, bytes.len() as u32).varint()
     }
 
     #[test]
@@ -267,23 +267,23 @@ mod tests {
             (&[0xff, 0xff, 0xff, 0xff, 0x0f], u32::MAX),
         ] {
             let got = varint(bytes).expect("a whole varint");
-            assert_eq!((got.value, usize::from(got.len), got.oddity), (value, bytes.len(), None));
+            assert_eq!((got.value, usize::from(got.len), got.fault), (value, bytes.len(), None));
         }
     }
 
     #[test]
     fn names_odd_varints_and_reads_them_as_kafka_does() {
-        assert_eq!(varint(&[0x81, 0x00]), Ok(Varint { value: 1, len: 2, oddity: Some(Fault::PaddedVarint) }));
+        assert_eq!(varint(&[0x81, 0x00]), Ok(Varint { value: 1, len: 2, fault: Some(Fault::PaddedVarint) }));
         let excess = varint(&[0xff, 0xff, 0xff, 0xff, 0x7f]).expect("Kafka reads it");
-        assert_eq!((excess.value, excess.oddity), (u32::MAX, Some(Fault::VarintOverflow)));
+        assert_eq!((excess.value, excess.fault), (u32::MAX, Some(Fault::VarintOverflow)));
         assert_eq!(varint(&[0xff; 6]), Err(StopReason::Fault(Fault::VarintTooLong)));
     }
 
     #[test]
     fn tells_the_end_of_the_frame_from_the_end_of_the_capture() {
-        let mut cut_by_sender = Reader::new(&[1, 2], 2);
+        let mut cut_by_sender = ByteReader::new(&[1, 2], 2);
         assert_eq!(cut_by_sender.array::<4>(), Err(StopReason::Fault(Fault::Truncated { needs: 4, left: 2 })));
-        let mut cut_by_capture = Reader::new(&[1, 2], 100);
+        let mut cut_by_capture = ByteReader::new(&[1, 2], 100);
         assert_eq!(cut_by_capture.array::<4>(), Err(StopReason::NotCaptured { needs: 4 }));
         assert_eq!(cut_by_capture.bytes(101), Err(StopReason::Fault(Fault::Truncated { needs: 101, left: 100 })));
         assert_eq!(cut_by_capture.pos(), 0);
@@ -291,9 +291,9 @@ mod tests {
 
     #[test]
     fn a_reader_cannot_leave_its_part() {
-        let mut reader = Reader::new(&[1, 2, 3, 4], 4);
+        let mut reader = ByteReader::new(&[1, 2, 3, 4], 4);
         assert_eq!(
-            reader.within(2, Reader::array::<4>),
+            reader.with_limit(2, ByteReader::array::<4>),
             Err(StopReason::Fault(Fault::Truncated { needs: 4, left: 2 }))
         );
         assert_eq!(reader.array::<4>(), Ok([1, 2, 3, 4]));

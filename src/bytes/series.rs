@@ -2,65 +2,65 @@
 
 use std::collections::VecDeque;
 
-use super::time::{Span, Timestamp};
+use super::time::{TimeDelta, Timestamp};
 
 /// The maximum number of intervals in a series.
-pub(crate) const MOST_INTERVALS: usize = 256;
+pub(crate) const MAX_INTERVALS: usize = 256;
 /// The length of the shortest ones. Twice that, and so on, gives whole seconds.
-pub(crate) const FINEST: Span = Span::millis(125);
+pub(crate) const MIN_STEP: TimeDelta = TimeDelta::from_millis(125);
 
 /// What an interval holds.
-pub(crate) trait Merge: Copy {
+pub(crate) trait Mergeable: Copy {
     /// What an interval holds in which there was this, and later that.
     fn merge(self, later: Self) -> Self;
 }
 
 /// Puts a value into an interval.
-pub(crate) fn merge_into<T: Merge>(interval: &mut Option<T>, later: T) {
+pub(crate) fn merge_into<T: Mergeable>(interval: &mut Option<T>, later: T) {
     *interval = Some(interval.map_or(later, |known| known.merge(later)));
 }
 
 /// The states of something within an interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stay<S> {
+pub(crate) struct StateSummary<S> {
     /// The greatest one. However short it was, a picture shows it.
-    pub(crate) greatest: S,
+    pub(crate) max: S,
     /// The last one.
     pub(crate) last: S,
 }
 
-impl<S: Copy> Stay<S> {
+impl<S: Copy> StateSummary<S> {
     /// One state.
-    pub(crate) const fn of(state: S) -> Stay<S> {
-        Stay { greatest: state, last: state }
+    pub(crate) const fn new(state: S) -> StateSummary<S> {
+        StateSummary { max: state, last: state }
     }
 }
 
-impl<S: Copy + Ord> Merge for Stay<S> {
-    fn merge(self, later: Stay<S>) -> Stay<S> {
-        Stay { greatest: self.greatest.max(later.greatest), last: later.last }
+impl<S: Copy + Ord> Mergeable for StateSummary<S> {
+    fn merge(self, later: StateSummary<S>) -> StateSummary<S> {
+        StateSummary { max: self.max.max(later.max), last: later.last }
     }
 }
 
 /// Intervals of equal length. They begin at multiples of that since 1970, so those of two grids never overlap in part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Grid {
+pub(crate) struct TimeGrid {
     /// The length of an interval.
-    pub(crate) step: Span,
+    pub(crate) step: TimeDelta,
     /// The number of the first one since 1970.
     first: i64,
     /// How many there are.
     pub(crate) len: usize,
 }
 
-impl Grid {
+impl TimeGrid {
     /// The finest grid with at most `most` intervals that covers two moments. Its step is `finest`, or twice that, and so on.
-    pub(crate) fn over(one: Timestamp, other: Timestamp, finest: Span, most: usize) -> Grid {
+    pub(crate) fn covering(one: Timestamp, other: Timestamp, finest: TimeDelta, most: usize) -> TimeGrid {
         let mut step = finest;
         loop {
             let [first, last] = [one.min(other), one.max(other)].map(|time| time.0.div_euclid(step.0));
             if last - first < most as i64 {
-                return Grid { step, first, len: (last - first) as usize + 1 };
+                return TimeGrid { step, first, len: (last - first) as usize + 1 };
             }
             step = step * 2;
         }
@@ -72,59 +72,59 @@ impl Grid {
     }
 
     /// The interval of a moment, if the grid covers it.
-    fn place_of(self, time: Timestamp) -> Option<usize> {
+    fn index_of(self, time: Timestamp) -> Option<usize> {
         usize::try_from(time.0.div_euclid(self.step.0) - self.first).ok().filter(|place| *place < self.len)
     }
 }
 
 /// A value for each interval in which there was one.
 #[derive(Clone, Debug)]
-pub(crate) struct Series<T> {
-    grid: Grid,
+pub(crate) struct TimeSeries<T> {
+    grid: TimeGrid,
     values: VecDeque<Option<T>>,
 }
 
-impl<T> Default for Series<T> {
-    fn default() -> Series<T> {
-        Series { grid: Grid { step: FINEST, first: 0, len: 0 }, values: VecDeque::new() }
+impl<T> Default for TimeSeries<T> {
+    fn default() -> TimeSeries<T> {
+        TimeSeries { grid: TimeGrid { step: MIN_STEP, first: 0, len: 0 }, values: VecDeque::new() }
     }
 }
 
-impl<T: Merge> Series<T> {
+impl<T: Mergeable> TimeSeries<T> {
     /// Adds a value. Times may come in any order.
     pub(crate) fn add(&mut self, time: Timestamp, value: T) {
-        let place = self.grid.place_of(time).unwrap_or_else(|| self.cover(time));
+        let place = self.grid.index_of(time).unwrap_or_else(|| self.grow_to_cover(time));
         merge_into(&mut self.values[place], value);
     }
 
     /// Whether the interval of a moment has a value.
-    pub(crate) fn has(&self, time: Timestamp) -> bool {
-        self.grid.place_of(time).is_some_and(|place| self.values[place].is_some())
+    pub(crate) fn has_value_at(&self, time: Timestamp) -> bool {
+        self.grid.index_of(time).is_some_and(|place| self.values[place].is_some())
     }
 
     /// Grows, and returns the interval of a moment.
-    fn cover(&mut self, time: Timestamp) -> usize {
+    fn grow_to_cover(&mut self, time: Timestamp) -> usize {
         let [first, last] = match self.grid.len {
             0 => [time; 2],
             len => [self.grid.start_of(0).min(time), self.grid.start_of(len - 1).max(time)],
         };
-        let grid = Grid::over(first, last, self.grid.step, MOST_INTERVALS);
+        let grid = TimeGrid::covering(first, last, self.grid.step, MAX_INTERVALS);
         if (grid.step, grid.first) == (self.grid.step, self.grid.first) {
             self.values.resize(grid.len, None);
         } else {
-            self.values = self.on(grid).into();
+            self.values = self.resample(grid).into();
         }
         self.grid = grid;
-        grid.place_of(time).expect("the grid was made for it")
+        grid.index_of(time).expect("the grid was made for it")
     }
 
     /// The values in the intervals of another grid. Those outside of it count for its first or last interval.
-    pub(crate) fn on(&self, grid: Grid) -> Vec<Option<T>> {
+    pub(crate) fn resample(&self, grid: TimeGrid) -> Vec<Option<T>> {
         let mut all = vec![None; grid.len];
         for (place, value) in self.values.iter().enumerate().filter_map(|(place, value)| Some((place, (*value)?))) {
             let start = self.grid.start_of(place);
             let nearest = if start < grid.start_of(0) { 0 } else { grid.len - 1 };
-            merge_into(&mut all[grid.place_of(start).unwrap_or(nearest)], value);
+            merge_into(&mut all[grid.index_of(start).unwrap_or(nearest)], value);
         }
         all
     }
@@ -134,7 +134,7 @@ impl<T: Merge> Series<T> {
 mod tests {
     use super::*;
 
-    impl Merge for u32 {
+    impl Mergeable for u32 {
         fn merge(self, later: u32) -> u32 {
             self + later
         }
@@ -142,16 +142,16 @@ mod tests {
 
     #[test]
     fn a_long_series_gets_longer_intervals_and_loses_nothing() {
-        let mut series = Series::default();
+        let mut series = TimeSeries::default();
         (0..1000).for_each(|second| series.add(Timestamp::from_secs(second), 1));
-        assert_eq!((series.grid.step, series.on(series.grid)), (Span::secs(4), vec![Some(4); 250]));
+        assert_eq!((series.grid.step, series.resample(series.grid)), (TimeDelta::from_secs(4), vec![Some(4); 250]));
     }
 
     #[test]
     fn any_time_has_an_interval() {
-        let mut series = Series::default();
+        let mut series = TimeSeries::default();
         [0, i64::MAX, -1, i64::MIN, i64::MIN + 1].into_iter().for_each(|time| series.add(Timestamp(time), 1));
-        assert!(series.values.len() <= MOST_INTERVALS);
-        assert_eq!(series.on(Grid::over(Timestamp(0), Timestamp(0), FINEST, 2)), [Some(5)]);
+        assert!(series.values.len() <= MAX_INTERVALS);
+        assert_eq!(series.resample(TimeGrid::covering(Timestamp(0), Timestamp(0), MIN_STEP, 2)), [Some(5)]);
     }
 }

@@ -1,6 +1,6 @@
 //! The result of decoding one PDU: a flat list of small events. Strings and UUIDs are stored as ranges of the PDU.
 //!
-//! A tape is always balanced: every [`Event::Open`] has its [`Event::Close`], even after a fault. Offsets count from the first
+//! A tape is always balanced: every [`TapeEvent::Open`] has its [`TapeEvent::Close`], even after a fault. Offsets count from the first
 //! byte of the size prefix. A range covers exactly the bytes that encode the value, including length prefixes.
 
 use crate::bytes::expert::Severity;
@@ -9,7 +9,7 @@ use crate::bytes::fault::{Fault, StopReason};
 /// The message and field that an event belongs to. [`crate::schema::field`] resolves it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FieldId {
-    /// Number of the message, see [`crate::schema::Message::id`].
+    /// Number of the message, see [`crate::schema::MessageSpec::id`].
     pub message: u16,
     /// Index of the field in the message, depth first. The message itself is 0.
     pub ord: u16,
@@ -17,7 +17,7 @@ pub struct FieldId {
 
 /// The value of a leaf. Numbers are stored here; longer values are read from the PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Value {
+pub enum FieldValue {
     /// An integer of any width, signed or not.
     Int(i64),
     /// A boolean, as the byte in the message.
@@ -43,24 +43,24 @@ pub enum Value {
     Null,
 }
 
-impl Value {
+impl FieldValue {
     /// Bytes that were not decoded. If they may be secret, only their number may be shown.
-    pub(crate) fn raw(prefix: u8, may_be_secret: bool) -> Value {
-        if may_be_secret { Value::Hidden { prefix } } else { Value::Bytes { prefix } }
+    pub(crate) fn raw(prefix: u8, may_be_secret: bool) -> FieldValue {
+        if may_be_secret { FieldValue::Hidden { prefix } } else { FieldValue::Bytes { prefix } }
     }
 
     /// The size of the length prefix before a text or bytes.
     pub fn prefix(self) -> u8 {
         match self {
-            Value::Text { prefix } | Value::Bytes { prefix } | Value::Hidden { prefix } => prefix,
-            Value::Int(_) | Value::Bool(_) | Value::Uuid | Value::Null => 0,
+            FieldValue::Text { prefix } | FieldValue::Bytes { prefix } | FieldValue::Hidden { prefix } => prefix,
+            FieldValue::Int(_) | FieldValue::Bool(_) | FieldValue::Uuid | FieldValue::Null => 0,
         }
     }
 }
 
 /// One step of a depth-first walk through a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum TapeEvent {
     /// Start of a message, struct, array or tagged field section.
     Open {
         /// The message or field that starts.
@@ -72,7 +72,7 @@ pub enum Event {
         /// Length of the count in bytes; 0 for a struct.
         prefix: u8,
         /// For an array or section: the number of elements that it declares. For a struct in an array: its index. For a message: the
-        /// number of values in it that refuse something, see [`View::refuses`].
+        /// number of values in it that refuse something, see [`StructView::has_error_or_throttle`].
         count: u32,
         /// The number of events up to its end, including both ends.
         events: u32,
@@ -86,7 +86,7 @@ pub enum Event {
         /// Its length in bytes.
         len: u32,
         /// The value.
-        value: Value,
+        value: FieldValue,
     },
     /// All events up to the end of the current node refer to a buffer of the tape, not to the PDU. The buffer contains
     /// decompressed or reassembled bytes. Offsets count from its first byte.
@@ -99,7 +99,7 @@ pub enum Event {
     /// End of the innermost open node.
     Close,
     /// A fault. It is next to the value that it is about, or in its place.
-    Note {
+    Fault {
         /// The field with the fault.
         field: FieldId,
         /// Offset of the first faulty byte.
@@ -111,43 +111,43 @@ pub enum Event {
     },
 }
 
-const _: () = assert!(size_of::<Event>() <= 32 && !std::mem::needs_drop::<Event>());
+const _: () = assert!(size_of::<TapeEvent>() <= 32 && !std::mem::needs_drop::<TapeEvent>());
 
 /// Where and why decoding stopped before the end of the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Stop {
+pub struct DecodeStop {
     /// Offset of the first byte of the value that could not be read.
     pub at: u32,
     /// Why.
-    pub why: StopReason,
+    pub reason: StopReason,
 }
 
 /// The events of one PDU. A tape is reused: clearing it keeps the allocated memory.
 #[derive(Debug)]
 pub struct Tape {
-    events: Vec<Event>,
+    events: Vec<TapeEvent>,
     /// The index of the first event of the body.
-    body: usize,
-    notes: usize,
-    stop: Option<Stop>,
+    body_start: usize,
+    fault_count: usize,
+    stop: Option<DecodeStop>,
     /// Buffers with decompressed bytes. Those from index `filled` on are empty and can be reused.
     buffers: Vec<Vec<u8>>,
-    filled: usize,
-    /// The number of compressed parts that were read, see [`Tape::parts_read`].
-    parts: usize,
-    /// The number of events at which the tape is full, see [`Tape::allow`].
-    room: usize,
+    buffers_in_use: usize,
+    /// The number of compressed parts that were read, see [`Tape::compressed_parts`].
+    compressed_parts: usize,
+    /// The number of events at which the tape is full, see [`Tape::raise_event_limit`].
+    event_limit: usize,
 }
 
-/// The number of events that every message may have. Larger messages may have more, see [`Tape::allow`].
-pub const MAX_EVENTS: usize = 400_000;
+/// The number of events that every message may have. Larger messages may have more, see [`Tape::raise_event_limit`].
+pub const BASE_EVENT_LIMIT: usize = 400_000;
 /// No message may have more events than this. It is enough to list 300,000 partitions.
-pub const MOST_EVENTS: usize = 8_000_000;
+pub const MAX_EVENT_LIMIT: usize = 8_000_000;
 
 /// Larger buffers are freed instead of kept for the next PDU.
-const KEPT: usize = 1 << 20;
+const MAX_BUFFER_CAPACITY_KEPT: usize = 1 << 20;
 /// The memory for more events than this is freed, too.
-const EVENTS_KEPT: usize = MAX_EVENTS;
+const MAX_EVENT_CAPACITY_KEPT: usize = BASE_EVENT_LIMIT;
 /// The number of buffers that are kept for the next PDU.
 const MAX_BUFFERS_KEPT: usize = 16;
 
@@ -164,64 +164,64 @@ impl Default for Tape {
 
 /// Refers to an open event, so that it can be closed.
 #[derive(Debug)]
-pub(crate) struct Mark(usize);
+pub(crate) struct OpenNode(usize);
 
 impl Tape {
     /// An empty tape.
     pub const fn new() -> Tape {
         Tape {
             events: Vec::new(),
-            body: 0,
-            notes: 0,
+            body_start: 0,
+            fault_count: 0,
             stop: None,
             buffers: Vec::new(),
-            filled: 0,
-            parts: 0,
-            room: MAX_EVENTS,
+            buffers_in_use: 0,
+            compressed_parts: 0,
+            event_limit: BASE_EVENT_LIMIT,
         }
     }
 
     /// Removes all events but keeps the allocated memory, unless it is much.
     pub fn clear(&mut self) {
         self.events.clear();
-        self.events.shrink_to(EVENTS_KEPT);
-        (self.body, self.notes, self.stop) = (0, 0, None);
+        self.events.shrink_to(MAX_EVENT_CAPACITY_KEPT);
+        (self.body_start, self.fault_count, self.stop) = (0, 0, None);
         self.buffers.truncate(MAX_BUFFERS_KEPT);
-        for buffer in self.buffers.iter_mut().take(self.filled) {
+        for buffer in self.buffers.iter_mut().take(self.buffers_in_use) {
             buffer.clear();
-            buffer.shrink_to(KEPT);
+            buffer.shrink_to(MAX_BUFFER_CAPACITY_KEPT);
         }
-        (self.filled, self.parts, self.room) = (0, 0, MAX_EVENTS);
+        (self.buffers_in_use, self.compressed_parts, self.event_limit) = (0, 0, BASE_EVENT_LIMIT);
     }
 
     /// Returns an empty buffer for decompressed bytes. Pass it to [`keep`](Tape::keep) afterwards.
-    pub(crate) fn lend(&mut self) -> Vec<u8> {
-        self.buffers.get_mut(self.filled).map(std::mem::take).unwrap_or_default()
+    pub(crate) fn take_spare_buffer(&mut self) -> Vec<u8> {
+        self.buffers.get_mut(self.buffers_in_use).map(std::mem::take).unwrap_or_default()
     }
 
     /// Stores a buffer and returns its number.
-    pub(crate) fn keep(&mut self, buffer: Vec<u8>) -> u32 {
-        match self.buffers.get_mut(self.filled) {
+    pub(crate) fn store_buffer(&mut self, buffer: Vec<u8>) -> u32 {
+        match self.buffers.get_mut(self.buffers_in_use) {
             Some(place) => *place = buffer,
             None => self.buffers.push(buffer),
         }
-        self.filled += 1;
-        self.filled as u32 - 1
+        self.buffers_in_use += 1;
+        self.buffers_in_use as u32 - 1
     }
 
     /// The total size of all buffers in bytes.
-    pub fn decompressed(&self) -> usize {
-        self.buffers[..self.filled].iter().map(Vec::len).sum()
+    pub fn buffered_bytes(&self) -> usize {
+        self.buffers[..self.buffers_in_use].iter().map(Vec::len).sum()
     }
 
     /// The number of gzip members, frames and blocks that were decompressed. It is limited, because even empty ones cost time.
-    pub(crate) fn parts_read(&self) -> usize {
-        self.parts
+    pub(crate) fn compressed_parts(&self) -> usize {
+        self.compressed_parts
     }
 
     /// Adds to [`parts_read`](Tape::parts_read).
-    pub(crate) fn read_parts(&mut self, count: usize) {
-        self.parts += count;
+    pub(crate) fn add_compressed_parts(&mut self, count: usize) {
+        self.compressed_parts += count;
     }
 
     /// The bytes of a buffer.
@@ -235,65 +235,65 @@ impl Tape {
     }
 
     /// Returns a buffer from [`take_buffer`](Tape::take_buffer).
-    pub(crate) fn put_back(&mut self, number: u32, buffer: Vec<u8>) {
+    pub(crate) fn return_buffer(&mut self, number: u32, buffer: Vec<u8>) {
         if let Some(place) = self.buffers.get_mut(number as usize) {
             *place = buffer;
         }
     }
 
-    /// Appends an [`Event::Buffer`].
-    pub(crate) fn enter(&mut self, number: u32, len: u32) {
-        self.events.push(Event::Buffer { number, len });
+    /// Appends an [`TapeEvent::Buffer`].
+    pub(crate) fn switch_to_buffer(&mut self, number: u32, len: u32) {
+        self.events.push(TapeEvent::Buffer { number, len });
     }
 
     /// The events so far.
-    pub fn events(&self) -> &[Event] {
+    pub fn events(&self) -> &[TapeEvent] {
         &self.events
     }
 
     /// Marks the start of the body of a message: what was appended before is its size prefix and its header.
     pub(crate) fn begin_body(&mut self) {
-        self.body = self.events.len();
+        self.body_start = self.events.len();
     }
 
     /// The events of the body, and all events after it.
-    pub(crate) fn body(&self) -> &[Event] {
-        self.events.get(self.body..).unwrap_or_default()
+    pub(crate) fn body(&self) -> &[TapeEvent] {
+        self.events.get(self.body_start..).unwrap_or_default()
     }
 
     /// The notes. Most messages have none.
-    pub fn notes(&self) -> impl Iterator<Item = &Event> {
-        let events: &[Event] = if self.notes > 0 { &self.events } else { &[] };
-        events.iter().filter(|event| matches!(event, Event::Note { .. }))
+    pub fn faults(&self) -> impl Iterator<Item = &TapeEvent> {
+        let events: &[TapeEvent] = if self.fault_count > 0 { &self.events } else { &[] };
+        events.iter().filter(|event| matches!(event, TapeEvent::Fault { .. }))
     }
 
     /// Where decoding stopped early, if it did.
-    pub fn stop(&self) -> Option<Stop> {
+    pub fn stop(&self) -> Option<DecodeStop> {
         self.stop
     }
 
     /// Appends the start of a node whose end is not known yet.
     #[inline]
-    pub(crate) fn open(&mut self, field: FieldId, at: u32, prefix: u8, count: u32) -> Mark {
-        self.events.push(Event::Open { field, at, len: u32::from(prefix), prefix, count, events: 1 });
-        Mark(self.events.len() - 1)
+    pub(crate) fn open(&mut self, field: FieldId, at: u32, prefix: u8, count: u32) -> OpenNode {
+        self.events.push(TapeEvent::Open { field, at, len: u32::from(prefix), prefix, count, events: 1 });
+        OpenNode(self.events.len() - 1)
     }
 
     /// Appends the end of the node `mark`, at offset `end`.
     #[inline]
-    pub(crate) fn close(&mut self, mark: Mark, end: u32) {
-        self.events.push(Event::Close);
+    pub(crate) fn close(&mut self, mark: OpenNode, end: u32) {
+        self.events.push(TapeEvent::Close);
         let behind = self.events.len();
-        if let Some(Event::Open { at, len, events, .. }) = self.events.get_mut(mark.0) {
+        if let Some(TapeEvent::Open { at, len, events, .. }) = self.events.get_mut(mark.0) {
             *len = end - *at;
             *events = (behind - mark.0) as u32;
         }
     }
 
     /// The same for a message, with the number of values that refuse something.
-    pub(crate) fn close_message(&mut self, mark: Mark, end: u32, refusals: u32) {
+    pub(crate) fn close_message(&mut self, mark: OpenNode, end: u32, refusals: u32) {
         let message = self.events.get_mut(mark.0).filter(|_| refusals > 0);
-        if let Some(Event::Open { count, .. }) = message {
+        if let Some(TapeEvent::Open { count, .. }) = message {
             *count = refusals;
         }
         self.close(mark, end);
@@ -301,33 +301,33 @@ impl Tape {
 
     /// Appends a node without content that takes `prefix` bytes.
     #[inline]
-    pub(crate) fn empty(&mut self, field: FieldId, at: u32, prefix: u8) {
-        self.events.push(Event::Open { field, at, len: u32::from(prefix), prefix, count: 0, events: 2 });
-        self.events.push(Event::Close);
+    pub(crate) fn empty_node(&mut self, field: FieldId, at: u32, prefix: u8) {
+        self.events.push(TapeEvent::Open { field, at, len: u32::from(prefix), prefix, count: 0, events: 2 });
+        self.events.push(TapeEvent::Close);
     }
 
     /// Appends a value.
     #[inline]
-    pub(crate) fn leaf(&mut self, field: FieldId, at: u32, len: u32, value: Value) {
-        self.events.push(Event::Leaf { field, at, len, value });
+    pub(crate) fn leaf(&mut self, field: FieldId, at: u32, len: u32, value: FieldValue) {
+        self.events.push(TapeEvent::Leaf { field, at, len, value });
     }
 
     /// Hides the text or bytes of the event at this position.
     pub(crate) fn hide(&mut self, position: usize) {
-        if let Some(Event::Leaf { value: value @ (Value::Text { .. } | Value::Bytes { .. }), .. }) =
+        if let Some(TapeEvent::Leaf { value: value @ (FieldValue::Text { .. } | FieldValue::Bytes { .. }), .. }) =
             self.events.get_mut(position)
         {
-            *value = Value::Hidden { prefix: value.prefix() };
+            *value = FieldValue::Hidden { prefix: value.prefix() };
         }
     }
 
     /// Appends a fault. Their number is limited, with a higher limit for warnings and errors. The reason why decoding stopped
     /// is always added.
-    pub(crate) fn note(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
-        let most = if fault.rule().severity > Severity::Note { MAX_ERRORS } else { MAX_NOTES };
-        if self.notes < most || self.stop.is_some() {
-            self.notes += 1;
-            self.events.push(Event::Note { field, at, len, fault });
+    pub(crate) fn add_fault(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
+        let most = if fault.expert_info().severity > Severity::Note { MAX_ERRORS } else { MAX_NOTES };
+        if self.fault_count < most || self.stop.is_some() {
+            self.fault_count += 1;
+            self.events.push(TapeEvent::Fault { field, at, len, fault });
         }
     }
 
@@ -339,19 +339,19 @@ impl Tape {
     /// Makes room for as many events as bytes of the message were read. Kafka's own messages have fewer, however large the cluster
     /// is. Only messages that are made to take much memory have more.
     #[inline]
-    pub(crate) fn allow(&mut self, read: u32) {
-        self.room = self.room.max((read as usize).min(MOST_EVENTS));
+    pub(crate) fn raise_event_limit(&mut self, read: u32) {
+        self.event_limit = self.event_limit.max((read as usize).min(MAX_EVENT_LIMIT));
     }
 
     /// Whether the message may not have more events.
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
-        self.events.len() >= self.room
+        self.events.len() >= self.event_limit
     }
 
     /// The fault of a message for which the tape has no room.
-    pub(crate) fn too_many(&self) -> Fault {
-        Fault::TooManyValues { limit: self.room as u32 }
+    pub(crate) fn limit_fault(&self) -> Fault {
+        Fault::TooManyValues { limit: self.event_limit as u32 }
     }
 
     /// Whether there are no events.
@@ -366,43 +366,43 @@ impl Tape {
     }
 
     /// Restores the stop that was set before a nested message was read.
-    pub(crate) fn set_stop(&mut self, stop: Option<Stop>) {
+    pub(crate) fn set_stop(&mut self, stop: Option<DecodeStop>) {
         self.stop = stop;
     }
 
     /// Records where decoding stopped. Only the first call has an effect.
     #[cold]
-    pub(crate) fn stopped(&mut self, at: u32, why: StopReason) {
-        self.stop.get_or_insert(Stop { at, why });
+    pub(crate) fn record_stop(&mut self, at: u32, why: StopReason) {
+        self.stop.get_or_insert(DecodeStop { at, reason: why });
     }
 }
 
 /// Access to the values of a message, or of one element of an array, by field index (`ord`).
 #[derive(Clone, Copy, Debug)]
-pub struct View<'a> {
-    events: &'a [Event],
+pub struct StructView<'a> {
+    events: &'a [TapeEvent],
     pdu: &'a [u8],
     message: u16,
-    firsts: Option<&'a Firsts>,
+    index: Option<&'a FieldIndex>,
 }
 
 /// An index of the fields of a message, so that a view does not have to search for them.
 #[derive(Debug)]
-pub(crate) struct Firsts([u32; Firsts::FIELDS]);
+pub(crate) struct FieldIndex([u32; FieldIndex::FIELDS]);
 
-impl Firsts {
+impl FieldIndex {
     /// The number of fields in the index. Fields with a higher `ord` are searched for.
     const FIELDS: usize = 64;
 
     /// Builds the index.
-    pub(crate) fn of(view: &View) -> Firsts {
-        let mut firsts = [u32::MAX; Firsts::FIELDS];
-        for (at, ord) in view.members() {
+    pub(crate) fn new(view: &StructView) -> FieldIndex {
+        let mut firsts = [u32::MAX; FieldIndex::FIELDS];
+        for (at, ord) in view.direct_fields() {
             if let Some(first) = firsts.get_mut(usize::from(ord)) {
                 *first = (*first).min(at as u32);
             }
         }
-        Firsts(firsts)
+        FieldIndex(firsts)
     }
 }
 
@@ -410,7 +410,7 @@ impl Firsts {
 /// skipped, but tagged fields are included.
 #[derive(Clone, Debug)]
 struct DirectFields<'a> {
-    events: &'a [Event],
+    events: &'a [TapeEvent],
     message: u16,
     at: usize,
 }
@@ -423,11 +423,11 @@ impl Iterator for DirectFields<'_> {
             let at = self.at;
             let (field, step) = match *self.events.get(at)? {
                 // The struct itself.
-                Event::Open { .. } if at == 0 => (None, 1),
-                Event::Open { field, events, .. } if field.message == self.message && field.ord > 0 => {
+                TapeEvent::Open { .. } if at == 0 => (None, 1),
+                TapeEvent::Open { field, events, .. } if field.message == self.message && field.ord > 0 => {
                     (Some(field), events as usize)
                 }
-                Event::Leaf { field, .. } if field.message == self.message => (Some(field), 1),
+                TapeEvent::Leaf { field, .. } if field.message == self.message => (Some(field), 1),
                 _ => (None, 1),
             };
             self.at += step;
@@ -440,19 +440,19 @@ impl Iterator for DirectFields<'_> {
 
 /// The elements of an array, each as a slice of events.
 #[derive(Clone, Debug)]
-struct Elements<'a>(&'a [Event]);
+struct ArrayElements<'a>(&'a [TapeEvent]);
 
-impl<'a> Iterator for Elements<'a> {
-    type Item = &'a [Event];
+impl<'a> Iterator for ArrayElements<'a> {
+    type Item = &'a [TapeEvent];
 
-    fn next(&mut self) -> Option<&'a [Event]> {
+    fn next(&mut self) -> Option<&'a [TapeEvent]> {
         loop {
             let (element, rest) = self.0.split_at_checked(match *self.0.first()? {
-                Event::Open { events, .. } => events as usize,
+                TapeEvent::Open { events, .. } => events as usize,
                 _ => 1,
             })?;
             self.0 = rest;
-            if !matches!(element, [Event::Close | Event::Note { .. } | Event::Buffer { .. }]) {
+            if !matches!(element, [TapeEvent::Close | TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }]) {
                 return Some(element);
             }
         }
@@ -461,37 +461,37 @@ impl<'a> Iterator for Elements<'a> {
 
 /// A value and its position.
 #[derive(Clone, Copy, Debug)]
-pub struct Found<'a> {
+pub struct FoundValue<'a> {
     /// Offset of its first byte.
     pub(crate) at: u32,
     /// Its bytes, including the length prefix.
     bytes: &'a [u8],
     /// The value.
-    pub(crate) value: Value,
+    pub(crate) value: FieldValue,
 }
 
-impl<'a> View<'a> {
+impl<'a> StructView<'a> {
     /// A view of message number `message` in `events`, which were decoded from `pdu`.
-    pub fn new(events: &'a [Event], pdu: &'a [u8], message: u16) -> View<'a> {
-        View { events: body(events, message), pdu, message, firsts: None }
+    pub fn new(events: &'a [TapeEvent], pdu: &'a [u8], message: u16) -> StructView<'a> {
+        StructView { events: message_events(events, message), pdu, message, index: None }
     }
 
     /// The same for a message that is nested in another one.
-    pub(crate) fn inside(events: &'a [Event], pdu: &'a [u8], message: u16) -> Option<View<'a>> {
+    pub(crate) fn nested(events: &'a [TapeEvent], pdu: &'a [u8], message: u16) -> Option<StructView<'a>> {
         let id = FieldId { message, ord: 0 };
-        let at = events.iter().position(|event| matches!(event, Event::Open { field, .. } if *field == id))?;
-        Some(View { events: node(&events[at..]), pdu, message, firsts: None })
+        let at = events.iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
+        Some(StructView { events: node_events(&events[at..]), pdu, message, index: None })
     }
 
     /// The same view with an index of its fields. Useful if many fields are read.
-    pub(crate) fn indexed(self, firsts: &'a Firsts) -> View<'a> {
-        View { firsts: Some(firsts), ..self }
+    pub(crate) fn indexed(self, firsts: &'a FieldIndex) -> StructView<'a> {
+        StructView { index: Some(firsts), ..self }
     }
 
     /// The events from the given field on, if it exists.
     #[inline(always)]
-    fn from(&self, ord: u16) -> Option<&'a [Event]> {
-        let at = match self.firsts.and_then(|firsts| firsts.0.get(usize::from(ord))) {
+    fn events_from(&self, ord: u16) -> Option<&'a [TapeEvent]> {
+        let at = match self.index.and_then(|firsts| firsts.0.get(usize::from(ord))) {
             Some(first) => *first as usize,
             None => self.search(ord)?,
         };
@@ -500,30 +500,32 @@ impl<'a> View<'a> {
 
     /// A shortcut: the position of the field, if all fields before it in its struct exist and are plain values.
     #[inline]
-    fn in_order(&self, ord: u16) -> Option<usize> {
-        let Some(Event::Open { field: FieldId { ord: first, .. }, .. }) = self.events.first() else { return None };
+    fn guess_position(&self, ord: u16) -> Option<usize> {
+        let Some(TapeEvent::Open { field: FieldId { ord: first, .. }, .. }) = self.events.first() else { return None };
         let at = usize::from(ord.checked_sub(*first)?);
-        let (Event::Open { field, .. } | Event::Leaf { field, .. }) = *self.events.get(at)? else { return None };
+        let (TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. }) = *self.events.get(at)? else {
+            return None;
+        };
         (field == FieldId { message: self.message, ord }).then_some(at)
     }
 
     #[inline(never)]
     fn search(&self, ord: u16) -> Option<usize> {
-        self.in_order(ord).or_else(|| Some(self.members().find(|(_, of)| *of == ord)?.0))
+        self.guess_position(ord).or_else(|| Some(self.direct_fields().find(|(_, of)| *of == ord)?.0))
     }
 
-    fn members(&self) -> DirectFields<'a> {
+    fn direct_fields(&self) -> DirectFields<'a> {
         DirectFields { events: self.events, message: self.message, at: 0 }
     }
 
     /// Whether it is a message with an error code other than 0, or one that tells the client to pause. Most messages refuse nothing, so
     /// nobody has to search for the reason.
-    pub(crate) fn refuses(&self) -> bool {
-        matches!(self.events.first(), Some(Event::Open { field: FieldId { ord: 0, .. }, count: 1.., .. }))
+    pub(crate) fn has_error_or_throttle(&self) -> bool {
+        matches!(self.events.first(), Some(TapeEvent::Open { field: FieldId { ord: 0, .. }, count: 1.., .. }))
     }
 
     /// Its events.
-    pub(crate) fn events(&self) -> &'a [Event] {
+    pub(crate) fn events(&self) -> &'a [TapeEvent] {
         self.events
     }
 
@@ -533,93 +535,95 @@ impl<'a> View<'a> {
     }
 
     /// The direct values in wire order, each with its `ord`. Values in nested arrays and structs are not included.
-    pub(crate) fn leaves(&self) -> impl Iterator<Item = (u16, Found<'a>)> + use<'a> {
-        let view = View { firsts: None, ..*self };
-        self.members().filter_map(move |(at, ord)| Some((ord, view.found(view.events.get(at)?)?)))
+    pub(crate) fn leaves(&self) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
+        let view = StructView { index: None, ..*self };
+        self.direct_fields().filter_map(move |(at, ord)| Some((ord, view.value_of(view.events.get(at)?)?)))
     }
 
     /// The value of a field.
     #[inline(always)]
-    pub(crate) fn find(&self, ord: u16) -> Option<Found<'a>> {
-        self.found(self.from(ord)?.first()?)
+    pub(crate) fn find(&self, ord: u16) -> Option<FoundValue<'a>> {
+        self.value_of(self.events_from(ord)?.first()?)
     }
 
     #[inline]
-    fn found(&self, event: &Event) -> Option<Found<'a>> {
+    fn value_of(&self, event: &TapeEvent) -> Option<FoundValue<'a>> {
         match *event {
-            Event::Leaf { at, len, value, .. } => {
-                Some(Found { at, bytes: self.pdu.get(at as usize..(at + len) as usize)?, value })
+            TapeEvent::Leaf { at, len, value, .. } => {
+                Some(FoundValue { at, bytes: self.pdu.get(at as usize..(at + len) as usize)?, value })
             }
             _ => None,
         }
     }
 
     /// The elements of the array `ord`, each as a slice of events.
-    fn elements(&self, ord: u16) -> Elements<'a> {
-        let array = self.from(ord).map(node).unwrap_or_default();
-        Elements(array.get(1..).unwrap_or_default())
+    fn elements(&self, ord: u16) -> ArrayElements<'a> {
+        let array = self.events_from(ord).map(node_events).unwrap_or_default();
+        ArrayElements(array.get(1..).unwrap_or_default())
     }
 
     /// All values in the array `ord`, including those in its structs, in wire order. Each has its `ord`.
     #[inline]
-    pub(crate) fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, Found<'a>)> + use<'a> {
-        let (view, events) = (*self, self.from(ord).map(node).unwrap_or_default());
+    pub(crate) fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
+        let (view, events) = (*self, self.events_from(ord).map(node_events).unwrap_or_default());
         events.iter().filter_map(move |event| match event {
-            Event::Leaf { field, .. } => Some((field.ord, view.found(event)?)),
+            TapeEvent::Leaf { field, .. } => Some((field.ord, view.value_of(event)?)),
             _ => None,
         })
     }
 
     /// The elements of the array `ord`, if they are plain values.
-    pub(crate) fn values(&self, ord: u16) -> impl Iterator<Item = Found<'a>> + Clone + use<'a> {
+    pub(crate) fn values(&self, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + Clone + use<'a> {
         let view = *self;
-        self.elements(ord).filter_map(move |element| view.found(element.first()?))
+        self.elements(ord).filter_map(move |element| view.value_of(element.first()?))
     }
 
     /// The elements of the array `ord`, if they are structs.
-    pub(crate) fn structs(&self, ord: u16) -> impl Iterator<Item = View<'a>> + Clone + use<'a> {
-        let view = View { firsts: None, ..*self };
-        self.elements(ord).map(move |events| View { events, ..view })
+    pub(crate) fn structs(&self, ord: u16) -> impl Iterator<Item = StructView<'a>> + Clone + use<'a> {
+        let view = StructView { index: None, ..*self };
+        self.elements(ord).map(move |events| StructView { events, ..view })
     }
 
     /// The struct `ord`; `None` if it is null or missing.
-    pub(crate) fn part(&self, ord: u16) -> Option<View<'a>> {
-        let events = node(self.from(ord)?);
-        matches!(events.first()?, Event::Open { .. }).then_some(View { events, firsts: None, ..*self })
+    pub(crate) fn nested_struct(&self, ord: u16) -> Option<StructView<'a>> {
+        let events = node_events(self.events_from(ord)?);
+        matches!(events.first()?, TapeEvent::Open { .. }).then_some(StructView { events, index: None, ..*self })
     }
 
     /// The direct arrays in wire order: the `ord` and the declared number of elements.
     pub(crate) fn arrays(&self) -> impl Iterator<Item = (u16, u32)> + use<'a> {
         let events = self.events;
-        self.members().filter_map(move |(at, ord)| match events.get(at)? {
+        self.direct_fields().filter_map(move |(at, ord)| match events.get(at)? {
             // A struct has no count before it.
-            Event::Open { count, prefix: 1.., .. } => Some((ord, *count)),
+            TapeEvent::Open { count, prefix: 1.., .. } => Some((ord, *count)),
             _ => None,
         })
     }
 
     /// The declared number of elements of the array `ord`, and the place of the count.
-    pub(crate) fn count(&self, ord: u16) -> Option<(u32, Place)> {
-        match *self.from(ord)?.first()? {
-            Event::Open { at, len, count, .. } => Some((count, Place { at, len })),
+    pub(crate) fn count(&self, ord: u16) -> Option<(u32, ByteRange)> {
+        match *self.events_from(ord)?.first()? {
+            TapeEvent::Open { at, len, count, .. } => Some((count, ByteRange { at, len })),
             _ => None,
         }
     }
 
     /// The length of a bytes field without its length prefix, even if it was not captured completely; 0 for null.
-    pub(crate) fn length(&self, ord: u16) -> u32 {
-        match self.from(ord).and_then(|events| events.first()) {
-            Some(Event::Open { len, prefix, .. }) => len.saturating_sub(u32::from(*prefix)),
-            Some(Event::Leaf { len, value, .. }) if *value != Value::Null => len.saturating_sub(value.prefix().into()),
+    pub(crate) fn content_length(&self, ord: u16) -> u32 {
+        match self.events_from(ord).and_then(|events| events.first()) {
+            Some(TapeEvent::Open { len, prefix, .. }) => len.saturating_sub(u32::from(*prefix)),
+            Some(TapeEvent::Leaf { len, value, .. }) if *value != FieldValue::Null => {
+                len.saturating_sub(value.prefix().into())
+            }
             _ => 0,
         }
     }
 
     /// The captured bytes of a bytes field without its length prefix, whether its content was decoded or not.
     pub(crate) fn content(&self, ord: u16) -> &'a [u8] {
-        let (at, len, prefix) = match self.from(ord).and_then(|events| events.first()) {
-            Some(Event::Open { at, len, prefix, .. }) => (*at, *len, *prefix),
-            Some(Event::Leaf { at, len, value, .. }) if *value != Value::Null => (*at, *len, value.prefix()),
+        let (at, len, prefix) = match self.events_from(ord).and_then(|events| events.first()) {
+            Some(TapeEvent::Open { at, len, prefix, .. }) => (*at, *len, *prefix),
+            Some(TapeEvent::Leaf { at, len, value, .. }) if *value != FieldValue::Null => (*at, *len, value.prefix()),
             _ => return &[],
         };
         let end = (at as usize).saturating_add(len as usize).min(self.pdu.len());
@@ -627,26 +631,26 @@ impl<'a> View<'a> {
     }
 
     /// The bytes that the view covers.
-    pub(crate) fn place(&self) -> Place {
+    pub(crate) fn range(&self) -> ByteRange {
         match self.events.first() {
-            Some(&Event::Open { at, len, .. }) => Place { at, len },
-            _ => Place::WHOLE,
+            Some(&TapeEvent::Open { at, len, .. }) => ByteRange { at, len },
+            _ => ByteRange::WHOLE_PDU,
         }
     }
 
     /// An integer.
     #[inline(always)]
     pub(crate) fn int(&self, ord: u16) -> Option<i64> {
-        match self.from(ord)?.first()? {
-            Event::Leaf { value: Value::Int(value), .. } => Some(*value),
+        match self.events_from(ord)?.first()? {
+            TapeEvent::Leaf { value: FieldValue::Int(value), .. } => Some(*value),
             _ => None,
         }
     }
 
     /// A boolean.
     pub(crate) fn boolean(&self, ord: u16) -> Option<bool> {
-        match self.from(ord)?.first()? {
-            Event::Leaf { value: Value::Bool(byte), .. } => Some(*byte != 0),
+        match self.events_from(ord)?.first()? {
+            TapeEvent::Leaf { value: FieldValue::Bool(byte), .. } => Some(*byte != 0),
             _ => None,
         }
     }
@@ -654,8 +658,8 @@ impl<'a> View<'a> {
     /// The bytes of a string, without its length prefix.
     #[inline(always)]
     pub(crate) fn text(&self, ord: u16) -> Option<&'a [u8]> {
-        match *self.from(ord)?.first()? {
-            Event::Leaf { at, len, value: Value::Text { prefix }, .. } => {
+        match *self.events_from(ord)?.first()? {
+            TapeEvent::Leaf { at, len, value: FieldValue::Text { prefix }, .. } => {
                 self.pdu.get((at + u32::from(prefix)) as usize..(at + len) as usize)
             }
             _ => None,
@@ -668,28 +672,28 @@ impl<'a> View<'a> {
     }
 }
 
-impl<'a> Found<'a> {
+impl<'a> FoundValue<'a> {
     /// The bytes that the value covers.
-    pub(crate) fn place(&self) -> Place {
-        Place { at: self.at, len: self.bytes.len() as u32 }
+    pub(crate) fn range(&self) -> ByteRange {
+        ByteRange { at: self.at, len: self.bytes.len() as u32 }
     }
 
     /// An integer.
     pub(crate) fn int(&self) -> Option<i64> {
-        if let Value::Int(value) = self.value { Some(value) } else { None }
+        if let FieldValue::Int(value) = self.value { Some(value) } else { None }
     }
 
     /// The bytes of a string, without its length prefix.
     pub(crate) fn text(&self) -> Option<&'a [u8]> {
         match self.value {
-            Value::Text { prefix } => self.bytes.get(usize::from(prefix)..),
+            FieldValue::Text { prefix } => self.bytes.get(usize::from(prefix)..),
             _ => None,
         }
     }
 
     /// The bytes after the length prefix; none if they are hidden.
     pub(crate) fn payload(&self) -> &'a [u8] {
-        if let Value::Hidden { .. } = self.value { &[] } else { self.bytes_even_if_hidden() }
+        if let FieldValue::Hidden { .. } = self.value { &[] } else { self.bytes_even_if_hidden() }
     }
 
     /// The same, even if they are hidden. Only for code that knows which part of a secret may be shown.
@@ -704,32 +708,32 @@ impl<'a> Found<'a> {
 
     /// A UUID.
     pub(crate) fn uuid(&self) -> Option<[u8; 16]> {
-        matches!(self.value, Value::Uuid).then(|| self.bytes.first_chunk().copied()).flatten()
+        matches!(self.value, FieldValue::Uuid).then(|| self.bytes.first_chunk().copied()).flatten()
     }
 }
 
 /// A range of bytes in a PDU, for example the one that a finding is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct ByteRange {
     /// Offset of the first byte.
     pub at: u32,
     /// Number of bytes.
     pub len: u32,
 }
 
-impl Place {
+impl ByteRange {
     /// Stands for the whole PDU.
-    pub const WHOLE: Place = Place { at: 0, len: 0 };
+    pub const WHOLE_PDU: ByteRange = ByteRange { at: 0, len: 0 };
 }
 
 /// The events of a message in its PDU, without those of the size prefix and the header.
-fn body(events: &[Event], message: u16) -> &[Event] {
+fn message_events(events: &[TapeEvent], message: u16) -> &[TapeEvent] {
     let mut rest = events;
-    while let Some(Event::Open { field, .. }) = rest.first() {
+    while let Some(TapeEvent::Open { field, .. }) = rest.first() {
         if *field == (FieldId { message, ord: 0 }) {
             return rest;
         }
-        rest = &rest[node(rest).len()..];
+        rest = &rest[node_events(rest).len()..];
     }
     events
 }
@@ -741,14 +745,14 @@ pub fn payload(pdu: &[u8], at: u32, len: u32, prefix: u8) -> &[u8] {
 }
 
 /// Whether the node at the start of `events` contains something hidden. Its own bytes must then be hidden, too.
-pub fn hides(events: &[Event]) -> bool {
-    node(events).iter().any(|event| matches!(event, Event::Leaf { value: Value::Hidden { .. }, .. }))
+pub fn contains_hidden(events: &[TapeEvent]) -> bool {
+    node_events(events).iter().any(|event| matches!(event, TapeEvent::Leaf { value: FieldValue::Hidden { .. }, .. }))
 }
 
 /// The events of the node at the start of `events`, including both ends.
-pub fn node(events: &[Event]) -> &[Event] {
+pub fn node_events(events: &[TapeEvent]) -> &[TapeEvent] {
     let of_it = match events.first() {
-        Some(Event::Open { events, .. }) => *events as usize,
+        Some(TapeEvent::Open { events, .. }) => *events as usize,
         Some(_) => 1,
         None => 0,
     };

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::ops::Deref;
 
 /// Compares two names at compile time.
-pub(crate) const fn same(a: &[u8], b: &[u8]) -> bool {
+pub(crate) const fn bytes_equal(a: &[u8], b: &[u8]) -> bool {
     if a.len() != b.len() {
         return false;
     }
@@ -23,13 +23,13 @@ pub(crate) const fn same(a: &[u8], b: &[u8]) -> bool {
 pub(crate) fn write_text(bytes: &[u8], out: &mut String) {
     match std::str::from_utf8(bytes).ok().filter(|text| is_printable_ascii(text)) {
         Some(text) => out.push_str(text),
-        None => write_odd_text(bytes, out),
+        None => write_escaped_text(bytes, out),
     }
 }
 
 /// Whether [`write_text`] leaves a text as it is.
-pub(crate) fn is_harmless(text: &str) -> bool {
-    is_printable_ascii(text) || text.chars().all(|c| visible(c) == c)
+pub(crate) fn is_safe_to_print(text: &str) -> bool {
+    is_printable_ascii(text) || text.chars().all(|c| escape_char(c) == c)
 }
 
 fn is_printable_ascii(text: &str) -> bool {
@@ -38,19 +38,19 @@ fn is_printable_ascii(text: &str) -> bool {
 }
 
 /// Whether bytes can be the name of a client. In a damaged request, it may reach into the bytes behind it, and these may be secret.
-pub(crate) fn is_name(bytes: &[u8]) -> bool {
+pub(crate) fn is_plausible_name(bytes: &[u8]) -> bool {
     !bytes.iter().any(u8::is_ascii_control)
 }
 
 /// The start of a text, without cutting a character.
-pub(crate) fn beginning(text: &[u8], most: usize) -> &[u8] {
+pub(crate) fn truncate_utf8(text: &[u8], most: usize) -> &[u8] {
     let end = (0..=most.min(text.len())).rev().find(|end| text.get(*end).is_none_or(|byte| byte & 0xc0 != 0x80));
     &text[..end.unwrap_or(0)]
 }
 
-fn write_odd_text(bytes: &[u8], out: &mut String) {
+fn write_escaped_text(bytes: &[u8], out: &mut String) {
     for chunk in bytes.utf8_chunks() {
-        out.extend(chunk.valid().chars().map(visible));
+        out.extend(chunk.valid().chars().map(escape_char));
         if !chunk.invalid().is_empty() {
             out.push(char::REPLACEMENT_CHARACTER);
         }
@@ -63,7 +63,7 @@ pub(crate) fn write_number(number: impl itoa::Integer, out: &mut String) {
 }
 
 /// The visible replacement of a character that controls how text is shown; other characters are unchanged.
-fn visible(c: char) -> char {
+fn escape_char(c: char) -> char {
     match c {
         '\0'..='\x1f' => char::from_u32(0x2400 + u32::from(c)).unwrap_or(char::REPLACEMENT_CHARACTER),
         '\x7f' => '\u{2421}',
@@ -83,24 +83,24 @@ fn visible(c: char) -> char {
 
 /// Kafka's text form of a UUID, as in logs and `meta.properties`: 22 characters of URL-safe base64 without padding (Kafka's
 /// `Uuid.toString`).
-pub fn kafka_uuid(bytes: [u8; 16]) -> Ascii<22> {
+pub fn kafka_uuid(bytes: [u8; 16]) -> AsciiText<22> {
     let mut text = [0; 22];
     data_encoding::BASE64URL_NOPAD.encode_mut(&bytes, &mut text);
-    Ascii(text)
+    AsciiText(text)
 }
 
 /// The RFC 4122 text form of a UUID: 36 characters.
-pub fn rfc4122(bytes: [u8; 16]) -> Ascii<36> {
+pub fn rfc4122(bytes: [u8; 16]) -> AsciiText<36> {
     let mut text = [0; 36];
     uuid::Uuid::from_bytes(bytes).hyphenated().encode_lower(&mut text);
-    Ascii(text)
+    AsciiText(text)
 }
 
 /// ASCII text of a fixed length, which needs no allocation.
 #[derive(Clone, Copy, Debug)]
-pub struct Ascii<const LENGTH: usize>([u8; LENGTH]);
+pub struct AsciiText<const LENGTH: usize>([u8; LENGTH]);
 
-impl<const LENGTH: usize> Deref for Ascii<LENGTH> {
+impl<const LENGTH: usize> Deref for AsciiText<LENGTH> {
     type Target = str;
 
     fn deref(&self) -> &str {
@@ -108,7 +108,7 @@ impl<const LENGTH: usize> Deref for Ascii<LENGTH> {
     }
 }
 
-impl<const LENGTH: usize> Display for Ascii<LENGTH> {
+impl<const LENGTH: usize> Display for AsciiText<LENGTH> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self)
     }
@@ -130,16 +130,16 @@ mod tests {
         let mut out = String::new();
         write_text("a\u{2028}b\u{202e}c\u{2067}d\u{61c} grün 注文 سلام".as_bytes(), &mut out);
         assert_eq!(out, "a\u{fffd}b\u{fffd}c\u{fffd}d\u{fffd} grün 注文 سلام");
-        assert!(is_harmless(&out) && !is_harmless("a\u{2029}"));
+        assert!(is_safe_to_print(&out) && !is_safe_to_print("a\u{2029}"));
     }
 
     #[test]
     fn long_texts_are_cut_between_characters() {
-        assert_eq!(beginning(b"alice", 64), b"alice");
-        assert_eq!(beginning("grün".as_bytes(), 3), b"gr");
-        assert_eq!(beginning("grün".as_bytes(), 4), "grü".as_bytes());
-        assert_eq!(beginning(b"", 3), b"");
-        assert_eq!(beginning(&[0x80; 9], 4), b"");
+        assert_eq!(truncate_utf8(b"alice", 64), b"alice");
+        assert_eq!(truncate_utf8("grün".as_bytes(), 3), b"gr");
+        assert_eq!(truncate_utf8("grün".as_bytes(), 4), "grü".as_bytes());
+        assert_eq!(truncate_utf8(b"", 3), b"");
+        assert_eq!(truncate_utf8(&[0x80; 9], 4), b"");
     }
 
     #[test]

@@ -14,7 +14,7 @@ pub struct Timestamp(pub i64);
 
 /// The time from one moment to another, in nanoseconds. It is negative if a capture is out of order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Span(pub i64);
+pub struct TimeDelta(pub i64);
 
 impl Timestamp {
     /// Before everything.
@@ -22,12 +22,12 @@ impl Timestamp {
 
     /// A moment as Kafka writes it: milliseconds since 1970.
     pub const fn from_millis(millis: i64) -> Timestamp {
-        Timestamp(Span::millis(millis).0)
+        Timestamp(TimeDelta::from_millis(millis).0)
     }
 
     /// A moment as certificates and tokens write it: seconds since 1970.
     pub const fn from_secs(secs: i64) -> Timestamp {
-        Timestamp(Span::secs(secs).0)
+        Timestamp(TimeDelta::from_secs(secs).0)
     }
 
     /// The date and the time of day, in UTC.
@@ -36,98 +36,98 @@ impl Timestamp {
     }
 }
 
-impl Span {
+impl TimeDelta {
     /// No time.
-    pub(crate) const ZERO: Span = Span(0);
+    pub(crate) const ZERO: TimeDelta = TimeDelta(0);
     /// Longer than everything.
-    pub(crate) const MAX: Span = Span(i64::MAX);
+    pub(crate) const MAX: TimeDelta = TimeDelta(i64::MAX);
 
     /// So many seconds.
-    pub const fn secs(secs: i64) -> Span {
-        Span(secs.saturating_mul(NANOS_PER_SECOND))
+    pub const fn from_secs(secs: i64) -> TimeDelta {
+        TimeDelta(secs.saturating_mul(NANOS_PER_SECOND))
     }
 
     /// So many milliseconds.
-    pub const fn millis(millis: i64) -> Span {
-        Span(millis.saturating_mul(NANOS_PER_MILLI))
+    pub const fn from_millis(millis: i64) -> TimeDelta {
+        TimeDelta(millis.saturating_mul(NANOS_PER_MILLI))
     }
 
     /// Its length in milliseconds, rounded.
-    pub(crate) fn whole_millis(self) -> i32 {
+    pub(crate) fn rounded_millis(self) -> i32 {
         (self.0 as f64 / NANOS_PER_MILLI as f64).round() as i32
     }
 
     /// How many percent of another span it is, rounded. It is 0 if that is empty.
-    pub(crate) fn percent_of(self, whole: Span) -> i64 {
-        if whole > Span::ZERO { (self.0 as f64 * 100.0 / whole.0 as f64).round() as i64 } else { 0 }
+    pub(crate) fn percent_of(self, whole: TimeDelta) -> i64 {
+        if whole > TimeDelta::ZERO { (self.0 as f64 * 100.0 / whole.0 as f64).round() as i64 } else { 0 }
     }
 
     /// Its length in seconds.
-    pub const fn seconds(self) -> f64 {
+    pub const fn as_secs_f64(self) -> f64 {
         self.0 as f64 / NANOS_PER_SECOND as f64
     }
 }
 
 impl Sub<Timestamp> for Timestamp {
-    type Output = Span;
+    type Output = TimeDelta;
 
-    fn sub(self, other: Timestamp) -> Span {
-        Span(self.0.saturating_sub(other.0))
+    fn sub(self, other: Timestamp) -> TimeDelta {
+        TimeDelta(self.0.saturating_sub(other.0))
     }
 }
 
-impl Add<Span> for Timestamp {
+impl Add<TimeDelta> for Timestamp {
     type Output = Timestamp;
 
-    fn add(self, other: Span) -> Timestamp {
+    fn add(self, other: TimeDelta) -> Timestamp {
         Timestamp(self.0.saturating_add(other.0))
     }
 }
 
-impl Sub<Span> for Timestamp {
+impl Sub<TimeDelta> for Timestamp {
     type Output = Timestamp;
 
-    fn sub(self, other: Span) -> Timestamp {
+    fn sub(self, other: TimeDelta) -> Timestamp {
         Timestamp(self.0.saturating_sub(other.0))
     }
 }
 
-impl Add<Span> for Span {
-    type Output = Span;
+impl Add<TimeDelta> for TimeDelta {
+    type Output = TimeDelta;
 
-    fn add(self, other: Span) -> Span {
-        Span(self.0.saturating_add(other.0))
+    fn add(self, other: TimeDelta) -> TimeDelta {
+        TimeDelta(self.0.saturating_add(other.0))
     }
 }
 
-impl Sub<Span> for Span {
-    type Output = Span;
+impl Sub<TimeDelta> for TimeDelta {
+    type Output = TimeDelta;
 
-    fn sub(self, other: Span) -> Span {
-        Span(self.0.saturating_sub(other.0))
+    fn sub(self, other: TimeDelta) -> TimeDelta {
+        TimeDelta(self.0.saturating_sub(other.0))
     }
 }
 
-impl Mul<i64> for Span {
-    type Output = Span;
+impl Mul<i64> for TimeDelta {
+    type Output = TimeDelta;
 
-    fn mul(self, other: i64) -> Span {
-        Span(self.0.saturating_mul(other))
+    fn mul(self, other: i64) -> TimeDelta {
+        TimeDelta(self.0.saturating_mul(other))
     }
 }
 
-impl Div<i64> for Span {
-    type Output = Span;
+impl Div<i64> for TimeDelta {
+    type Output = TimeDelta;
 
     /// The mean of no spans is 0.
-    fn div(self, other: i64) -> Span {
-        Span(self.0.checked_div(other).unwrap_or(0))
+    fn div(self, other: i64) -> TimeDelta {
+        TimeDelta(self.0.checked_div(other).unwrap_or(0))
     }
 }
 
-impl Sum for Span {
-    fn sum<I: Iterator<Item = Span>>(all: I) -> Span {
-        all.fold(Span::ZERO, Add::add)
+impl Sum for TimeDelta {
+    fn sum<I: Iterator<Item = TimeDelta>>(all: I) -> TimeDelta {
+        all.fold(TimeDelta::ZERO, Add::add)
     }
 }
 
@@ -154,7 +154,10 @@ mod tests {
     #[test]
     fn absurd_times_do_not_overflow() {
         let last = Timestamp::from_millis(i64::MAX);
-        assert_eq!((last - Timestamp::MIN, last + Span::secs(1), Span::MAX * 2), (Span::MAX, last, Span::MAX));
+        assert_eq!(
+            (last - Timestamp::MIN, last + TimeDelta::from_secs(1), TimeDelta::MAX * 2),
+            (TimeDelta::MAX, last, TimeDelta::MAX)
+        );
         assert_eq!([Timestamp::MIN, last].map(|time| time.date_time().year()), [1677, 2262]);
     }
 

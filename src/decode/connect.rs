@@ -6,7 +6,7 @@
 use smallvec::SmallVec;
 
 use super::records::{COMPRESSED_RECORDS, RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use crate::bytes::tape::{Event, Tape, Value};
+use crate::bytes::tape::{FieldValue, Tape, TapeEvent};
 
 /// The start of the key of a connector's config.
 const CONNECTOR: &[u8] = b"connector-";
@@ -20,19 +20,19 @@ const SESSION_KEY: &[u8] = b"session-key";
 const SESSION: &[u8] = br#"{"key":"#;
 
 /// Hides secrets in the records of one partition, whose events start at `start` and refer to `pdu`.
-pub(super) fn hide(tape: &mut Tape, start: usize, pdu: &[u8]) {
+pub(super) fn hide_secrets(tape: &mut Tape, start: usize, pdu: &[u8]) {
     // For each open node: the buffer that its offsets refer to.
     let mut buffers: SmallVec<[Option<u32>; 16]> = SmallVec::new();
     let (mut buffer, mut mark, mut is_config_topic) = (None, None, false);
     for position in start..tape.len() {
         match tape.events()[position] {
-            Event::Open { .. } => {
+            TapeEvent::Open { .. } => {
                 buffers.push(buffer);
                 mark = None;
             }
-            Event::Buffer { number, .. } => buffer = Some(number),
-            Event::Close => buffer = buffers.pop().flatten(),
-            Event::Leaf { field, at, len, value: Value::Bytes { prefix } } => {
+            TapeEvent::Buffer { number, .. } => buffer = Some(number),
+            TapeEvent::Close => buffer = buffers.pop().flatten(),
+            TapeEvent::Leaf { field, at, len, value: FieldValue::Bytes { prefix } } => {
                 let source = buffer.map_or(pdu, |number| tape.buffer(number));
                 let bytes = source.get(at as usize + usize::from(prefix)..(at + len) as usize).unwrap_or_default();
                 let is_secret = match field {
@@ -47,19 +47,19 @@ pub(super) fn hide(tape: &mut Tape, start: usize, pdu: &[u8]) {
                     // Compression leaves the first key readable, and often a password, but not always the start of a value.
                     COMPRESSED_RECORDS if [CONNECTOR, TASK].iter().any(|key| contains(bytes, key)) => true,
                     // What remains of a cut or damaged batch.
-                    _ => is_config_topic || may_be_in(bytes),
+                    _ => is_config_topic || may_contain_secret(bytes),
                 };
                 if is_secret {
                     tape.hide(position);
                 }
             }
-            Event::Leaf { .. } | Event::Note { .. } => {}
+            TapeEvent::Leaf { .. } | TapeEvent::Fault { .. } => {}
         }
     }
 }
 
 /// Whether bytes that could not be decoded may contain a record with a secret.
-pub(super) fn may_be_in(bytes: &[u8]) -> bool {
+pub(super) fn may_contain_secret(bytes: &[u8]) -> bool {
     contains(bytes, CONFIG) || contains(bytes, SESSION_KEY)
 }
 

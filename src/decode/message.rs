@@ -4,12 +4,12 @@
 //! value in a message determines the size of an allocation, and the schema limits the nesting. After a fault, the tape is
 //! balanced and contains everything before the fault.
 
-use super::plan::{Length, Read, Step, plan};
+use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
 use super::{connect, secrets};
-use crate::bytes::fault::{Fault, Part, StopReason};
-use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
-use crate::bytes::tape::{FieldId, Tape, Value};
-use crate::schema::{Holds, Message, header};
+use crate::bytes::fault::{BatchPart, Fault, StopReason};
+use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
+use crate::bytes::tape::{FieldId, FieldValue, Tape};
+use crate::schema::{FieldContent, MessageSpec, header};
 
 /// The name and the reserved id of the topic with the metadata log (Kafka's `Topic.CLUSTER_METADATA_TOPIC_NAME` and
 /// `Uuid.METADATA_TOPIC_ID`).
@@ -29,40 +29,40 @@ pub struct Stopped;
 
 /// What decoding needs to know about the conversation, and what it finds out about nested messages.
 #[derive(Clone, Copy, Debug)]
-pub struct Context {
+pub struct DecodeContext {
     /// For an Envelope response: API key and version of the request inside the Envelope request.
-    pub answers: Option<(i16, i16)>,
+    pub forwarded_api: Option<(i16, i16)>,
     /// Returns which records are needed.
-    pub records: fn() -> Wanted,
+    pub records_wanted: fn() -> RecordsWanted,
     /// Whether the message is nested in another one. It can then not contain further nested messages.
-    pub is_inside: bool,
+    pub is_nested: bool,
     /// Whether the message is a record. Its batch determines how many events there may be.
     pub is_record: bool,
     /// For a response with a snapshot chunk: what is at the start of the chunk.
-    pub chunk: Option<ChunkBeginning>,
+    pub chunk: Option<ChunkStart>,
     /// The nested message.
-    pub inner: Option<Inner>,
+    pub forwarded: Option<ForwardedMessage>,
     /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
-    pub secret: bool,
+    pub may_contain_secrets: bool,
 }
 
-impl Default for Context {
-    fn default() -> Context {
-        Context {
-            answers: None,
-            records: || Wanted::Nothing,
-            is_inside: false,
+impl Default for DecodeContext {
+    fn default() -> DecodeContext {
+        DecodeContext {
+            forwarded_api: None,
+            records_wanted: || RecordsWanted::Nothing,
+            is_nested: false,
             is_record: false,
             chunk: None,
-            inner: None,
-            secret: false,
+            forwarded: None,
+            may_contain_secrets: false,
         }
     }
 }
 
 /// What is at the start of a snapshot chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ChunkBeginning {
+pub enum ChunkStart {
     /// The start of a batch.
     Batch,
     /// The end of a batch. The complete batch is in a buffer of the tape.
@@ -73,12 +73,12 @@ pub enum ChunkBeginning {
         taken: u32,
     },
     /// Bytes that are not decoded, with the reason.
-    Part(Part),
+    Part(BatchPart),
 }
 
 /// The records that are needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Wanted {
+pub enum RecordsWanted {
     /// None.
     #[default]
     Nothing,
@@ -92,19 +92,24 @@ pub enum Wanted {
 
 /// A message inside an Envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Inner {
+pub struct ForwardedMessage {
     /// API key and version.
     pub api: (i16, i16),
     /// The message itself.
-    pub(crate) message: &'static Message,
+    pub(crate) message: &'static MessageSpec,
 }
 
 /// Decodes `message` in `version` from the position of `reader`, without a context.
 ///
 /// # Errors
-/// As for [`decode_in`].
-pub fn decode(message: &'static Message, version: i16, reader: &mut Reader, tape: &mut Tape) -> Result<(), Stopped> {
-    decode_in(&mut Context::default(), message, version, reader, tape)
+/// As for [`decode_with_context`].
+pub fn decode(
+    message: &'static MessageSpec,
+    version: i16,
+    reader: &mut ByteReader,
+    tape: &mut Tape,
+) -> Result<(), Stopped> {
+    decode_with_context(&mut DecodeContext::default(), message, version, reader, tape)
 }
 
 /// Decodes `message` in `version` from the position of `reader`.
@@ -112,32 +117,32 @@ pub fn decode(message: &'static Message, version: i16, reader: &mut Reader, tape
 /// # Errors
 /// [`Stopped`] if bytes are missing, or if a fault makes it impossible to find the next value. [`Tape::stop`] returns the
 /// position. Unless only the capture ends there, the tape also contains a note with the fault.
-pub fn decode_in(
-    context: &mut Context,
-    message: &'static Message,
+pub fn decode_with_context(
+    context: &mut DecodeContext,
+    message: &'static MessageSpec,
     version: i16,
-    reader: &mut Reader,
+    reader: &mut ByteReader,
     tape: &mut Tape,
 ) -> Result<(), Stopped> {
     let start = tape.len();
-    context.secret |= message.secret;
-    let mut walk = Walk {
+    context.may_contain_secrets |= message.secret;
+    let mut walk = MessageDecoder {
         message: message.id,
         reader: *reader,
         tape,
         context,
-        refusals: 0,
+        errors_and_throttles: 0,
         may_be_consumer: true,
-        of_metadata: false,
+        is_metadata_log: false,
     };
     let mark = walk.tape.open(message.field_id(0), walk.reader.pos(), 0, 0);
     let done = walk.structure(plan(message, version));
-    let refusals = walk.refusals;
+    let refusals = walk.errors_and_throttles;
     *reader = walk.reader;
     tape.close_message(mark, reader.pos(), refusals);
-    if context.secret {
+    if context.may_contain_secrets {
         // Nobody knows where a header should end.
-        let is_damaged = done.is_err() || reader.left() > 0 || header::is_around(message.id);
+        let is_damaged = done.is_err() || reader.remaining() > 0 || header::is_framing(message.id);
         if is_damaged || message.configs {
             secrets::hide(tape, start, (message, version), reader.captured(), is_damaged);
         }
@@ -145,41 +150,41 @@ pub fn decode_in(
     done
 }
 
-pub(super) struct Walk<'w, 'a> {
+pub(super) struct MessageDecoder<'w, 'a> {
     message: u16,
     /// A local copy, which is faster. The caller's reader is updated at the end.
-    pub(super) reader: Reader<'a>,
+    pub(super) reader: ByteReader<'a>,
     pub(super) tape: &'w mut Tape,
-    pub(super) context: &'w mut Context,
+    pub(super) context: &'w mut DecodeContext,
     /// The number of values that refuse something.
-    refusals: u32,
+    errors_and_throttles: u32,
     /// False if the message names another protocol type than `consumer`. SyncGroup names none before v5, and the response to JoinGroup none
     /// before v7. Most clients other than Java's use these versions.
     pub(super) may_be_consumer: bool,
     /// Whether the following batches belong to the metadata log.
-    pub(super) of_metadata: bool,
+    pub(super) is_metadata_log: bool,
 }
 
-impl<'a> HasReader<'a> for Walk<'_, 'a> {
-    fn reader(&mut self) -> &mut Reader<'a> {
+impl<'a> HasReader<'a> for MessageDecoder<'_, 'a> {
+    fn reader(&mut self) -> &mut ByteReader<'a> {
         &mut self.reader
     }
 }
 
-impl Walk<'_, '_> {
+impl MessageDecoder<'_, '_> {
     /// Whether this is the message being decoded.
-    pub(super) fn is_of(&self, message: &Message) -> bool {
+    pub(super) fn is_of(&self, message: &MessageSpec) -> bool {
         self.message == message.id
     }
 
     /// Decodes the fields of a struct.
-    fn structure(&mut self, steps: &[Step]) -> Result<(), Stopped> {
-        self.each(steps)
+    fn structure(&mut self, steps: &[DecodeStep]) -> Result<(), Stopped> {
+        self.structure_inlined(steps)
     }
 
     /// The same, without the cost of a call. Only for the loop over the elements of an array.
     #[inline(always)]
-    fn each(&mut self, steps: &[Step]) -> Result<(), Stopped> {
+    fn structure_inlined(&mut self, steps: &[DecodeStep]) -> Result<(), Stopped> {
         for step in steps {
             self.value(step)?;
         }
@@ -187,60 +192,62 @@ impl Walk<'_, '_> {
     }
 
     #[inline(always)]
-    fn value(&mut self, step: &Step) -> Result<(), Stopped> {
+    fn value(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let id = step.id;
-        match step.read {
-            Read::Int8 => self.number(id, |[byte]: [u8; 1]| i64::from(byte as i8)),
-            Read::Int16 => self.number(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
-            Read::ErrorCode => self.refusal(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
-            Read::ThrottleTime => self.refusal(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
-            Read::Uint16 => self.number(id, |bytes| i64::from(u16::from_be_bytes(bytes))),
-            Read::Int32 => self.number(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
-            Read::Uint32 => self.number(id, |bytes| i64::from(u32::from_be_bytes(bytes))),
-            Read::Int64 => self.number(id, i64::from_be_bytes),
-            Read::Uvarint => self.varint_leaf(id).map(|_| ()),
-            Read::Varint => self.zigzag(id),
-            Read::Varlong => self.zigzag_long(id),
-            Read::Bool => self.boolean(id),
-            Read::Uuid => self.uuid(step),
-            Read::String(Length::Compact) => match self.reader.short_text() {
+        match step.encoding {
+            Encoding::Int8 => self.number(id, |[byte]: [u8; 1]| i64::from(byte as i8)),
+            Encoding::Int16 => self.number(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
+            Encoding::ErrorCode => self.error_or_throttle(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
+            Encoding::ThrottleTime => self.error_or_throttle(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
+            Encoding::Uint16 => self.number(id, |bytes| i64::from(u16::from_be_bytes(bytes))),
+            Encoding::Int32 => self.number(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
+            Encoding::Uint32 => self.number(id, |bytes| i64::from(u32::from_be_bytes(bytes))),
+            Encoding::Int64 => self.number(id, i64::from_be_bytes),
+            Encoding::Uvarint => self.varint_leaf(id).map(|_| ()),
+            Encoding::Varint => self.zigzag(id),
+            Encoding::Varlong => self.zigzag_long(id),
+            Encoding::Bool => self.boolean(id),
+            Encoding::Uuid => self.uuid(step),
+            Encoding::String(LengthEncoding::Compact) => match self.reader.short_compact_string() {
                 Some(text) => self.text(step, text, 1),
-                None => self.string(step, Length::Compact),
+                None => self.string(step, LengthEncoding::Compact),
             },
-            Read::String(length) => self.string(step, length),
-            Read::Rest => self.rest(id),
+            Encoding::String(length) => self.string(step, length),
+            Encoding::Rest => self.rest(id),
             // Empty values are frequent in Fetch responses.
-            Read::Bytes(Length::Compact) | Read::Records(Length::Compact) if self.reader.next_is(1) => {
-                self.tape.leaf(id, self.reader.pos() - 1, 1, Value::Bytes { prefix: 1 });
+            Encoding::Bytes(LengthEncoding::Compact) | Encoding::Records(LengthEncoding::Compact)
+                if self.reader.skip_byte_if(1) =>
+            {
+                self.tape.leaf(id, self.reader.pos() - 1, 1, FieldValue::Bytes { prefix: 1 });
                 Ok(())
             }
-            Read::Bytes(length) | Read::Records(length) | Read::Secret(length) => self.bytes(step, length),
-            Read::Array(Length::Compact) if self.reader.next_is(1) => {
-                self.tape.empty(id, self.reader.pos() - 1, 1);
+            Encoding::Bytes(length) | Encoding::Records(length) | Encoding::Secret(length) => self.bytes(step, length),
+            Encoding::Array(LengthEncoding::Compact) if self.reader.skip_byte_if(1) => {
+                self.tape.empty_node(id, self.reader.pos() - 1, 1);
                 Ok(())
             }
-            Read::Array(length) => self.array(step, length),
-            Read::NullableStruct => self.nullable(step),
-            Read::Struct => {
+            Encoding::Array(length) => self.array(step, length),
+            Encoding::NullableStruct => self.nullable(step),
+            Encoding::Struct => {
                 let mark = self.tape.open(id, self.reader.pos(), 0, 0);
-                let done = self.structure(&step.inside);
+                let done = self.structure(&step.children);
                 self.tape.close(mark, self.reader.pos());
                 done
             }
-            Read::Tags => self.section(step),
+            Encoding::Tags => self.tagged_section(step),
         }
     }
 
     /// Decodes a tagged field section. It is usually empty.
     #[inline(always)]
-    fn section(&mut self, step: &Step) -> Result<(), Stopped> {
+    fn tagged_section(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        match self.reader.next_is(0) {
+        match self.reader.skip_byte_if(0) {
             true => {
-                self.tape.empty(header::TAGGED_FIELDS, at, 1);
+                self.tape.empty_node(header::TAGGED_FIELDS, at, 1);
                 Ok(())
             }
-            false => self.tagged_fields(&step.inside),
+            false => self.tagged_fields(&step.children),
         }
     }
 
@@ -248,28 +255,28 @@ impl Walk<'_, '_> {
     fn number<const N: usize>(&mut self, id: FieldId, read: impl Fn([u8; N]) -> i64) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let value = read(self.take(id)?);
-        self.tape.leaf(id, at, N as u32, Value::Int(value));
+        self.tape.leaf(id, at, N as u32, FieldValue::Int(value));
         Ok(())
     }
 
     /// Decodes a number that refuses something if it is not 0.
     #[inline(always)]
-    fn refusal<const N: usize>(&mut self, id: FieldId, read: impl Fn([u8; N]) -> i64) -> Result<(), Stopped> {
+    fn error_or_throttle<const N: usize>(&mut self, id: FieldId, read: impl Fn([u8; N]) -> i64) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let value = read(self.take(id)?);
-        self.refusals += u32::from(value != 0);
-        self.tape.leaf(id, at, N as u32, Value::Int(value));
+        self.errors_and_throttles += u32::from(value != 0);
+        self.tape.leaf(id, at, N as u32, FieldValue::Int(value));
         Ok(())
     }
 
     #[inline(always)]
-    fn uuid(&mut self, step: &Step) -> Result<(), Stopped> {
+    fn uuid(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let at = self.reader.pos();
         match self.reader.bytes(16) {
             Ok(uuid) => {
-                self.tape.leaf(step.id, at, 16, Value::Uuid);
-                if step.holds_more {
-                    self.learn(step, uuid);
+                self.tape.leaf(step.id, at, 16, FieldValue::Uuid);
+                if step.has_content {
+                    self.record_context(step, uuid);
                 }
                 Ok(())
             }
@@ -280,67 +287,67 @@ impl Walk<'_, '_> {
     fn boolean(&mut self, id: FieldId) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let [byte] = self.take(id)?;
-        self.tape.leaf(id, at, 1, Value::Bool(byte));
+        self.tape.leaf(id, at, 1, FieldValue::Bool(byte));
         if byte > 1 {
-            self.tape.note(id, at, 1, Fault::OddBool { byte });
+            self.tape.add_fault(id, at, 1, Fault::OddBool { byte });
         }
         Ok(())
     }
 
     /// Decodes a nullable struct. It starts with an extra byte, which is negative for null (Kafka's generated `read`).
-    fn nullable(&mut self, step: &Step) -> Result<(), Stopped> {
+    fn nullable(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let [present] = self.take(step.id)?;
         if (present as i8) < 0 {
             return self.null(step, at, 1);
         }
         let mark = self.tape.open(step.id, at, 1, 0);
-        let done = self.structure(&step.inside);
+        let done = self.structure(&step.children);
         self.tape.close(mark, self.reader.pos());
         done
     }
 
-    /// Decodes bytes after their length. As a part of [`Walk::value`], it would make all other values slower.
+    /// Decodes bytes after their length. As a part of [`MessageDecoder::value`], it would make all other values slower.
     #[inline(never)]
-    fn bytes(&mut self, step: &Step, length: Length) -> Result<(), Stopped> {
+    fn bytes(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
         let (id, at) = (step.id, self.reader.pos());
         let (len, prefix) = match self.length(step, length)? {
             (Some(len), prefix) => (len, prefix),
             (None, prefix) => return self.null(step, at, prefix),
         };
-        if matches!(step.read, Read::Records(_)) && self.batches(id, at, prefix, len) {
+        if matches!(step.encoding, Encoding::Records(_)) && self.batches(id, at, prefix, len) {
             return Ok(());
         }
-        if step.holds_more && self.holds(step, at, prefix, len) {
+        if step.has_content && self.holds(step, at, prefix, len) {
             return Ok(());
         }
         match self.reader.bytes(u64::from(len)) {
             Ok(_) => {
-                self.tape.leaf(id, at, u32::from(prefix) + len, Value::raw(prefix, self.may_be_secret(step)));
+                self.tape.leaf(id, at, u32::from(prefix) + len, FieldValue::raw(prefix, self.may_be_secret(step)));
                 Ok(())
             }
-            Err(_) => self.does_not_fit(id, at, prefix, len),
+            Err(_) => self.stop_at_truncated_value(id, at, prefix, len),
         }
     }
 
     /// Whether the bytes of a field are secret, or may contain a secret if they were not decoded.
-    fn may_be_secret(&self, step: &Step) -> bool {
-        match step.read {
-            Read::Secret(_) => true,
-            Read::Records(_) => self.of_metadata,
-            _ => step.holds_more && matches!(step.holds(), Holds::Request | Holds::Response),
+    fn may_be_secret(&self, step: &DecodeStep) -> bool {
+        match step.encoding {
+            Encoding::Secret(_) => true,
+            Encoding::Records(_) => self.is_metadata_log,
+            _ => step.has_content && matches!(step.content(), FieldContent::Request | FieldContent::Response),
         }
     }
 
     /// The value does not fit as a whole, so decoding stops at its start.
     #[cold]
-    fn does_not_fit(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> Result<(), Stopped> {
+    fn stop_at_truncated_value(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> Result<(), Stopped> {
         self.reader.rewind(at);
-        let halt = self.reader.halt(u64::from(prefix) + u64::from(len));
+        let halt = self.reader.shortage(u64::from(prefix) + u64::from(len));
         self.stop(id, halt)
     }
 
-    fn string(&mut self, step: &Step, length: Length) -> Result<(), Stopped> {
+    fn string(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let (len, prefix) = match self.length(step, length)? {
             (Some(len), prefix) => (len, prefix),
@@ -348,59 +355,59 @@ impl Walk<'_, '_> {
         };
         match self.reader.bytes(u64::from(len)) {
             Ok(text) => self.text(step, text, prefix),
-            Err(_) => self.does_not_fit(step.id, at, prefix, len),
+            Err(_) => self.stop_at_truncated_value(step.id, at, prefix, len),
         }
     }
 
     /// Adds a string that was read together with its length.
     #[inline(always)]
-    fn text(&mut self, step: &Step, text: &[u8], prefix: u8) -> Result<(), Stopped> {
+    fn text(&mut self, step: &DecodeStep, text: &[u8], prefix: u8) -> Result<(), Stopped> {
         let len = u32::from(prefix) + text.len() as u32;
         let at = self.reader.pos() - len;
-        self.tape.leaf(step.id, at, len, Value::Text { prefix });
-        if step.holds_more {
-            self.learn(step, text);
+        self.tape.leaf(step.id, at, len, FieldValue::Text { prefix });
+        if step.has_content {
+            self.record_context(step, text);
         }
         if text.len() > MAX_STRING || !is_ascii(text) {
-            self.odd_text(step.id, at, prefix, text);
+            self.add_text_faults(step.id, at, prefix, text);
         }
         Ok(())
     }
 
     /// Remembers a value that other fields depend on.
     #[inline(never)]
-    fn learn(&mut self, step: &Step, value: &[u8]) {
-        match step.holds() {
-            Holds::ProtocolType => self.may_be_consumer = value == CONSUMER,
-            Holds::TopicName => self.of_metadata = value == METADATA_TOPIC,
-            Holds::TopicId => self.of_metadata = value == METADATA_TOPIC_ID,
+    fn record_context(&mut self, step: &DecodeStep, value: &[u8]) {
+        match step.content() {
+            FieldContent::ProtocolType => self.may_be_consumer = value == CONSUMER,
+            FieldContent::TopicName => self.is_metadata_log = value == METADATA_TOPIC,
+            FieldContent::TopicId => self.is_metadata_log = value == METADATA_TOPIC_ID,
             _ => {}
         }
     }
 
     /// Adds notes for a string that is too long or not valid UTF-8.
     #[cold]
-    fn odd_text(&mut self, id: FieldId, at: u32, prefix: u8, text: &[u8]) {
+    fn add_text_faults(&mut self, id: FieldId, at: u32, prefix: u8, text: &[u8]) {
         let (prefix, len) = (u32::from(prefix), text.len() as u32);
         if text.len() > MAX_STRING {
-            self.tape.note(id, at, prefix, Fault::StringTooLong { len });
+            self.tape.add_fault(id, at, prefix, Fault::StringTooLong { len });
         }
         if std::str::from_utf8(text).is_err() {
-            self.tape.note(id, at + prefix, len, Fault::InvalidUtf8);
+            self.tape.add_fault(id, at + prefix, len, Fault::InvalidUtf8);
         }
     }
 
     #[inline(never)]
     fn rest(&mut self, id: FieldId) -> Result<(), Stopped> {
-        let (at, len) = (self.reader.pos(), self.reader.left());
+        let (at, len) = (self.reader.pos(), self.reader.remaining());
         match self.reader.bytes(u64::from(len)) {
-            Ok(_) => self.tape.leaf(id, at, len, Value::raw(0, self.context.secret)),
+            Ok(_) => self.tape.leaf(id, at, len, FieldValue::raw(0, self.context.may_contain_secrets)),
             Err(halt) => return self.stop(id, halt),
         }
         Ok(())
     }
 
-    fn array(&mut self, step: &Step, length: Length) -> Result<(), Stopped> {
+    fn array(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
         let (id, at) = (step.id, self.reader.pos());
         let (count, prefix) = match self.length(step, length)? {
             (Some(count), prefix) => (count, prefix),
@@ -408,9 +415,9 @@ impl Walk<'_, '_> {
         };
         let mark = self.tape.open(id, at, prefix, count);
         // Like Kafka, reject a count that is larger than the number of bytes left.
-        let left = self.reader.left();
+        let left = self.reader.remaining();
         let fits = count <= left;
-        let done = if fits { self.elements(&step.inside, count) } else { Ok(()) };
+        let done = if fits { self.elements(&step.children, count) } else { Ok(()) };
         self.tape.close(mark, self.reader.pos());
         if fits {
             done
@@ -419,14 +426,14 @@ impl Walk<'_, '_> {
         }
     }
 
-    fn elements(&mut self, inside: &[Step], count: u32) -> Result<(), Stopped> {
+    fn elements(&mut self, inside: &[DecodeStep], count: u32) -> Result<(), Stopped> {
         let [element] = inside else { return Ok(()) };
-        let is_struct = element.read == Read::Struct;
-        let steps = if is_struct { &*element.inside } else { inside };
+        let is_struct = element.encoding == Encoding::Struct;
+        let steps = if is_struct { &*element.children } else { inside };
         for index in 0..count {
-            self.within_limit(element.id)?;
+            self.check_event_limit(element.id)?;
             let mark = is_struct.then(|| self.tape.open(element.id, self.reader.pos(), 0, index));
-            let done = self.each(steps);
+            let done = self.structure_inlined(steps);
             if let Some(mark) = mark {
                 self.tape.close(mark, self.reader.pos());
             }
@@ -436,7 +443,7 @@ impl Walk<'_, '_> {
     }
 
     /// Decodes a tagged field section (KIP-482): a count, then tag, size and value of each field.
-    fn tagged_fields(&mut self, known: &[Step]) -> Result<(), Stopped> {
+    fn tagged_fields(&mut self, known: &[DecodeStep]) -> Result<(), Stopped> {
         let (id, at) = (header::TAGGED_FIELDS, self.reader.pos());
         let count = self.varint(id)?;
         let mark = self.tape.open(id, at, (self.reader.pos() - at) as u8, count);
@@ -445,18 +452,18 @@ impl Walk<'_, '_> {
         done
     }
 
-    fn each_tagged_field(&mut self, all_known: &[Step], count: u32) -> Result<(), Stopped> {
+    fn each_tagged_field(&mut self, all_known: &[DecodeStep], count: u32) -> Result<(), Stopped> {
         let mut before = None;
         for index in 0..count {
-            self.within_limit(header::TAGGED_FIELD)?;
+            self.check_event_limit(header::TAGGED_FIELD)?;
             let at = self.reader.pos();
             let tag = self.varint(header::TAG)?;
             let known = all_known.iter().find(|step| step.tag == Some(tag));
             let mark = known.is_none().then(|| self.tape.open(header::TAGGED_FIELD, at, 0, index));
             let len = self.reader.pos() - at;
-            self.tape.leaf(header::TAG, at, len, Value::Int(i64::from(tag)));
+            self.tape.leaf(header::TAG, at, len, FieldValue::Int(i64::from(tag)));
             if let Some(before) = before.replace(tag).filter(|before| tag <= *before) {
-                self.tape.note(header::TAG, at, len, Fault::TagOrder { tag, before });
+                self.tape.add_fault(header::TAG, at, len, Fault::TagOrder { tag, before });
             }
             let done = self.tagged_value(known);
             if let Some(mark) = mark {
@@ -468,23 +475,23 @@ impl Walk<'_, '_> {
     }
 
     /// Decodes size and value of a tagged field.
-    fn tagged_value(&mut self, known: Option<&Step>) -> Result<(), Stopped> {
+    fn tagged_value(&mut self, known: Option<&DecodeStep>) -> Result<(), Stopped> {
         let size = self.varint_leaf(header::TAG_SIZE)?;
-        if size > self.reader.left() {
-            let halt = self.reader.halt(u64::from(size));
+        if size > self.reader.remaining() {
+            let halt = self.reader.shortage(u64::from(size));
             return self.stop(header::TAG_DATA, halt);
         }
-        self.within(size, |part| match known {
+        self.with_limit(size, |part| match known {
             Some(step) => part.known_tagged_field(step),
             None => part.rest(header::TAG_DATA),
         })
     }
 
-    fn known_tagged_field(&mut self, step: &Step) -> Result<(), Stopped> {
+    fn known_tagged_field(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         self.structure(std::slice::from_ref(step))?;
-        let left = self.reader.left();
+        let left = self.reader.remaining();
         if left > 0 {
-            self.tape.note(step.id, self.reader.pos(), left, Fault::TagSize { left });
+            self.tape.add_fault(step.id, self.reader.pos(), left, Fault::TagSize { left });
             self.rest(header::UNDECODED)?;
         }
         Ok(())
@@ -492,17 +499,17 @@ impl Walk<'_, '_> {
 
     /// Reads the length of a string or bytes, or the count of an array. Returns `None` for null, and the size of the encoding.
     #[inline(always)]
-    fn length(&mut self, step: &Step, length: Length) -> Result<(Option<u32>, u8), Stopped> {
+    fn length(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(Option<u32>, u8), Stopped> {
         match length {
-            Length::Compact => match self.reader.short_varint() {
+            LengthEncoding::Compact => match self.reader.short_varint() {
                 Some(value) => Ok((value.checked_sub(1), 1)),
                 None => self.long_length(step),
             },
-            Length::Int16 => {
+            LengthEncoding::Int16 => {
                 let length = i16::from_be_bytes(self.take(step.id)?);
                 Ok(self.signed_length(step.id, i32::from(length), 2))
             }
-            Length::Int32 => {
+            LengthEncoding::Int32 => {
                 let length = i32::from_be_bytes(self.take(step.id)?);
                 Ok(self.signed_length(step.id, length, 4))
             }
@@ -511,14 +518,14 @@ impl Walk<'_, '_> {
 
     /// Reads a compact length of more than one byte.
     #[inline(never)]
-    fn long_length(&mut self, step: &Step) -> Result<(Option<u32>, u8), Stopped> {
+    fn long_length(&mut self, step: &DecodeStep) -> Result<(Option<u32>, u8), Stopped> {
         let at = self.reader.pos();
         let value = self.long_varint(step.id)?;
         let prefix = (self.reader.pos() - at) as u8;
         // Kafka calculates with signed 32-bit numbers, and every negative length is null.
         let length = value.wrapping_sub(1) as i32;
         if length < -1 && step.nullable {
-            self.tape.note(step.id, at, u32::from(prefix), Fault::NegativeLength { length });
+            self.tape.add_fault(step.id, at, u32::from(prefix), Fault::NegativeLength { length });
             return Ok((None, prefix));
         }
         Ok((value.checked_sub(1), prefix))
@@ -528,17 +535,17 @@ impl Walk<'_, '_> {
     fn signed_length(&mut self, id: FieldId, length: i32, prefix: u8) -> (Option<u32>, u8) {
         if length < -1 {
             let len = u32::from(prefix);
-            self.tape.note(id, self.reader.pos() - len, len, Fault::NegativeLength { length });
+            self.tape.add_fault(id, self.reader.pos() - len, len, Fault::NegativeLength { length });
         }
         (u32::try_from(length).ok(), prefix)
     }
 
     /// Adds a null value. Kafka rejects the message if null is not allowed, but decoding can continue after it.
     #[inline(never)]
-    fn null(&mut self, step: &Step, at: u32, prefix: u8) -> Result<(), Stopped> {
-        self.tape.leaf(step.id, at, u32::from(prefix), Value::Null);
+    fn null(&mut self, step: &DecodeStep, at: u32, prefix: u8) -> Result<(), Stopped> {
+        self.tape.leaf(step.id, at, u32::from(prefix), FieldValue::Null);
         if !step.nullable {
-            self.tape.note(step.id, at, u32::from(prefix), Fault::NullNotAllowed);
+            self.tape.add_fault(step.id, at, u32::from(prefix), Fault::NullNotAllowed);
         }
         Ok(())
     }
@@ -547,7 +554,7 @@ impl Walk<'_, '_> {
     fn zigzag(&mut self, id: FieldId) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let value = zigzag_decode(self.varint(id)?);
-        self.tape.leaf(id, at, self.reader.pos() - at, Value::Int(i64::from(value)));
+        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
         Ok(())
     }
 
@@ -555,7 +562,7 @@ impl Walk<'_, '_> {
         let at = self.reader.pos();
         match self.reader.varlong() {
             Ok(value) => {
-                self.tape.leaf(id, at, self.reader.pos() - at, Value::Int(value));
+                self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value));
                 Ok(())
             }
             Err(halt) => self.stop(id, halt),
@@ -565,7 +572,7 @@ impl Walk<'_, '_> {
     fn varint_leaf(&mut self, id: FieldId) -> Result<u32, Stopped> {
         let at = self.reader.pos();
         let value = self.varint(id)?;
-        self.tape.leaf(id, at, self.reader.pos() - at, Value::Int(i64::from(value)));
+        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
         Ok(value)
     }
 
@@ -581,9 +588,9 @@ impl Walk<'_, '_> {
     fn long_varint(&mut self, id: FieldId) -> Result<u32, Stopped> {
         match self.reader.varint() {
             Ok(varint) => {
-                if let Some(oddity) = varint.oddity {
+                if let Some(oddity) = varint.fault {
                     let len = u32::from(varint.len);
-                    self.tape.note(id, self.reader.pos() - len, len, oddity);
+                    self.tape.add_fault(id, self.reader.pos() - len, len, oddity);
                 }
                 Ok(varint.value)
             }
@@ -599,12 +606,12 @@ impl Walk<'_, '_> {
         }
     }
 
-    fn within_limit(&mut self, id: FieldId) -> Result<(), Stopped> {
+    fn check_event_limit(&mut self, id: FieldId) -> Result<(), Stopped> {
         if self.tape.is_full() && !self.context.is_record {
-            self.tape.allow(self.reader.pos());
+            self.tape.raise_event_limit(self.reader.pos());
         }
         if self.tape.is_full() {
-            return self.stop(id, StopReason::Fault(self.tape.too_many()));
+            return self.stop(id, StopReason::Fault(self.tape.limit_fault()));
         }
         Ok(())
     }
@@ -614,10 +621,10 @@ impl Walk<'_, '_> {
     #[cold]
     fn stop<T>(&mut self, id: FieldId, why: StopReason) -> Result<T, Stopped> {
         let at = self.reader.pos();
-        self.tape.stopped(at, why);
+        self.tape.record_stop(at, why);
         if let StopReason::Fault(fault) = why {
-            self.tape.note(id, at, self.reader.left(), fault);
-            undecoded(&mut self.reader, self.tape, self.context.secret, self.context.records);
+            self.tape.add_fault(id, at, self.reader.remaining(), fault);
+            add_undecoded(&mut self.reader, self.tape, self.context.may_contain_secrets, self.context.records_wanted);
         }
         Err(Stopped)
     }
@@ -636,13 +643,18 @@ fn is_ascii(text: &[u8]) -> bool {
 
 /// Shows the remaining captured bytes undecoded, or only their number if they may be secret. They may be records, so they are searched
 /// for secrets if somebody looks at records.
-pub(crate) fn undecoded(reader: &mut Reader, tape: &mut Tape, may_be_secret: bool, records: fn() -> Wanted) {
-    let (at, captured, rest) = (reader.pos(), reader.captured_left(), reader.rest());
+pub(crate) fn add_undecoded(
+    reader: &mut ByteReader,
+    tape: &mut Tape,
+    may_be_secret: bool,
+    records: fn() -> RecordsWanted,
+) {
+    let (at, captured, rest) = (reader.pos(), reader.captured_remaining(), reader.rest());
     if captured > 0 && reader.bytes(u64::from(captured)).is_ok() {
-        let may_be_secret = may_be_secret || records() == Wanted::All && connect::may_be_in(rest);
-        tape.leaf(header::UNDECODED, at, captured, Value::raw(0, may_be_secret));
+        let may_be_secret = may_be_secret || records() == RecordsWanted::All && connect::may_contain_secret(rest);
+        tape.leaf(header::UNDECODED, at, captured, FieldValue::raw(0, may_be_secret));
     }
-    if reader.left() > 0 {
-        tape.stopped(reader.pos(), StopReason::NotCaptured { needs: reader.left() });
+    if reader.remaining() > 0 {
+        tape.record_stop(reader.pos(), StopReason::NotCaptured { needs: reader.remaining() });
     }
 }

@@ -3,11 +3,11 @@
 pub mod compression;
 mod connect;
 pub mod crc;
-pub(crate) mod echoes;
+pub(crate) mod echoed_secrets;
 pub mod message;
 mod nested;
 mod plan;
 pub mod records;
-pub mod registry;
 pub mod sasl;
+pub mod schema_registry;
 mod secrets;

@@ -6,29 +6,29 @@
 use std::sync::OnceLock;
 
 use crate::bytes::tape::FieldId;
-use crate::schema::values::Names;
-use crate::schema::{self, Field, Holds, Kind, MESSAGES, Message, Style, Versions, field};
+use crate::schema::values::ValueNames;
+use crate::schema::{self, FieldContent, FieldSpec, FieldStyle, FieldType, MESSAGES, MessageSpec, Versions, field};
 
 /// How to decode one value.
 #[derive(Debug)]
-pub(super) struct Step {
+pub(super) struct DecodeStep {
     /// The field.
     pub(super) id: FieldId,
     /// The encoding.
-    pub(super) read: Read,
+    pub(super) encoding: Encoding,
     /// Whether null is allowed.
     pub(super) nullable: bool,
-    /// Whether [`Step::holds`] is more than `Nothing`.
-    pub(super) holds_more: bool,
+    /// Whether [`DecodeStep::content`] is more than `Nothing`.
+    pub(super) has_content: bool,
     /// The tag, if it is a tagged field.
     pub(super) tag: Option<u32>,
     /// The fields of a struct, the element of an array, or the known fields of a tagged field section.
-    pub(super) inside: Box<[Step]>,
+    pub(super) children: Box<[DecodeStep]>,
 }
 
-/// The encoding of a value. [`Kind`] describes them.
+/// The encoding of a value. [`FieldType`] describes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Read {
+pub(super) enum Encoding {
     Bool,
     Int8,
     Int16,
@@ -44,21 +44,21 @@ pub(super) enum Read {
     Varint,
     Varlong,
     Uuid,
-    String(Length),
-    Bytes(Length),
-    Records(Length),
+    String(LengthEncoding),
+    Bytes(LengthEncoding),
+    Records(LengthEncoding),
     /// Bytes or text that are never shown.
-    Secret(Length),
+    Secret(LengthEncoding),
     Rest,
     Struct,
     NullableStruct,
-    Array(Length),
+    Array(LengthEncoding),
     Tags,
 }
 
 /// The encoding of the length before a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Length {
+pub(super) enum LengthEncoding {
     /// The length plus 1 as an unsigned varint. 0 means null.
     Compact,
     /// An int16. Negative values mean null.
@@ -67,23 +67,23 @@ pub(super) enum Length {
     Int32,
 }
 
-impl Step {
+impl DecodeStep {
     /// The content of the bytes, or the meaning of the value for other fields.
-    pub(super) fn holds(&self) -> Holds {
-        field(self.id).map_or(Holds::Nothing, |field| field.holds)
+    pub(super) fn content(&self) -> FieldContent {
+        field(self.id).map_or(FieldContent::Nothing, |field| field.content)
     }
 }
 
 /// The fields of a message in a version. There are none if the version is unknown.
 #[inline]
-pub(super) fn plan(message: &'static Message, version: i16) -> &'static [Step] {
+pub(super) fn plan(message: &'static MessageSpec, version: i16) -> &'static [DecodeStep] {
     /// By message id and version. The first one is that of the oldest version.
-    static PLANS: [OnceLock<Vec<Box<[Step]>>>; MESSAGES.len()] = [const { OnceLock::new() }; MESSAGES.len()];
+    static PLANS: [OnceLock<Vec<Box<[DecodeStep]>>>; MESSAGES.len()] = [const { OnceLock::new() }; MESSAGES.len()];
     let Versions { first, last } = message.versions;
     let plans = PLANS[usize::from(message.id)].get_or_init(|| {
         // The structures around messages are the same in all versions.
         let last = if message.versions == Versions::ALL { first } else { last };
-        (first..=last).map(|version| Planner::new(message, version).structure(message.root.below(), 0)).collect()
+        (first..=last).map(|version| Planner::new(message, version).structure(message.root.children(), 0)).collect()
     });
     let place = usize::try_from(i32::from(version) - i32::from(first)).ok();
     place.and_then(|place| plans.get(place)).map_or(&[], |steps| steps)
@@ -98,20 +98,20 @@ struct Planner {
 }
 
 impl Planner {
-    fn new(message: &Message, version: i16) -> Planner {
+    fn new(message: &MessageSpec, version: i16) -> Planner {
         Planner {
             message: message.id,
             version,
-            flexible: message.flexible.has(version),
-            throttle_time: schema::throttle_time(message),
+            flexible: message.flexible.contains(version),
+            throttle_time: schema::throttle_time_ord(message),
         }
     }
 
     /// The fields of the struct with this ordinal. The tagged field section is the last one.
-    fn structure(&self, fields: &'static [Field], ord: u16) -> Box<[Step]> {
+    fn structure(&self, fields: &'static [FieldSpec], ord: u16) -> Box<[DecodeStep]> {
         let (mut next, mut steps, mut tagged) = (ord + 1, Vec::new(), Vec::new());
         for field in fields {
-            if field.versions.has(self.version) {
+            if field.versions.contains(self.version) {
                 let section = if field.tag.is_some() { &mut tagged } else { &mut steps };
                 section.push(self.step(field, next));
             }
@@ -119,48 +119,62 @@ impl Planner {
         }
         if self.flexible {
             let (id, inside) = (FieldId { message: self.message, ord }, tagged.into());
-            steps.push(Step { id, read: Read::Tags, nullable: false, holds_more: false, tag: None, inside });
+            steps.push(DecodeStep {
+                id,
+                encoding: Encoding::Tags,
+                nullable: false,
+                has_content: false,
+                tag: None,
+                children: inside,
+            });
         }
         steps.into()
     }
 
-    fn step(&self, field: &'static Field, ord: u16) -> Step {
-        let nullable = field.nullable.has(self.version);
+    fn step(&self, field: &'static FieldSpec, ord: u16) -> DecodeStep {
+        let nullable = field.nullable.contains(self.version);
         let inside = match field.kind {
-            Kind::Struct(fields) => self.structure(fields, ord),
-            Kind::Array(element) => [self.step(element, ord + 1)].into(),
+            FieldType::Struct(fields) => self.structure(fields, ord),
+            FieldType::Array(element) => [self.step(element, ord + 1)].into(),
             _ => Box::default(),
         };
-        let (id, read) = (FieldId { message: self.message, ord }, self.read(field, ord, nullable));
-        Step { id, read, nullable, holds_more: field.holds != Holds::Nothing, tag: field.tag, inside }
+        let (id, read) = (FieldId { message: self.message, ord }, self.encoding(field, ord, nullable));
+        DecodeStep {
+            id,
+            encoding: read,
+            nullable,
+            has_content: field.content != FieldContent::Nothing,
+            tag: field.tag,
+            children: inside,
+        }
     }
 
-    fn read(&self, field: &Field, ord: u16, nullable: bool) -> Read {
-        let length = |classic| if self.flexible && !field.classic { Length::Compact } else { classic };
+    fn encoding(&self, field: &FieldSpec, ord: u16, nullable: bool) -> Encoding {
+        let length = |classic| if self.flexible && !field.classic { LengthEncoding::Compact } else { classic };
         match field.kind {
-            Kind::Bool => Read::Bool,
-            Kind::Int8 => Read::Int8,
-            Kind::Int16 if field.names == Names::ErrorCodes => Read::ErrorCode,
-            Kind::Int16 => Read::Int16,
-            Kind::Uint16 => Read::Uint16,
-            Kind::Int32 if self.throttle_time == Some(ord) => Read::ThrottleTime,
-            Kind::Int32 => Read::Int32,
-            Kind::Uint32 | Kind::Crc => Read::Uint32,
-            Kind::Int64 | Kind::Float64 => Read::Int64,
-            Kind::Uvarint => Read::Uvarint,
-            Kind::Varint => Read::Varint,
-            Kind::Varlong => Read::Varlong,
-            Kind::Uuid => Read::Uuid,
-            Kind::String if field.style == Style::Secret => Read::Secret(length(Length::Int16)),
-            Kind::String => Read::String(length(Length::Int16)),
-            Kind::Bytes if field.style == Style::Secret => Read::Secret(length(Length::Int32)),
-            Kind::Bytes => Read::Bytes(length(Length::Int32)),
-            Kind::Records => Read::Records(length(Length::Int32)),
-            Kind::Rest => Read::Rest,
-            Kind::Struct(_) if nullable => Read::NullableStruct,
-            Kind::Struct(_) => Read::Struct,
-            Kind::Array(_) => Read::Array(length(Length::Int32)),
-            Kind::Tags => Read::Tags,
+            FieldType::Bool => Encoding::Bool,
+            FieldType::Int8 => Encoding::Int8,
+            FieldType::Int16 if field.names == ValueNames::ErrorCodes => Encoding::ErrorCode,
+            FieldType::Int16 => Encoding::Int16,
+            FieldType::Uint16 => Encoding::Uint16,
+            FieldType::Int32 if self.throttle_time == Some(ord) => Encoding::ThrottleTime,
+            FieldType::Int32 => Encoding::Int32,
+            FieldType::Uint32 | FieldType::Crc => Encoding::Uint32,
+            FieldType::Int64 | FieldType::Float64 => Encoding::Int64,
+            FieldType::Uvarint => Encoding::Uvarint,
+            FieldType::Varint => Encoding::Varint,
+            FieldType::Varlong => Encoding::Varlong,
+            FieldType::Uuid => Encoding::Uuid,
+            FieldType::String if field.style == FieldStyle::Secret => Encoding::Secret(length(LengthEncoding::Int16)),
+            FieldType::String => Encoding::String(length(LengthEncoding::Int16)),
+            FieldType::Bytes if field.style == FieldStyle::Secret => Encoding::Secret(length(LengthEncoding::Int32)),
+            FieldType::Bytes => Encoding::Bytes(length(LengthEncoding::Int32)),
+            FieldType::Records => Encoding::Records(length(LengthEncoding::Int32)),
+            FieldType::Rest => Encoding::Rest,
+            FieldType::Struct(_) if nullable => Encoding::NullableStruct,
+            FieldType::Struct(_) => Encoding::Struct,
+            FieldType::Array(_) => Encoding::Array(length(LengthEncoding::Int32)),
+            FieldType::Tags => Encoding::Tags,
         }
     }
 }
@@ -171,7 +185,7 @@ mod tests {
     use crate::schema::messages::{FETCH_RESPONSE, FRAME};
 
     /// The fields of a plan, without those inside them.
-    fn names(message: &'static Message, version: i16) -> Vec<&'static str> {
+    fn names(message: &'static MessageSpec, version: i16) -> Vec<&'static str> {
         plan(message, version).iter().filter_map(|step| Some(field(step.id)?.name)).collect()
     }
 

@@ -10,20 +10,20 @@
 
 use std::collections::BTreeSet;
 
-use super::compression::{Codec, Limit, Outcome, decompress};
-use super::message::{ChunkBeginning, Context, Walk, Wanted, decode_in};
+use super::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+use super::message::{ChunkStart, DecodeContext, MessageDecoder, RecordsWanted, decode_with_context};
 use super::nested::is_sound;
 use super::{connect, crc};
-use crate::bytes::fault::{Fault, Part, StopReason};
-use crate::bytes::reader::{HasReader, Reader, zigzag_decode};
-use crate::bytes::tape::{Event, FieldId, Tape, Value};
+use crate::bytes::fault::{BatchPart, Fault, StopReason};
+use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
 use crate::schema::messages::{
     BATCHES, BROKER_REGISTRATION_CHANGE_RECORD, CONTROL_RECORDS, END_TXN_MARKER, FEATURE_LEVEL_RECORD,
     FENCE_BROKER_RECORD, FETCH_SNAPSHOT_RESPONSE, KRAFT_VERSION_RECORD, LEADER_CHANGE_MESSAGE, MESSAGE_SETS,
     METADATA_RECORDS, REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, SNAPSHOT_FOOTER_RECORD, SNAPSHOT_HEADER_RECORD,
     TOPIC_RECORD, UNFENCE_BROKER_RECORD, UNREGISTER_BROKER_RECORD, VERSIONED, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
 };
-use crate::schema::{self, Message};
+use crate::schema::{self, MessageSpec};
 
 /// Defines constants for fields, which are checked at compile time.
 macro_rules! fields {
@@ -172,29 +172,29 @@ const BAD: i64 = 0;
 const GOOD: i64 = 1;
 const UNVERIFIED: i64 = 2;
 
-impl Walk<'_, '_> {
+impl MessageDecoder<'_, '_> {
     /// Decodes the batches in the next `len` bytes. Returns false, and reads nothing, if nobody needs the records or if they
     /// were not captured completely.
     pub(super) fn batches(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> bool {
-        if len == 0 || len > self.reader.captured_left() {
+        if len == 0 || len > self.reader.captured_remaining() {
             return false;
         }
-        let wanted = (self.context.records)();
+        let wanted = (self.context.records_wanted)();
         match wanted {
-            Wanted::Nothing => return false,
-            Wanted::Metadata if !self.of_metadata => return false,
-            Wanted::Metadata | Wanted::Faults | Wanted::All => {}
+            RecordsWanted::Nothing => return false,
+            RecordsWanted::Metadata if !self.is_metadata_log => return false,
+            RecordsWanted::Metadata | RecordsWanted::Faults | RecordsWanted::All => {}
         }
-        let (inside, start) = (self.reader.part(len), self.tape.len());
+        let (inside, start) = (self.reader.limited(len), self.tape.len());
         let mark = self.tape.open(id, at, prefix, 0);
         // Without information about the chunk, assume that the start of the first batch is missing.
         let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
-        let chunk = is_snapshot.then(|| self.context.chunk.take().unwrap_or(ChunkBeginning::Part(Part::Unknown)));
+        let chunk = is_snapshot.then(|| self.context.chunk.take().unwrap_or(ChunkStart::Part(BatchPart::Unknown)));
         let mut batches = BatchDecoder {
             reader: inside,
             tape: self.tape,
             wanted,
-            of_metadata: self.of_metadata,
+            of_metadata: self.is_metadata_log,
             unpacked: None,
             is_chunk: chunk.is_some(),
         };
@@ -205,8 +205,8 @@ impl Walk<'_, '_> {
         let end = batches.reader.pos();
         self.tape.close(mark, end);
         // Otherwise, nobody sees keys and values, or they are hidden anyway.
-        if wanted == Wanted::All && !self.of_metadata {
-            connect::hide(self.tape, start, self.reader.captured());
+        if wanted == RecordsWanted::All && !self.is_metadata_log {
+            connect::hide_secrets(self.tape, start, self.reader.captured());
         }
         // Cannot fail, because all bytes were captured.
         let _ = self.reader.bytes(u64::from(len));
@@ -260,11 +260,11 @@ fn whole_batches(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// What the header of a batch says about its records.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Outline<'a> {
+pub(crate) struct BatchHeader<'a> {
     /// The offset of its first record.
-    pub(crate) first: i64,
+    pub(crate) base_offset: i64,
     /// The offset after its last record.
-    pub(crate) next: i64,
+    pub(crate) next_offset: i64,
     /// Whether it is the marker at the end of a transaction.
     pub(crate) is_control: bool,
     /// Whether it belongs to a transaction.
@@ -274,7 +274,7 @@ pub(crate) struct Outline<'a> {
 }
 
 /// The complete batches at the start of `bytes`.
-pub(crate) fn outlines(bytes: &[u8]) -> impl Iterator<Item = Outline<'_>> {
+pub(crate) fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_>> {
     /// Where the header of a batch has the offset of its last record, relative to the first one.
     const TO_LAST: usize = 23;
 
@@ -286,9 +286,9 @@ pub(crate) fn outlines(bytes: &[u8]) -> impl Iterator<Item = Outline<'_>> {
         let last = if whole.is_some() { i32::from_be_bytes(*batch[TO_LAST..].first_chunk()?) } else { 0 };
         let has = |bit| whole.is_some_and(|(attributes, _)| i64::from(attributes) & bit != 0);
         let next = base.saturating_add(last.into()).saturating_add(1);
-        Some(Outline {
-            first: base,
-            next,
+        Some(BatchHeader {
+            base_offset: base,
+            next_offset: next,
             is_control: has(CONTROL_BIT),
             is_transactional: has(TRANSACTIONAL_BIT),
             whole,
@@ -296,10 +296,10 @@ pub(crate) fn outlines(bytes: &[u8]) -> impl Iterator<Item = Outline<'_>> {
     })
 }
 
-impl Outline<'_> {
+impl BatchHeader<'_> {
     /// Its compression.
     pub(crate) fn codec(&self) -> Option<Codec> {
-        Codec::of(self.whole?.0)
+        Codec::from_attributes(self.whole?.0)
     }
 
     /// Whether its checksum is wrong.
@@ -308,20 +308,20 @@ impl Outline<'_> {
     }
 
     /// The timestamp of its first record, in milliseconds since the epoch.
-    pub(crate) fn first_time(&self) -> Option<i64> {
+    pub(crate) fn base_timestamp(&self) -> Option<i64> {
         const TO_BASE_TIMESTAMP: usize = 27;
         Some(i64::from_be_bytes(*self.whole?.1[TO_BASE_TIMESTAMP..].first_chunk()?))
     }
 
     /// The timestamp of its newest record, in milliseconds since the epoch.
-    pub(crate) fn newest_time(&self) -> Option<i64> {
+    pub(crate) fn max_timestamp(&self) -> Option<i64> {
         const TO_MAX_TIMESTAMP: usize = 35;
         Some(i64::from_be_bytes(*self.whole?.1[TO_MAX_TIMESTAMP..].first_chunk()?))
     }
 
     /// Calls `each` with the offset and the value of each record that has a value, until it returns false. A compressed batch is only read if
     /// there is a `buffer` for it.
-    pub(crate) fn each_value(
+    pub(crate) fn visit_values(
         &self,
         buffer: Option<&mut Vec<u8>>,
         mut each: impl FnMut(i64, &[u8]) -> bool,
@@ -332,13 +332,13 @@ impl Outline<'_> {
         if let Some(codec) = self.codec() {
             let buffer = buffer?;
             // What is there up to the limit is enough.
-            decompress(codec, records, false, &mut Limit::unseen(records.len()), buffer);
+            decompress(codec, records, false, &mut DecompressLimits::proportional_to(records.len()), buffer);
             records = buffer;
         }
         while !records.is_empty() {
             let (_attributes, mut record) = sized(&mut records)??.split_first()?;
             let (_timestamp, delta, _key) = (varint(&mut record)?, varint(&mut record)?, sized(&mut record)?);
-            sized(&mut record)?.is_none_or(|value| each(self.first.saturating_add(delta), value)).then_some(())?;
+            sized(&mut record)?.is_none_or(|value| each(self.base_offset.saturating_add(delta), value)).then_some(())?;
         }
         Some(())
     }
@@ -346,7 +346,7 @@ impl Outline<'_> {
 
 /// Takes a number of a record from the start of `bytes`.
 fn varint(bytes: &mut &[u8]) -> Option<i64> {
-    let mut reader = Reader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     let number = reader.varlong().ok()?;
     *bytes = reader.rest();
     Some(number)
@@ -362,7 +362,7 @@ fn sized<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
 
 /// The checksums of the complete batches. They do not cover the offset, so a consumer gets the one that the producer has sent, unless the
 /// broker compresses the batch anew or sets its time.
-pub(crate) fn checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+pub(crate) fn batch_checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
     whole_batches(bytes).filter_map(checksum)
 }
 
@@ -380,7 +380,7 @@ fn is_batch(bytes: &[u8]) -> bool {
 
 /// What a batch declares for all its records.
 #[derive(Clone, Copy, Default)]
-struct Batch {
+struct BatchInfo {
     base_offset: i64,
     base_timestamp: i64,
     max_timestamp: i64,
@@ -388,9 +388,9 @@ struct Batch {
 }
 
 struct BatchDecoder<'b, 'a> {
-    reader: Reader<'a>,
+    reader: ByteReader<'a>,
     tape: &'b mut Tape,
-    wanted: Wanted,
+    wanted: RecordsWanted,
     of_metadata: bool,
     /// For decompressed records: the position of their batch in the message.
     unpacked: Option<u32>,
@@ -399,28 +399,28 @@ struct BatchDecoder<'b, 'a> {
 }
 
 impl<'a> HasReader<'a> for BatchDecoder<'_, 'a> {
-    fn reader(&mut self) -> &mut Reader<'a> {
+    fn reader(&mut self) -> &mut ByteReader<'a> {
         &mut self.reader
     }
 }
 
 impl BatchDecoder<'_, '_> {
     /// Decodes a chunk of a snapshot, which can start and end anywhere.
-    fn chunk(&mut self, chunk: ChunkBeginning) {
+    fn chunk(&mut self, chunk: ChunkStart) {
         match chunk {
-            ChunkBeginning::Batch => self.all(),
-            ChunkBeginning::End { buffer, taken } => {
+            ChunkStart::Batch => self.all(),
+            ChunkStart::End { buffer, taken } => {
                 self.put_together(buffer, taken);
                 self.each(1);
             }
-            ChunkBeginning::Part(Part::Unknown) if is_batch(self.reader.rest()) => self.all(),
-            ChunkBeginning::Part(part) => self.part(part),
+            ChunkStart::Part(BatchPart::Unknown) if is_batch(self.reader.rest()) => self.all(),
+            ChunkStart::Part(part) => self.part(part),
         }
     }
 
     /// Shows a part of a batch undecoded.
-    fn part(&mut self, part: Part) {
-        self.tape.note(REST, self.reader.pos(), self.reader.left(), Fault::PartOfBatch { part });
+    fn part(&mut self, part: BatchPart) {
+        self.tape.add_fault(REST, self.reader.pos(), self.reader.remaining(), Fault::PartOfBatch { part });
         self.rest(REST);
     }
 
@@ -429,20 +429,22 @@ impl BatchDecoder<'_, '_> {
         let mark = self.tape.open(BATCH, self.reader.pos(), 0, 0);
         let buffer = self.tape.take_buffer(number);
         let len = buffer.len() as u32;
-        self.tape.enter(number, len);
-        let reader = Reader::new(&buffer, len);
+        self.tape.switch_to_buffer(number, len);
+        let reader = ByteReader::new(&buffer, len);
         let BatchDecoder { wanted, of_metadata, .. } = *self;
         let mut inside = BatchDecoder { reader, tape: self.tape, wanted, of_metadata, unpacked: None, is_chunk: false };
         match inside.batch(false) {
-            Err(StopReason::Fault(fault)) => inside.tape.note(REST, inside.reader.pos(), inside.reader.left(), fault),
-            _ if inside.reader.left() > 0 => {
-                let count = inside.reader.left();
-                inside.tape.note(REST, inside.reader.pos(), count, Fault::TrailingBytes { count });
+            Err(StopReason::Fault(fault)) => {
+                inside.tape.add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
+            }
+            _ if inside.reader.remaining() > 0 => {
+                let count = inside.reader.remaining();
+                inside.tape.add_fault(REST, inside.reader.pos(), count, Fault::TrailingBytes { count });
             }
             _ => {}
         }
         inside.rest(REST);
-        self.tape.put_back(number, buffer);
+        self.tape.return_buffer(number, buffer);
         // They were decoded from the buffer.
         let _ = self.reader.bytes(u64::from(taken));
         self.tape.close(mark, self.reader.pos());
@@ -453,14 +455,14 @@ impl BatchDecoder<'_, '_> {
     }
 
     fn each(&mut self, mut index: u32) {
-        while self.reader.left() > 0 {
-            let whole = batch_size(self.reader.rest()).is_some_and(|size| size <= self.reader.left() as usize);
-            let is_broken = self.reader.left() as u64 >= TO_LENGTH && batch_size(self.reader.rest()).is_none();
+        while self.reader.remaining() > 0 {
+            let whole = batch_size(self.reader.rest()).is_some_and(|size| size <= self.reader.remaining() as usize);
+            let is_broken = self.reader.remaining() as u64 >= TO_LENGTH && batch_size(self.reader.rest()).is_none();
             if self.is_chunk && !whole && !is_broken {
-                return self.part(Part::Beginning);
+                return self.part(BatchPart::Start);
             }
             if let Err(StopReason::Fault(fault)) = self.make_room() {
-                self.tape.note(REST, self.reader.pos(), self.reader.left(), fault);
+                self.tape.add_fault(REST, self.reader.pos(), self.reader.remaining(), fault);
                 return self.rest(REST);
             }
             let magic = self.reader.rest().get(TO_MAGIC as usize - 1).map(|magic| *magic as i8);
@@ -483,24 +485,26 @@ impl BatchDecoder<'_, '_> {
 
     /// Decodes one batch or message, up to its declared length or to where it was cut off.
     fn one(&mut self, id: FieldId, index: u32, least: i32, read: fn(&mut Self, bool) -> Result<(), StopReason>) {
-        let (at, left) = (self.reader.pos(), self.reader.left());
+        let (at, left) = (self.reader.pos(), self.reader.remaining());
         let length =
             self.reader.rest().get(8..12).and_then(|bytes| bytes.first_chunk()).map(|bytes| i32::from_be_bytes(*bytes));
         if let Some(length) = length.filter(|length| *length < least) {
-            self.tape.note(BATCH_LENGTH, at + 8, 4, Fault::BatchLength { length });
+            self.tape.add_fault(BATCH_LENGTH, at + 8, 4, Fault::BatchLength { length });
             return self.rest(REST);
         }
         let size = length.map_or(u64::MAX, |length| TO_LENGTH + length as u64);
         let is_cut = size > u64::from(left);
-        self.within(if is_cut { left } else { size as u32 }, |part| {
+        self.with_limit(if is_cut { left } else { size as u32 }, |part| {
             let mark = part.tape.open(id, at, 0, index);
             let done = read(part, is_cut);
             match done {
-                _ if is_cut => part.tape.note(id, at, left, Fault::CutBatch),
-                Err(StopReason::Fault(fault)) => part.tape.note(REST, part.reader.pos(), part.reader.left(), fault),
-                Ok(()) if part.reader.left() > 0 => {
-                    let count = part.reader.left();
-                    part.tape.note(REST, part.reader.pos(), count, Fault::TrailingBytes { count });
+                _ if is_cut => part.tape.add_fault(id, at, left, Fault::CutBatch),
+                Err(StopReason::Fault(fault)) => {
+                    part.tape.add_fault(REST, part.reader.pos(), part.reader.remaining(), fault)
+                }
+                Ok(()) if part.reader.remaining() > 0 => {
+                    let count = part.reader.remaining();
+                    part.tape.add_fault(REST, part.reader.pos(), count, Fault::TrailingBytes { count });
                 }
                 _ => {}
             }
@@ -524,7 +528,7 @@ impl BatchDecoder<'_, '_> {
         self.number(PRODUCER_ID, i64::from_be_bytes)?;
         self.number(PRODUCER_EPOCH, i16::from_be_bytes)?;
         self.number(BASE_SEQUENCE, i32::from_be_bytes)?;
-        self.records(&Batch { base_offset, base_timestamp, max_timestamp, attributes })
+        self.records(&BatchInfo { base_offset, base_timestamp, max_timestamp, attributes })
     }
 
     /// Decodes the common fields of a batch in an unknown format.
@@ -534,7 +538,7 @@ impl BatchDecoder<'_, '_> {
         self.number(EPOCH, i32::from_be_bytes)?;
         let at = self.reader.pos();
         let magic = self.number(MAGIC, i8::from_be_bytes)? as i8;
-        self.tape.note(MAGIC, at, 1, Fault::UnknownMagic { magic });
+        self.tape.add_fault(MAGIC, at, 1, Fault::UnknownMagic { magic });
         self.rest(REST);
         Ok(())
     }
@@ -546,9 +550,9 @@ impl BatchDecoder<'_, '_> {
             None => UNVERIFIED,
             Some(computed) => i64::from(i64::from(computed) == sent) * GOOD + BAD,
         };
-        self.tape.leaf(status, at, 0, Value::Int(verdict));
+        self.tape.leaf(status, at, 0, FieldValue::Int(verdict));
         if let Some(computed) = computed.filter(|_| verdict == BAD) {
-            self.tape.note(crc, at - 4, 4, Fault::WrongCrc { computed });
+            self.tape.add_fault(crc, at - 4, 4, Fault::WrongCrc { computed });
         }
         Ok(())
     }
@@ -556,17 +560,17 @@ impl BatchDecoder<'_, '_> {
     fn attributes(&mut self) -> Result<i64, StopReason> {
         let bits = self.number(ATTRIBUTES, i16::from_be_bytes)?;
         let at = self.reader.pos();
-        self.tape.leaf(COMPRESSION, at, 0, Value::Int(bits & CODEC_BITS));
-        self.tape.leaf(TIMESTAMP_TYPE, at, 0, Value::Int(i64::from(bits & TIMESTAMP_TYPE_BIT != 0)));
+        self.tape.leaf(COMPRESSION, at, 0, FieldValue::Int(bits & CODEC_BITS));
+        self.tape.leaf(TIMESTAMP_TYPE, at, 0, FieldValue::Int(i64::from(bits & TIMESTAMP_TYPE_BIT != 0)));
         for (id, bit) in [(IS_TRANSACTIONAL, TRANSACTIONAL_BIT), (IS_CONTROL, CONTROL_BIT), (HAS_HORIZON, HORIZON_BIT)]
         {
-            self.tape.leaf(id, at, 0, Value::Bool((bits & bit != 0).into()));
+            self.tape.leaf(id, at, 0, FieldValue::Bool((bits & bit != 0).into()));
         }
         Ok(bits)
     }
 
     /// Decodes the number of records and the records, which may be compressed.
-    fn records(&mut self, batch: &Batch) -> Result<(), StopReason> {
+    fn records(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
         let at = self.reader.pos();
         let count = u32::from_be_bytes(self.reader.array()?);
         let mark = self.tape.open(RECORDS, at, 4, count);
@@ -591,7 +595,7 @@ impl BatchDecoder<'_, '_> {
             Err(fault) => {
                 // Somebody who looks at the records sees more of them.
                 if !(self.is_unseen() && matches!(fault, Fault::CompressionBound { .. })) {
-                    self.tape.note(COMPRESSED, at, payload.len() as u32, fault);
+                    self.tape.add_fault(COMPRESSED, at, payload.len() as u32, fault);
                 }
                 self.rest(COMPRESSED);
                 return Ok(());
@@ -599,71 +603,74 @@ impl BatchDecoder<'_, '_> {
         };
         let buffer = self.tape.take_buffer(number);
         let len = buffer.len() as u32;
-        self.tape.enter(number, len);
-        let reader = Reader::new(&buffer, len);
+        self.tape.switch_to_buffer(number, len);
+        let reader = ByteReader::new(&buffer, len);
         let BatchDecoder { wanted, of_metadata, .. } = *self;
         let unpacked = self.unpacked.or(Some(at));
         let mut inside = BatchDecoder { reader, tape: self.tape, wanted, of_metadata, unpacked, is_chunk: false };
         let done = read(&mut inside);
         match (done, outcome) {
-            (_, Outcome::Bounded(_)) => {
-                inside.tape.note(
+            (_, DecompressOutcome::LimitReached(_)) => {
+                inside.tape.add_fault(
                     REST,
                     inside.reader.pos(),
-                    inside.reader.left(),
+                    inside.reader.remaining(),
                     Fault::CompressionBound { bytes: len },
                 );
             }
-            (_, Outcome::Corrupt(_) | Outcome::Truncated) => {
-                inside.tape.note(REST, inside.reader.pos(), 0, Fault::Compression)
+            (_, DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated) => {
+                inside.tape.add_fault(REST, inside.reader.pos(), 0, Fault::Compression)
             }
             (Err(StopReason::Fault(fault)), _) => {
-                inside.tape.note(REST, inside.reader.pos(), inside.reader.left(), fault)
+                inside.tape.add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
             }
             _ => {}
         }
         inside.rest(REST);
-        self.tape.put_back(number, buffer);
+        self.tape.return_buffer(number, buffer);
         // The compressed bytes were decoded from the buffer.
-        self.reader.bytes(u64::from(self.reader.left())).map(drop)
+        self.reader.bytes(u64::from(self.reader.remaining())).map(drop)
     }
 
     /// Decompresses bytes into a buffer and returns its number, or the reason why there is no output.
-    fn decompress(&mut self, codec: i64, legacy: bool, payload: &[u8]) -> Result<(u32, Outcome), Fault> {
-        let codec = Codec::of(codec as u16).ok_or(Fault::Compression)?;
-        let room = MAX_DECOMPRESSED.saturating_sub(self.tape.decompressed());
+    fn decompress(&mut self, codec: i64, legacy: bool, payload: &[u8]) -> Result<(u32, DecompressOutcome), Fault> {
+        let codec = Codec::from_attributes(codec as u16).ok_or(Fault::Compression)?;
+        let room = MAX_DECOMPRESSED.saturating_sub(self.tape.buffered_bytes());
         // Kafka never compresses the metadata log. Rules read it in every message, and must find the same whoever looks.
         let is_limited = self.of_metadata || self.is_unseen();
-        let all = if is_limited { Limit::unseen(payload.len()) } else { Limit::default() };
-        let parts = all.parts.min(Limit::default().parts - self.tape.parts_read());
-        let free = all.free.min(MAX_FREE.saturating_sub(self.tape.decompressed()));
-        let mut limit = Limit { size: all.size.min(room), free, parts, ..all };
-        let mut buffer = self.tape.lend();
+        let all =
+            if is_limited { DecompressLimits::proportional_to(payload.len()) } else { DecompressLimits::default() };
+        let parts = all.parts.min(DecompressLimits::default().parts - self.tape.compressed_parts());
+        let free = all.ratio_exempt.min(MAX_FREE.saturating_sub(self.tape.buffered_bytes()));
+        let mut limit = DecompressLimits { size: all.size.min(room), ratio_exempt: free, parts, ..all };
+        let mut buffer = self.tape.take_spare_buffer();
         let outcome = decompress(codec, payload, legacy, &mut limit, &mut buffer);
-        self.tape.read_parts(parts - limit.parts);
+        self.tape.add_compressed_parts(parts - limit.parts);
         let is_empty = buffer.is_empty();
-        let number = self.tape.keep(buffer);
+        let number = self.tape.store_buffer(buffer);
         match outcome {
-            Outcome::Bounded(_) if is_empty || self.is_unseen() => Err(Fault::CompressionBound { bytes: 0 }),
-            Outcome::Corrupt(_) | Outcome::Truncated if is_empty => Err(Fault::Compression),
+            DecompressOutcome::LimitReached(_) if is_empty || self.is_unseen() => {
+                Err(Fault::CompressionBound { bytes: 0 })
+            }
+            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(Fault::Compression),
             _ => Ok((number, outcome)),
         }
     }
 
-    fn each_record(&mut self, batch: &Batch, count: u32) -> Result<(), StopReason> {
-        let left = self.reader.left();
+    fn each_record(&mut self, batch: &BatchInfo, count: u32) -> Result<(), StopReason> {
+        let left = self.reader.remaining();
         if count > left {
             return Err(StopReason::Fault(Fault::CountTooLarge { count: count.into(), left }));
         }
         let is_control = batch.attributes & CONTROL_BIT != 0;
         for index in 0..count {
             self.make_room()?;
-            if self.wanted == Wanted::Metadata && !is_control && self.pass_over() {
+            if self.wanted == RecordsWanted::Metadata && !is_control && self.pass_over() {
                 continue;
             }
             let before = self.tape.len();
             self.record(batch, index)?;
-            if self.wanted != Wanted::All && !is_control {
+            if self.wanted != RecordsWanted::All && !is_control {
                 self.forget(before);
             }
         }
@@ -674,16 +681,16 @@ impl BatchDecoder<'_, '_> {
     fn make_room(&mut self) -> Result<(), StopReason> {
         let read = self.unpacked.unwrap_or(self.reader.pos());
         // Small records of a few bytes have a dozen values each.
-        self.tape.allow(if self.wanted == Wanted::All { read.saturating_mul(2) } else { read });
+        self.tape.raise_event_limit(if self.wanted == RecordsWanted::All { read.saturating_mul(2) } else { read });
         match self.tape.is_full() {
-            true => Err(StopReason::Fault(self.tape.too_many())),
+            true => Err(StopReason::Fault(self.tape.limit_fault())),
             false => Ok(()),
         }
     }
 
     /// Whether the records are only searched for faults.
     fn is_unseen(&self) -> bool {
-        self.wanted == Wanted::Faults && !self.of_metadata
+        self.wanted == RecordsWanted::Faults && !self.of_metadata
     }
 
     /// Skips a record of the metadata log that no rule reads, and adds only its type. Returns false, and reads nothing, if the
@@ -692,7 +699,7 @@ impl BatchDecoder<'_, '_> {
         let mut reader = self.reader;
         let Ok(Some((kind, at, len))) = unread_kind(&mut reader) else { return false };
         self.reader = reader;
-        self.tape.leaf(RECORD_TYPE, at, len, Value::Int(kind.into()));
+        self.tape.leaf(RECORD_TYPE, at, len, FieldValue::Int(kind.into()));
         true
     }
 
@@ -701,9 +708,9 @@ impl BatchDecoder<'_, '_> {
         let mut kind = None;
         for event in &self.tape.events()[before..] {
             match *event {
-                Event::Note { .. } => return,
-                Event::Open { field, .. } if field.ord == 0 && READ_BY_RULES.contains(&field.message) => return,
-                Event::Leaf { field: RECORD_TYPE, at, len, value } => kind = Some((at, len, value)),
+                TapeEvent::Fault { .. } => return,
+                TapeEvent::Open { field, .. } if field.ord == 0 && READ_BY_RULES.contains(&field.message) => return,
+                TapeEvent::Leaf { field: RECORD_TYPE, at, len, value } => kind = Some((at, len, value)),
                 _ => {}
             }
         }
@@ -714,24 +721,27 @@ impl BatchDecoder<'_, '_> {
     }
 
     /// Decodes one record. It starts with its length, so a fault does not affect the next record.
-    fn record(&mut self, batch: &Batch, index: u32) -> Result<(), StopReason> {
+    fn record(&mut self, batch: &BatchInfo, index: u32) -> Result<(), StopReason> {
         let mark = self.tape.open(RECORD, self.reader.pos(), 0, index);
         let done = self.sized_record(batch);
         self.tape.close(mark, self.reader.pos());
         done
     }
 
-    fn sized_record(&mut self, batch: &Batch) -> Result<(), StopReason> {
+    fn sized_record(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
         let length = self.varint(LENGTH)?;
-        let Some(length) = u32::try_from(length).ok().filter(|length| *length <= self.reader.left()) else {
-            return Err(StopReason::Fault(Fault::Truncated { needs: length.max(0) as u64, left: self.reader.left() }));
+        let Some(length) = u32::try_from(length).ok().filter(|length| *length <= self.reader.remaining()) else {
+            return Err(StopReason::Fault(Fault::Truncated {
+                needs: length.max(0) as u64,
+                left: self.reader.remaining(),
+            }));
         };
-        self.within(length, |part| {
+        self.with_limit(length, |part| {
             let done = part.record_fields(batch);
-            let (at, left) = (part.reader.pos(), part.reader.left());
+            let (at, left) = (part.reader.pos(), part.reader.remaining());
             match done {
-                Err(StopReason::Fault(fault)) => part.tape.note(REST, at, left, fault),
-                _ if left > 0 => part.tape.note(REST, at, left, Fault::TrailingBytes { count: left }),
+                Err(StopReason::Fault(fault)) => part.tape.add_fault(REST, at, left, fault),
+                _ if left > 0 => part.tape.add_fault(REST, at, left, Fault::TrailingBytes { count: left }),
                 _ => {}
             }
             part.rest(REST);
@@ -739,15 +749,15 @@ impl BatchDecoder<'_, '_> {
         Ok(())
     }
 
-    fn record_fields(&mut self, batch: &Batch) -> Result<(), StopReason> {
+    fn record_fields(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
         self.number(RECORD_ATTRIBUTES, i8::from_be_bytes)?;
         let timestamp = self.varlong(TIMESTAMP_DELTA)?;
         // With the type LOG_APPEND_TIME, all records have the timestamp of the batch.
         let is_append = batch.attributes & TIMESTAMP_TYPE_BIT != 0;
         let timestamp = if is_append { batch.max_timestamp } else { batch.base_timestamp.wrapping_add(timestamp) };
-        self.tape.leaf(TIMESTAMP, self.reader.pos(), 0, Value::Int(timestamp));
+        self.tape.leaf(TIMESTAMP, self.reader.pos(), 0, FieldValue::Int(timestamp));
         let offset = i64::from(self.varint(OFFSET_DELTA)?);
-        self.tape.leaf(RECORD_OFFSET, self.reader.pos(), 0, Value::Int(batch.base_offset.wrapping_add(offset)));
+        self.tape.leaf(RECORD_OFFSET, self.reader.pos(), 0, FieldValue::Int(batch.base_offset.wrapping_add(offset)));
         let is_control = batch.attributes & CONTROL_BIT != 0;
         let control = self.key(is_control)?;
         self.value(control)?;
@@ -758,10 +768,10 @@ impl BatchDecoder<'_, '_> {
     fn key(&mut self, is_control: bool) -> Result<Option<i16>, StopReason> {
         let at = self.reader.pos();
         let Some((prefix, len)) = self.sized(KEY)? else { return Ok(None) };
-        if is_control && (4..=self.reader.left()).contains(&len) {
+        if is_control && (4..=self.reader.remaining()).contains(&len) {
             let mark = self.tape.open(KEY, at, prefix, 0);
             let inner = self.tape.open(CONTROL, self.reader.pos(), 0, 0);
-            let done = self.within(len, |part| {
+            let done = self.with_limit(len, |part| {
                 let done = part.control_key();
                 part.rest(REST);
                 done
@@ -781,7 +791,7 @@ impl BatchDecoder<'_, '_> {
     fn value(&mut self, control: Option<i16>) -> Result<(), StopReason> {
         let at = self.reader.pos();
         let Some((prefix, len)) = self.sized(VALUE)? else { return Ok(()) };
-        let (is_metadata, left) = (control.is_none() && self.of_metadata, self.reader.left());
+        let (is_metadata, left) = (control.is_none() && self.of_metadata, self.reader.remaining());
         let read = match control {
             Some(kind) => self.inside(at, prefix, len, |batches| batches.control_value(kind)),
             None => is_metadata && self.inside(at, prefix, len, BatchDecoder::metadata_value),
@@ -790,7 +800,7 @@ impl BatchDecoder<'_, '_> {
             return Ok(());
         }
         if is_metadata && len <= left {
-            self.tape.note(VALUE, at, u32::from(prefix) + len, Fault::NoMetadataRecord);
+            self.tape.add_fault(VALUE, at, u32::from(prefix) + len, Fault::NoMetadataRecord);
         }
         self.bytes(VALUE, at, prefix, len)
     }
@@ -798,16 +808,16 @@ impl BatchDecoder<'_, '_> {
     /// Decodes the content of a value with `read`. If that fails, nothing has changed.
     fn inside(&mut self, at: u32, prefix: u8, len: u32, read: impl FnOnce(&mut Self) -> bool) -> bool {
         let (events, before) = (self.tape.len(), self.reader.pos());
-        if len > self.reader.left() {
+        if len > self.reader.remaining() {
             return false;
         }
         let mark = self.tape.open(VALUE, at, prefix, 0);
-        let known = self.within(len, |part| {
+        let known = self.with_limit(len, |part| {
             let known = read(part);
             if known {
-                let left = part.reader.left();
+                let left = part.reader.remaining();
                 if left > 0 && is_sound(&part.tape.events()[events..]) {
-                    part.tape.note(REST, part.reader.pos(), left, Fault::TrailingBytes { count: left });
+                    part.tape.add_fault(REST, part.reader.pos(), left, Fault::TrailingBytes { count: left });
                 }
                 part.rest(REST);
             }
@@ -828,7 +838,7 @@ impl BatchDecoder<'_, '_> {
         let mut number = |id| {
             let at = self.reader.pos();
             let value = unsigned(&mut self.reader).ok()?;
-            self.tape.leaf(id, at, self.reader.pos() - at, Value::Int(value.into()));
+            self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
             Some(value)
         };
         let numbers = [FRAME_VERSION, RECORD_TYPE, RECORD_VERSION].map(&mut number);
@@ -836,12 +846,12 @@ impl BatchDecoder<'_, '_> {
         let [Some(METADATA_FRAME_VERSION), Some(kind), Some(version)] = numbers else { return false };
         let message = i16::try_from(kind).ok().and_then(schema::metadata_record);
         let known =
-            message.zip(i16::try_from(version).ok()).filter(|(message, version)| message.versions.has(*version));
+            message.zip(i16::try_from(version).ok()).filter(|(message, version)| message.versions.contains(*version));
         match known {
             Some((message, version)) => self.fields(message, version),
             None => {
-                let (at, left) = (self.reader.pos(), self.reader.left());
-                self.tape.note(RECORD_TYPE, at, left, Fault::UnknownRecord { kind, version });
+                let (at, left) = (self.reader.pos(), self.reader.remaining());
+                self.tape.add_fault(RECORD_TYPE, at, left, Fault::UnknownRecord { kind, version });
             }
         }
         self.rest(REST);
@@ -869,7 +879,7 @@ impl BatchDecoder<'_, '_> {
     fn end_of_transaction(&mut self) -> bool {
         let mut peek = self.reader;
         let Ok(version) = peek.array().map(i16::from_be_bytes) else { return false };
-        if !END_TXN_MARKER.versions.has(version) {
+        if !END_TXN_MARKER.versions.contains(version) {
             return false;
         }
         let _ = self.number(CONTROL_KEY_VERSION, i16::from_be_bytes);
@@ -878,24 +888,24 @@ impl BatchDecoder<'_, '_> {
     }
 
     /// The version of a control record: the declared one if the record can be decoded completely with it, else the newest one.
-    fn version_that_fits(&mut self, message: &'static Message) -> i16 {
+    fn version_that_fits(&mut self, message: &'static MessageSpec) -> i16 {
         let mut peek = self.reader;
         let named = peek.array().map_or(-1, i16::from_be_bytes);
         let (events, last) = (self.tape.len(), message.versions.last);
         let mut candidates = std::iter::once(named).chain((message.versions.first..=last).rev());
         let fits = |version: &i16| {
             let mut reader = self.reader;
-            let done =
-                message.versions.has(*version) && read(message, *version, &mut reader, self.tape, self.of_metadata);
-            let fits = done && reader.left() == 0 && is_sound(&self.tape.events()[events..]);
+            let done = message.versions.contains(*version)
+                && read(message, *version, &mut reader, self.tape, self.of_metadata);
+            let fits = done && reader.remaining() == 0 && is_sound(&self.tape.events()[events..]);
             self.tape.rewind(events);
             fits
         };
-        candidates.find(fits).unwrap_or(if message.versions.has(named) { named } else { last })
+        candidates.find(fits).unwrap_or(if message.versions.contains(named) { named } else { last })
     }
 
     /// Decodes the fields of a record, up to a fault.
-    fn fields(&mut self, message: &'static Message, version: i16) {
+    fn fields(&mut self, message: &'static MessageSpec, version: i16) {
         // A fault in a record does not stop decoding of the message around it.
         let stop = self.tape.stop();
         read(message, version, &mut self.reader, self.tape, self.of_metadata);
@@ -906,7 +916,7 @@ impl BatchDecoder<'_, '_> {
         let at = self.reader.pos();
         let count = self.peek_varint()?;
         let prefix = (self.reader.pos() - at) as u8;
-        let left = self.reader.left();
+        let left = self.reader.remaining();
         let Some(count) = u32::try_from(count).ok().filter(|count| *count <= left) else {
             self.reader.rewind(at);
             return Err(StopReason::Fault(Fault::CountTooLarge { count: u64::from(count as u32), left }));
@@ -932,10 +942,10 @@ impl BatchDecoder<'_, '_> {
         };
         let text = self.reader.bytes(u64::from(len));
         let Ok(text) = text else { return self.does_not_fit(at, prefix, len) };
-        let value = if self.of_metadata { Value::Hidden { prefix } } else { Value::Text { prefix } };
+        let value = if self.of_metadata { FieldValue::Hidden { prefix } } else { FieldValue::Text { prefix } };
         self.tape.leaf(HEADER_KEY, at, u32::from(prefix) + len, value);
         if std::str::from_utf8(text).is_err() {
-            self.tape.note(HEADER_KEY, at + u32::from(prefix), len, Fault::InvalidUtf8);
+            self.tape.add_fault(HEADER_KEY, at + u32::from(prefix), len, Fault::InvalidUtf8);
         }
         let at = self.reader.pos();
         match self.sized(HEADER_VALUE)? {
@@ -953,7 +963,7 @@ impl BatchDecoder<'_, '_> {
         self.checksum([SET_CRC, SET_CRC_STATUS], computed.filter(|_| !is_cut))?;
         let magic = self.number(SET_MAGIC, i8::from_be_bytes)?;
         let attributes = self.number(SET_ATTRIBUTES, i8::from_be_bytes)?;
-        self.tape.leaf(SET_COMPRESSION, self.reader.pos(), 0, Value::Int(attributes & CODEC_BITS));
+        self.tape.leaf(SET_COMPRESSION, self.reader.pos(), 0, FieldValue::Int(attributes & CODEC_BITS));
         if magic == 1 {
             self.number(SET_TIMESTAMP, i64::from_be_bytes)?;
         }
@@ -963,11 +973,11 @@ impl BatchDecoder<'_, '_> {
         }
         let at = self.reader.pos();
         let Some(len) = self.long_sized(VALUE_OF_SET)? else { return Ok(()) };
-        if attributes & CODEC_BITS == 0 || self.unpacked.is_some() || len > self.reader.left() {
+        if attributes & CODEC_BITS == 0 || self.unpacked.is_some() || len > self.reader.remaining() {
             return self.bytes(VALUE_OF_SET, at, 4, len);
         }
         let mark = self.tape.open(VALUE_OF_SET, at, 4, 0);
-        let done = self.within(len, |part| {
+        let done = self.with_limit(len, |part| {
             part.compressed(attributes & CODEC_BITS, true, |inside| {
                 inside.all();
                 Ok(())
@@ -978,13 +988,13 @@ impl BatchDecoder<'_, '_> {
     }
 
     /// Bytes that were not decoded. In the metadata log, they may be part of a password or key.
-    fn raw(&self, prefix: u8) -> Value {
-        Value::raw(prefix, self.of_metadata)
+    fn raw(&self, prefix: u8) -> FieldValue {
+        FieldValue::raw(prefix, self.of_metadata)
     }
 
     /// Shows the remaining bytes undecoded.
     fn rest(&mut self, id: FieldId) {
-        let (at, left) = (self.reader.pos(), self.reader.left());
+        let (at, left) = (self.reader.pos(), self.reader.remaining());
         if left > 0 && self.reader.bytes(u64::from(left)).is_ok() {
             self.tape.leaf(id, at, left, self.raw(0));
         }
@@ -993,7 +1003,7 @@ impl BatchDecoder<'_, '_> {
     fn number<const N: usize, T: Into<i64>>(&mut self, id: FieldId, read: fn([u8; N]) -> T) -> Result<i64, StopReason> {
         let at = self.reader.pos();
         let value = read(self.reader.array()?).into();
-        self.tape.leaf(id, at, N as u32, Value::Int(value));
+        self.tape.leaf(id, at, N as u32, FieldValue::Int(value));
         Ok(value)
     }
 
@@ -1006,14 +1016,14 @@ impl BatchDecoder<'_, '_> {
     fn varint(&mut self, id: FieldId) -> Result<i32, StopReason> {
         let at = self.reader.pos();
         let value = self.peek_varint()?;
-        self.tape.leaf(id, at, self.reader.pos() - at, Value::Int(value.into()));
+        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
         Ok(value)
     }
 
     fn varlong(&mut self, id: FieldId) -> Result<i64, StopReason> {
         let at = self.reader.pos();
         let value = self.reader.varlong()?;
-        self.tape.leaf(id, at, self.reader.pos() - at, Value::Int(value));
+        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value));
         Ok(value)
     }
 
@@ -1042,9 +1052,9 @@ impl BatchDecoder<'_, '_> {
     }
 
     fn null(&mut self, id: FieldId, at: u32, prefix: u32, length: i32) {
-        self.tape.leaf(id, at, prefix, Value::Null);
+        self.tape.leaf(id, at, prefix, FieldValue::Null);
         if length < -1 {
-            self.tape.note(id, at, prefix, Fault::NegativeLength { length });
+            self.tape.add_fault(id, at, prefix, Fault::NegativeLength { length });
         }
     }
 
@@ -1062,13 +1072,13 @@ impl BatchDecoder<'_, '_> {
     #[cold]
     fn does_not_fit(&mut self, at: u32, prefix: u8, len: u32) -> Result<(), StopReason> {
         self.reader.rewind(at);
-        Err(self.reader.halt(u64::from(prefix) + u64::from(len)))
+        Err(self.reader.shortage(u64::from(prefix) + u64::from(len)))
     }
 }
 
 /// Reads an unsigned varint. Most have only one byte.
 #[inline(always)]
-fn unsigned(reader: &mut Reader) -> Result<u32, StopReason> {
+fn unsigned(reader: &mut ByteReader) -> Result<u32, StopReason> {
     match reader.short_varint() {
         Some(value) => Ok(value),
         None => Ok(reader.varint()?.value),
@@ -1076,23 +1086,24 @@ fn unsigned(reader: &mut Reader) -> Result<u32, StopReason> {
 }
 
 /// Decodes a message without nested messages. If decoding stops, the tape knows where.
-fn read(message: &'static Message, version: i16, reader: &mut Reader, tape: &mut Tape, secret: bool) -> bool {
-    let mut context = Context { is_inside: true, is_record: true, secret, ..Context::default() };
-    decode_in(&mut context, message, version, reader, tape).is_ok()
+fn read(message: &'static MessageSpec, version: i16, reader: &mut ByteReader, tape: &mut Tape, secret: bool) -> bool {
+    let mut context =
+        DecodeContext { is_nested: true, is_record: true, may_contain_secrets: secret, ..DecodeContext::default() };
+    decode_with_context(&mut context, message, version, reader, tape).is_ok()
 }
 
 /// The type of the metadata record at the start of `reader`, with its position and length. Moves `reader` to the next record.
 /// `None` if rules read the record, or if there may be something to say about it.
-fn unread_kind(reader: &mut Reader) -> Result<Option<(u32, u32, u32)>, StopReason> {
+fn unread_kind(reader: &mut ByteReader) -> Result<Option<(u32, u32, u32)>, StopReason> {
     let Ok(length) = u32::try_from(zigzag_decode(unsigned(reader)?)) else { return Ok(None) };
-    if length > reader.left() {
+    if length > reader.remaining() {
         return Ok(None);
     }
-    reader.within(length, kind_of_record)
+    reader.with_limit(length, kind_of_record)
 }
 
 /// The same for a reader that ends with the record.
-fn kind_of_record(reader: &mut Reader) -> Result<Option<(u32, u32, u32)>, StopReason> {
+fn kind_of_record(reader: &mut ByteReader) -> Result<Option<(u32, u32, u32)>, StopReason> {
     // Attributes, timestamp and offset. Then a null key, and the length of the value.
     reader.array::<1>()?;
     reader.varlong()?;
@@ -1100,7 +1111,8 @@ fn kind_of_record(reader: &mut Reader) -> Result<Option<(u32, u32, u32)>, StopRe
     let has_key = zigzag_decode(unsigned(reader)?) != -1;
     let value = zigzag_decode(unsigned(reader)?);
     // The last byte is the number of headers.
-    let is_usual = !has_key && i64::from(value) + 1 == i64::from(reader.left()) && reader.rest().last() == Some(&0);
+    let is_usual =
+        !has_key && i64::from(value) + 1 == i64::from(reader.remaining()) && reader.rest().last() == Some(&0);
     if !is_usual || unsigned(reader)? != METADATA_FRAME_VERSION {
         return Ok(None);
     }
@@ -1111,7 +1123,7 @@ fn kind_of_record(reader: &mut Reader) -> Result<Option<(u32, u32, u32)>, StopRe
     let message = i16::try_from(kind).ok().and_then(schema::metadata_record);
     let is_known = message
         .zip(i16::try_from(version).ok())
-        .is_some_and(|(message, version)| message.versions.has(version) && !READ_BY_RULES.contains(&message.id));
-    reader.bytes(u64::from(reader.left()))?;
+        .is_some_and(|(message, version)| message.versions.contains(version) && !READ_BY_RULES.contains(&message.id));
+    reader.bytes(u64::from(reader.remaining()))?;
     Ok(is_known.then_some((kind, at, len)))
 }

@@ -10,19 +10,19 @@ use crate::schema::messages::TOLD;
 
 /// The visible content of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TokenClaims<'a> {
+pub enum TokenInfo<'a> {
     /// The name of the user.
     User(&'a [u8]),
     /// The server's error message (`e=` in SCRAM).
     Error(&'a [u8]),
 }
 
-impl<'a> TokenClaims<'a> {
+impl<'a> TokenInfo<'a> {
     /// The generated field that shows it, and its text.
     pub(crate) fn field(self) -> (FieldId, &'a [u8]) {
         match self {
-            TokenClaims::User(name) => (const { TOLD.id_of("User") }, name),
-            TokenClaims::Error(error) => (const { TOLD.id_of("Error") }, error),
+            TokenInfo::User(name) => (const { TOLD.id_of("User") }, name),
+            TokenInfo::Error(error) => (const { TOLD.id_of("Error") }, error),
         }
     }
 }
@@ -31,16 +31,16 @@ impl<'a> TokenClaims<'a> {
 const MAX_NAME: usize = 256;
 
 /// The visible content of a token; `None` in case of doubt.
-pub fn token_claims(token: &[u8]) -> Option<TokenClaims<'_>> {
+pub fn token_info(token: &[u8]) -> Option<TokenInfo<'_>> {
     scram(token).or_else(|| plain(token)).filter(|told| match told {
-        TokenClaims::User(name) | TokenClaims::Error(name) => is_name(name),
+        TokenInfo::User(name) | TokenInfo::Error(name) => is_name(name),
     })
 }
 
 /// The part of a client's token that nobody may see. The name of the user is not secret, and servers often repeat it.
-pub(crate) fn secret(token: &[u8]) -> &[u8] {
+pub(crate) fn secret_part(token: &[u8]) -> &[u8] {
     match (scram(token), plain(token)) {
-        (Some(TokenClaims::User(_)), _) => &[],
+        (Some(TokenInfo::User(_)), _) => &[],
         (_, Some(_)) => token.rsplit(|byte| *byte == 0).next().unwrap_or(token),
         _ => bearer(token).unwrap_or(token),
     }
@@ -52,17 +52,17 @@ fn is_name(name: &[u8]) -> bool {
 }
 
 /// A PLAIN token is `authzid NUL authcid NUL passwd`, with exactly two NULs and a password that is not empty. It is text.
-fn plain(token: &[u8]) -> Option<TokenClaims<'_>> {
+fn plain(token: &[u8]) -> Option<TokenInfo<'_>> {
     std::str::from_utf8(token).ok()?;
     let mut parts = token.split(|byte| *byte == 0);
     let (_, user, password) = (parts.next()?, parts.next()?, parts.next()?);
-    (parts.next().is_none() && !password.is_empty()).then_some(TokenClaims::User(user))
+    (parts.next().is_none() && !password.is_empty()).then_some(TokenInfo::User(user))
 }
 
 /// The client's first SCRAM message is `n,,n=user,r=nonce`. The server reports an error as `e=reason`.
-fn scram(token: &[u8]) -> Option<TokenClaims<'_>> {
+fn scram(token: &[u8]) -> Option<TokenInfo<'_>> {
     if let Some(error) = token.strip_prefix(b"e=") {
-        return Some(TokenClaims::Error(error.split(|byte| *byte == b',').next()?));
+        return Some(TokenInfo::Error(error.split(|byte| *byte == b',').next()?));
     }
     let mut parts = token.split(|byte| *byte == b',');
     let flag = parts.next()?;
@@ -70,7 +70,7 @@ fn scram(token: &[u8]) -> Option<TokenClaims<'_>> {
         return None;
     }
     let user = parts.nth(1)?.strip_prefix(b"n=")?;
-    parts.next()?.strip_prefix(b"r=").map(|_| TokenClaims::User(user))
+    parts.next()?.strip_prefix(b"r=").map(|_| TokenInfo::User(user))
 }
 
 /// Whether the last SCRAM message of a client (`c=biws,r=nonce,p=proof`) has its own nonce twice. Before 2.6.1, librdkafka puts its 32
@@ -87,7 +87,7 @@ fn bearer(token: &[u8]) -> Option<&[u8]> {
 }
 
 /// When a token of OAUTHBEARER expires, in seconds since the epoch (RFC 7628 and RFC 7519). Nothing else of it is read.
-pub(crate) fn expires_s(token: &[u8]) -> Option<i64> {
+pub(crate) fn oauth_expiry_secs(token: &[u8]) -> Option<i64> {
     const MAX_TOKEN: usize = 64 * 1024;
     let bearer = bearer(token.get(..MAX_TOKEN).unwrap_or(token))?;
     let claims = BASE64URL_NOPAD.decode(bearer.split(|byte| *byte == b'.').nth(1)?).ok()?;
@@ -103,7 +103,7 @@ mod tests {
     fn only_the_expiry_of_a_token_is_read() {
         let token = |claims: &str| {
             let claims = BASE64URL_NOPAD.encode(claims.as_bytes());
-            expires_s(format!("n,,\x01auth=Bearer e30.{claims}.sig\x01\x01").as_bytes())
+            oauth_expiry_secs(format!("n,,\x01auth=Bearer e30.{claims}.sig\x01\x01").as_bytes())
         };
         assert_eq!(token(r#"{"sub":"a","exp":1700000000}"#), Some(1_700_000_000));
         assert_eq!(token(r#"{ "exp" : 1.7e9 , "sub":"a"}"#), Some(1_700_000_000));
@@ -111,8 +111,8 @@ mod tests {
         for other in ["", "{", r#"{"exp""#, r#"{"exp":"soon"}"#, r#"{"exp":inf}"#, r#"["exp",1]"#, r#"{"sub":"exp"}"#] {
             assert_eq!(token(other), None, "{other}");
         }
-        assert_eq!(expires_s(b"\0alice\0alice-secret"), None);
-        assert_eq!(expires_s(b"n,,\x01auth=Bearer opaque\x01\x01"), None);
+        assert_eq!(oauth_expiry_secs(b"\0alice\0alice-secret"), None);
+        assert_eq!(oauth_expiry_secs(b"n,,\x01auth=Bearer opaque\x01\x01"), None);
     }
 
     #[test]
@@ -125,10 +125,10 @@ mod tests {
 
     #[test]
     fn names_are_told_and_passwords_are_not() {
-        assert_eq!(token_claims(b"\0alice\0alice-secret"), Some(TokenClaims::User(b"alice")));
-        assert_eq!(token_claims(b"admin\0alice\0secret"), Some(TokenClaims::User(b"alice")));
-        assert_eq!(token_claims(b"n,,n=bob,r=fyko"), Some(TokenClaims::User(b"bob")));
-        assert_eq!(token_claims(b"e=invalid-proof"), Some(TokenClaims::Error(b"invalid-proof")));
+        assert_eq!(token_info(b"\0alice\0alice-secret"), Some(TokenInfo::User(b"alice")));
+        assert_eq!(token_info(b"admin\0alice\0secret"), Some(TokenInfo::User(b"alice")));
+        assert_eq!(token_info(b"n,,n=bob,r=fyko"), Some(TokenInfo::User(b"bob")));
+        assert_eq!(token_info(b"e=invalid-proof"), Some(TokenInfo::Error(b"invalid-proof")));
         for silent in [
             &b""[..],
             b"secret",
@@ -143,7 +143,7 @@ mod tests {
             b"v=rmF9pqV8S7suAoZWja4dJRkFsKQ=",
             b"n,,\x01auth=Bearer ey.token\x01\x01",
         ] {
-            assert_eq!(token_claims(silent), None, "{silent:?}");
+            assert_eq!(token_info(silent), None, "{silent:?}");
         }
     }
 }

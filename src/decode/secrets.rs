@@ -1,11 +1,17 @@
 //! Hides texts that turn out to be secret once the message around them is decoded. The schema alone knows all other secrets.
 
-use crate::bytes::tape::{Event, Tape, Value, node};
-use crate::schema::{self, Field, Message, Style, values};
+use crate::bytes::tape::{FieldValue, Tape, TapeEvent, node_events};
+use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec, values};
 
 /// Hides the secret texts of a message, whose events start at `start` and refer to `bytes`.
 #[inline(never)]
-pub(super) fn hide(tape: &mut Tape, start: usize, (message, version): (&Message, i16), bytes: &[u8], is_damaged: bool) {
+pub(super) fn hide(
+    tape: &mut Tape,
+    start: usize,
+    (message, version): (&MessageSpec, i16),
+    bytes: &[u8],
+    is_damaged: bool,
+) {
     if message.configs {
         hide_configs(tape, start, version, bytes);
     }
@@ -23,12 +29,13 @@ fn hide_configs(tape: &mut Tape, start: usize, version: i16, bytes: &[u8]) {
     for i in start..tape.len() {
         let events = tape.events();
         match events[i] {
-            Event::Open { field, events: count, .. } => {
-                let is_marked = schema::field(field).is_some_and(|field| is_marked(field, node(&events[i..]), version));
+            TapeEvent::Open { field, events: count, .. } => {
+                let is_marked =
+                    schema::field(field).is_some_and(|field| is_marked(field, node_events(&events[i..]), version));
                 sensitive = if is_marked { i + count as usize } else { sensitive };
             }
-            Event::Leaf { field, value: Value::Text { .. }, .. }
-                if schema::field(field).is_some_and(|field| field.style == Style::Config)
+            TapeEvent::Leaf { field, value: FieldValue::Text { .. }, .. }
+                if schema::field(field).is_some_and(|field| field.style == FieldStyle::Config)
                     && (i < sensitive || name_beside(&events[start..i], bytes).is_none_or(values::is_password)) =>
             {
                 tape.hide(i);
@@ -40,10 +47,10 @@ fn hide_configs(tape: &mut Tape, start: usize, version: i16, bytes: &[u8]) {
 
 /// Hides texts of a damaged message that contain other fields, because a length before them is wrong. The lengths of these
 /// fields are control characters, which no name has.
-fn hide_misread(tape: &mut Tape, start: usize, message: &Message, bytes: &[u8]) {
+fn hide_misread(tape: &mut Tape, start: usize, message: &MessageSpec, bytes: &[u8]) {
     for i in start..tape.len() {
         match tape.events()[i] {
-            Event::Leaf { field, at, len, value: Value::Text { prefix } } if field.message == message.id => {
+            TapeEvent::Leaf { field, at, len, value: FieldValue::Text { prefix } } if field.message == message.id => {
                 let text = bytes.get((at + u32::from(prefix)) as usize..(at + len) as usize).unwrap_or_default();
                 if text.iter().any(u8::is_ascii_control) {
                     tape.hide(i);
@@ -60,31 +67,31 @@ const IS_SENSITIVE: &str = "IsSensitive";
 const CONFIG_TYPE: &str = "ConfigType";
 
 /// Whether a struct contains a mark for sensitive configs that does not say no.
-fn is_marked(of: &Field, config: &[Event], version: i16) -> bool {
-    let has_mark = of.below().iter().any(|field| field.name == IS_SENSITIVE && field.versions.has(version));
-    let says = |name, says: fn(Value) -> bool| {
+fn is_marked(of: &FieldSpec, config: &[TapeEvent], version: i16) -> bool {
+    let has_mark = of.children().iter().any(|field| field.name == IS_SENSITIVE && field.versions.contains(version));
+    let says = |name, says: fn(FieldValue) -> bool| {
         config.iter().any(|event| match *event {
-            Event::Leaf { field, value, .. } => {
+            TapeEvent::Leaf { field, value, .. } => {
                 says(value) && schema::field(field).is_some_and(|field| field.name == name)
             }
             _ => false,
         })
     };
     has_mark
-        && (!says(IS_SENSITIVE, |value| value == Value::Bool(0))
-            || says(CONFIG_TYPE, |value| value == Value::Int(values::PASSWORD)))
+        && (!says(IS_SENSITIVE, |value| value == FieldValue::Bool(0))
+            || says(CONFIG_TYPE, |value| value == FieldValue::Int(values::PASSWORD)))
 }
 
 /// The last name in the current struct.
-fn name_beside<'a>(before: &[Event], bytes: &'a [u8]) -> Option<&'a [u8]> {
+fn name_beside<'a>(before: &[TapeEvent], bytes: &'a [u8]) -> Option<&'a [u8]> {
     for event in before.iter().rev() {
         match *event {
-            Event::Leaf { field, at, len, value: Value::Text { prefix } }
+            TapeEvent::Leaf { field, at, len, value: FieldValue::Text { prefix } }
                 if schema::field(field).is_some_and(|field| field.name == "Name") =>
             {
                 return bytes.get((at + u32::from(prefix)) as usize..(at + len) as usize);
             }
-            Event::Open { .. } => return None,
+            TapeEvent::Open { .. } => return None,
             _ => {}
         }
     }

@@ -5,27 +5,27 @@ use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::{Plugin, bytes, plugin, side, sys};
-use crate::analysis::{Arrival, Owner, TlsSegment, may_be_opening};
-use crate::bytes::pdu::{ConnectionId, Sighting};
+use crate::analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
+use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::bytes::time::Timestamp;
 use crate::net::route::Route;
-use crate::net::tcp::{Fit, Sequences, TcpFrame, TcpValues, lost_size};
-use crate::net::tls::begins_record;
-use crate::net::wire::{Scale, Tick};
+use crate::net::tcp::{SeqAnalysis, SequenceNumbers, TcpFrame, TcpValues, lost_segment_size};
+use crate::net::tcp_timing::{TcpHeader, WindowScale};
+use crate::net::tls::starts_with_record;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
 #[unsafe(no_mangle)]
 extern "C" fn kraft_connect(sight: *const sys::kraft_sight) -> u32 {
     // SAFETY: the shim passes its own struct with addresses of this packet, and no other entry point is running.
     let (route, plugin) = unsafe { ((*sight).route(), plugin()) };
-    plugin.analysis.connect(&route).0 + 1
+    plugin.analysis.add_connection(&route).0 + 1
 }
 
 /// Whether controllers or brokers use this port, or often do.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_may_be_kafkas_port(port: u16) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.state.ports.may_have_servers(port).into()
+    unsafe { plugin() }.analysis.state.ports.may_be_server_port(port).into()
 }
 
 /// Whether the value of `tcp.completeness` after a frame is news.
@@ -41,16 +41,17 @@ extern "C" fn kraft_see_tick(tick: *const sys::kraft_tick) {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
     let (&sys::kraft_tick { connection, time_ns, sender_is_b, begin, end, acknowledges, window, scale }, plugin) =
         unsafe { (&*tick, plugin()) };
-    let tick = Tick {
+    let tick = TcpHeader {
         time: Timestamp(time_ns),
         sender: side(sender_is_b != 0),
-        data: (begin != end).then_some((begin, end)),
-        acknowledges: (acknowledges != 0).then_some(acknowledges),
+        seq_range: (begin != end).then_some((begin, end)),
+        ack: (acknowledges != 0).then_some(acknowledges),
         window,
-        scale: u8::try_from(scale).map_or(if scale == -1 { Scale::Unknown } else { Scale::Off }, Scale::Bits),
+        scale: u8::try_from(scale)
+            .map_or(if scale == -1 { WindowScale::Unknown } else { WindowScale::Off }, WindowScale::Shift),
     };
     // A panic is a bug in the plugin. It only affects the times of this connection.
-    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_tick(ConnectionId(connection - 1), &tick)));
+    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_tcp_header(ConnectionId(connection - 1), &tick)));
 }
 
 /// Processes a frame of TCP in the first pass.
@@ -60,12 +61,16 @@ extern "C" fn kraft_see(sight: *const sys::kraft_sight, tcp: *const sys::kraft_t
     let (sight, route, tcp, sides, Plugin { analysis, .. }) =
         unsafe { (&*sight, (*sight).route(), &*tcp, (*tcp).sides.each_ref().map(|side| side.sequences()), plugin()) };
     let (stream, bits, is_tls) = (tcp.stream, tcp.bits, tcp.is_tls != 0);
-    let fit =
-        Fit { skips: tcp.skips != 0, acknowledges_unseen: tcp.acknowledges_unseen != 0, goes_back: tcp.goes_back != 0 };
-    let values = TcpValues { route, sighting: sight.sighting(), stream, bits, is_tls, fit, sides };
-    if let Some(frame) = TcpFrame::of(&values, &analysis.state.ports) {
+    let fit = SeqAnalysis {
+        previous_not_captured: tcp.skips != 0,
+        acks_unseen: tcp.acknowledges_unseen != 0,
+        is_retransmission: tcp.goes_back != 0,
+    };
+    let values =
+        TcpValues { route, frame_ref: sight.sighting(), stream, completeness: bits, is_tls, seq_analysis: fit, sides };
+    if let Some(frame) = TcpFrame::new(&values, &analysis.state.ports) {
         // A panic is a bug in the plugin. It only affects the findings about this frame.
-        let _ = catch_unwind(AssertUnwindSafe(|| analysis.see_tcp(&frame, sight.connection())));
+        let _ = catch_unwind(AssertUnwindSafe(|| analysis.on_tcp_frame(&frame, sight.connection())));
     }
 }
 
@@ -80,14 +85,14 @@ extern "C" fn kraft_add_tls_ports(low: u16, high: u16) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_tls_port(port: u16) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.state.ports.has_tls(port).into()
+    unsafe { plugin() }.analysis.state.ports.is_tls_only_port(port).into()
 }
 
 /// Whether a segment begins with the header of a TLS record.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_begins_tls_record(segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: the shim passes its own struct with the bytes of this packet.
-    begins_record(unsafe { (*segment).view() }.captured).into()
+    starts_with_record(unsafe { (*segment).view() }.captured).into()
 }
 
 /// Reads a segment with TLS records in the first pass. Returns whether more of the connection could tell something.
@@ -96,9 +101,9 @@ extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys:
     // SAFETY: as in `kraft_connect`, and the segment is the shim's own, too.
     let (sight, segment, plugin) = unsafe { (&*sight, (*segment).view(), plugin()) };
     let Some(connection) = sight.connection() else { return 0 };
-    let tls = TlsSegment { segment, connection, sighting: sight.sighting(), sender: side(sight.sender_is_b != 0) };
+    let tls = TlsSegment { segment, connection, frame: sight.sighting(), sender: side(sight.sender_is_b != 0) };
     // As above.
-    catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_tls(&tls))).unwrap_or(false).into()
+    catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_tls_segment(&tls))).unwrap_or(false).into()
 }
 
 /// Reads a DNS message in the first pass.
@@ -108,14 +113,14 @@ extern "C" fn kraft_hear_name_server(sight: *const sys::kraft_sight, message: *c
     let (at, route, message, plugin) = unsafe { ((*sight).sighting(), (*sight).route(), (*message).view(), plugin()) };
     let asker = route.hosts.map(|hosts| hosts[route.sender.other() as usize]);
     // A panic is a bug in the plugin. It only affects this message.
-    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.see_dns(message.captured, asker, at)));
+    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_dns_message(message.captured, asker, at)));
 }
 
 /// Whether it is worth asking [`kraft_opens`] about a segment.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_may_open(captured: *const u8, length: u32) -> c_int {
     // SAFETY: the shim passes the captured bytes of this packet.
-    may_be_opening(unsafe { bytes(captured, length) }).into()
+    may_start_kafka(unsafe { bytes(captured, length) }).into()
 }
 
 /// Whether a connection that nobody owns uses Kafka from this segment on.
@@ -123,14 +128,14 @@ extern "C" fn kraft_may_open(captured: *const u8, length: u32) -> c_int {
 extern "C" fn kraft_opens(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: as in `kraft_see_tls`.
     let (route, segment, Plugin { analysis, tape, .. }) = unsafe { ((*sight).route(), (*segment).view(), plugin()) };
-    catch_unwind(AssertUnwindSafe(|| analysis.opens(&route, &segment, tape))).unwrap_or(false).into()
+    catch_unwind(AssertUnwindSafe(|| analysis.starts_kafka(&route, &segment, tape))).unwrap_or(false).into()
 }
 
 /// The sender of that segment is the client.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_client_speaks(connection: u32, sender_is_b: c_int) {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.client_speaks(ConnectionId(connection - 1), side(sender_is_b != 0));
+    unsafe { plugin() }.analysis.set_client(ConnectionId(connection - 1), side(sender_is_b != 0));
 }
 
 /// Whose a segment is.
@@ -138,18 +143,18 @@ extern "C" fn kraft_client_speaks(connection: u32, sender_is_b: c_int) {
 extern "C" fn kraft_owner_of(arrival: *const sys::kraft_arrival) -> sys::kraft_claim {
     // SAFETY: the shim passes its own struct with the bytes of this packet, and no other entry point is running.
     let (arrival, segment, plugin) = unsafe { (&*arrival, (*arrival).segment.view(), plugin()) };
-    let (proxy_header, owner) = plugin.analysis.owner(&Arrival {
+    let (proxy_header, owner) = plugin.analysis.classify_segment(&IncomingSegment {
         segment,
         connection: ConnectionId(arrival.connection - 1),
         sender: side(arrival.sender_is_b != 0),
         frame: arrival.frame,
-        is_new: arrival.first_pass != 0,
+        is_first_pass: arrival.first_pass != 0,
         found_by_port: (arrival.port != 0).then_some(arrival.port),
     });
     let owner = match owner {
-        Owner::Kafka => sys::KRAFT_KAFKA,
-        Owner::Tls => sys::KRAFT_TLS,
-        Owner::Other => sys::KRAFT_OTHER,
+        SegmentProtocol::Kafka => sys::KRAFT_KAFKA,
+        SegmentProtocol::Tls => sys::KRAFT_TLS,
+        SegmentProtocol::Other => sys::KRAFT_OTHER,
     };
     sys::kraft_claim { proxy_header, owner }
 }
@@ -158,12 +163,12 @@ extern "C" fn kraft_owner_of(arrival: *const sys::kraft_arrival) -> sys::kraft_c
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_settled(connection: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.is_settled(ConnectionId(connection - 1)).into()
+    unsafe { plugin() }.analysis.is_plaintext_kafka(ConnectionId(connection - 1)).into()
 }
 
 impl sys::kraft_sight {
-    fn sighting(&self) -> Sighting {
-        Sighting { frame: self.frame, time: Timestamp(self.time_ns) }
+    fn sighting(&self) -> FrameRef {
+        FrameRef { frame: self.frame, time: Timestamp(self.time_ns) }
     }
 
     /// The connection, if anything was read on it.
@@ -183,7 +188,7 @@ impl sys::kraft_sight {
             hosts: host(0).zip(host(1)).map(Into::into),
             ports: self.ports,
             sender: side(self.sender_is_b != 0),
-            opened_to: (self.server_port != 0).then_some(self.server_port),
+            server_port: (self.server_port != 0).then_some(self.server_port),
         }
     }
 }
@@ -191,16 +196,16 @@ impl sys::kraft_sight {
 impl sys::kraft_flow {
     /// # Safety
     /// `unacknowledged` must be null, or the start of a list that does not change during the call.
-    unsafe fn sequences(&self) -> Sequences {
+    unsafe fn sequences(&self) -> SequenceNumbers {
         // SAFETY: as the caller promises.
         let segments = std::iter::successors(unsafe { self.unacknowledged.as_ref() }, |it| unsafe { it.next.as_ref() });
         // TCP's analysis has 0 for a number that it does not know.
         let known = |number: u32| (number != 0).then_some(number);
-        Sequences {
+        SequenceNumbers {
             base: (self.has_base != 0).then_some(self.base),
             next: known(self.next),
-            acknowledges: known(self.acknowledges),
-            lost: lost_size(segments.map(|segment| (segment.seq, segment.nextseq))),
+            last_ack: known(self.acknowledges),
+            lost_segment_size: lost_segment_size(segments.map(|segment| (segment.seq, segment.nextseq))),
         }
     }
 }

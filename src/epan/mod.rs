@@ -14,8 +14,8 @@
 
 #![allow(unsafe_code)]
 
+mod builtin;
 mod connections;
-mod kafka;
 mod paint;
 mod register;
 mod sys;
@@ -33,15 +33,15 @@ use std::sync::LazyLock;
 use crate::analysis::{Analysis, Pass, Pdu, Summary};
 use crate::bytes::fault::StopReason;
 
-use crate::bytes::pdu::{ConnectionId, PduId, Sighting};
-use crate::bytes::tape::{Stop, Tape};
-use crate::bytes::time::{Span, Timestamp};
-use crate::decode::message::Wanted;
+use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
+use crate::bytes::tape::{DecodeStop, Tape};
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::decode::message::RecordsWanted;
 use crate::net::framing::Segment;
 
 use crate::net::recognize::Side;
 
-use crate::report::listeners::Listeners;
+use crate::report::taps::Taps;
 
 /// The state between two calls from epan: the memory of the open file, and the result of the last dissection.
 struct Plugin {
@@ -52,11 +52,11 @@ struct Plugin {
     /// A buffer for texts, to avoid an allocation for each item.
     text: String,
     /// The open statistics trees.
-    trees: tap::Trees,
+    trees: tap::StatsTrees,
     /// The open tables and reports.
-    listeners: Listeners,
+    listeners: Taps,
     /// What the window *What is wrong?* shows.
-    window: window::Window,
+    window: window::DiagnosisWindow,
 }
 
 struct PluginCell(UnsafeCell<Option<Plugin>>);
@@ -78,9 +78,9 @@ unsafe fn plugin() -> &'static mut Plugin {
         tape: Tape::new(),
         summary: None,
         text: String::new(),
-        trees: tap::Trees::default(),
-        listeners: Listeners::default(),
-        window: window::Window::default(),
+        trees: tap::StatsTrees::default(),
+        listeners: Taps::default(),
+        window: window::DiagnosisWindow::default(),
     })
 }
 
@@ -89,8 +89,8 @@ unsafe fn plugin() -> &'static mut Plugin {
 extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     // SAFETY: epan calls this between dissections.
     let plugin = unsafe { plugin() };
-    (plugin.analysis, plugin.trees) = (Analysis::new(), tap::Trees::default());
-    plugin.listeners = Listeners::default();
+    (plugin.analysis, plugin.trees) = (Analysis::new(), tap::StatsTrees::default());
+    plugin.listeners = Taps::default();
     // SAFETY: the shim passes the ranges of the preference.
     let ranges = (0..count as usize).map(|place| unsafe { &*ranges.add(place) });
     plugin.analysis.state.ports.controllers = ranges.map(|range| range.low as u16..=range.high as u16).collect();
@@ -108,7 +108,7 @@ extern "C" fn kraft_file_closed() {
 extern "C" fn kraft_see_frame(frame: u32, time_ns: i64, since_start_ns: i64) {
     // SAFETY: the shim calls this while no other entry point is running.
     let analysis = &mut unsafe { plugin() }.analysis;
-    analysis.see_frame(Sighting { frame, time: Timestamp(time_ns) }, Timestamp(time_ns.saturating_sub(since_start_ns)));
+    analysis.on_frame(FrameRef { frame, time: Timestamp(time_ns) }, Timestamp(time_ns.saturating_sub(since_start_ns)));
 }
 
 /// Whether there are findings about the connection in a frame.
@@ -159,18 +159,18 @@ extern "C" fn kraft_split_of(next: *const sys::kraft_pdu, segment: *const sys::k
     let (next, segment, Plugin { analysis, .. }) = unsafe { (&*next, (*segment).view(), plugin()) };
     let stray = match next.look() {
         Pass::First => {
-            analysis.see_segment(next.connection(), &segment);
+            analysis.on_segment(next.connection(), &segment);
             let advance = || analysis.stray_bytes(next.connection(), next.sender(), &segment);
             let stray = catch_unwind(AssertUnwindSafe(advance)).unwrap_or(0);
             if 0 < stray && stray < segment.length {
-                analysis.state.pdus.split_behind_next(stray);
+                analysis.state.pdus.set_next_stray_bytes(stray);
             }
-            analysis.snap.see(&segment, next.frame);
+            analysis.snap.observe(&segment, next.frame);
             stray
         }
         Pass::Again(id) => id.map_or(0, |id| analysis.state.pdus.stray_bytes(id, next.frame, segment.length)),
     };
-    let will_be_cut = segment.from(stray).is_some_and(|rest| analysis.snap.will_cut(&rest, next.frame));
+    let will_be_cut = segment.slice_from(stray).is_some_and(|rest| analysis.snap.will_truncate(&rest, next.frame));
     sys::kraft_split { stray, will_be_cut: will_be_cut.into() }
 }
 
@@ -184,7 +184,7 @@ extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
     let look = pdu.look();
     let Plugin { analysis, tape, .. } = plugin;
     let id = analysis.state.pdus.next_id();
-    analysis.state.assumed_timeout = Some(Span::millis(pdu.session_timeout_ms.into()));
+    analysis.state.assumed_timeout = Some(TimeDelta::from_millis(pdu.session_timeout_ms.into()));
     analysis.is_reassembly_off = pdu.is_reassembly_off != 0;
     // A panic is a bug in the plugin. It only affects this PDU. The memory may be incomplete afterwards, but it is still valid.
     let summary = catch_unwind(AssertUnwindSafe(|| {
@@ -196,7 +196,7 @@ extern "C" fn kraft_decode(pdu: *mut sys::kraft_pdu) {
     .ok();
     match &summary {
         Some(_) => pdu.tell(&plugin.tape),
-        None if look == Pass::First => plugin.analysis.state.pdus.record_undissected(id, decoded.sighting),
+        None if look == Pass::First => plugin.analysis.state.pdus.record_undissected(id, decoded.frame),
         None => {}
     }
 
@@ -255,18 +255,18 @@ impl sys::kraft_pdu {
     }
 
     /// Returns which records are needed. Records are only decoded if somebody uses them.
-    fn records(&self) -> fn() -> Wanted {
-        fn all_or(least: Wanted) -> Wanted {
-            let is_asked_for = register::registered().is_some_and(|registered| registered.shows_records());
-            if is_asked_for { Wanted::All } else { least }
+    fn records(&self) -> fn() -> RecordsWanted {
+        fn all_or(least: RecordsWanted) -> RecordsWanted {
+            let is_asked_for = register::registry().is_some_and(|registered| registered.is_record_field_referenced());
+            if is_asked_for { RecordsWanted::All } else { least }
         }
         let is_seen = self.is_visible != 0 || self.is_offered != 0;
         match (is_seen, self.is_wanted != 0, self.experts_heard != 0) {
-            (true, ..) => || Wanted::All,
-            (false, true, true) => || all_or(Wanted::Faults),
-            (false, true, false) => || all_or(Wanted::Metadata),
-            (false, false, true) => || Wanted::Faults,
-            (false, false, false) => || Wanted::Metadata,
+            (true, ..) => || RecordsWanted::All,
+            (false, true, true) => || all_or(RecordsWanted::Faults),
+            (false, true, false) => || all_or(RecordsWanted::Metadata),
+            (false, false, true) => || RecordsWanted::Faults,
+            (false, false, false) => || RecordsWanted::Metadata,
         }
     }
 
@@ -287,13 +287,13 @@ impl sys::kraft_pdu {
             // SAFETY: as the caller promises.
             captured: unsafe { bytes(self.captured, self.captured_length) },
             length: self.length,
-            sighting: Sighting { frame: self.frame, time: Timestamp(self.time_ns) },
+            frame: FrameRef { frame: self.frame, time: Timestamp(self.time_ns) },
             connection: self.connection(),
             sender: self.sender(),
             server: (self.server >= 0).then(|| side(self.server == 1)),
 
-            stray: self.stray != 0,
-            records: self.records(),
+            is_stray: self.stray != 0,
+            wanted_records: self.records(),
         }
     }
 
@@ -304,7 +304,7 @@ impl sys::kraft_pdu {
 
     /// Writes the results that the shim needs.
     fn tell(&mut self, tape: &Tape) {
-        if let Some(Stop { at, why: StopReason::NotCaptured { needs } }) = tape.stop() {
+        if let Some(DecodeStop { at, reason: StopReason::NotCaptured { needs } }) = tape.stop() {
             (self.missing_at, self.missing_length) = (at, needs);
         }
     }

@@ -11,25 +11,27 @@ use std::fmt::Write;
 use std::mem::MaybeUninit;
 use std::ptr;
 
-use self::payloads::{Role, needs_schema_ids};
-use super::register::{Expert, Hf, INTERNAL_ERROR, Registered, registered};
+use self::payloads::{PayloadRole, needs_schema_ids};
+use super::register::{ExpertItem, HeaderField, INTERNAL_ERROR, Registry, registry};
 use super::sys;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::fault::Fault;
 use crate::bytes::pdu::PduId;
-use crate::bytes::tape::{Event, FieldId, Found, Place, Tape, Value, View, hides, node, payload};
+use crate::bytes::tape::{
+    ByteRange, FieldId, FieldValue, FoundValue, StructView, Tape, TapeEvent, contains_hidden, node_events, payload,
+};
 use crate::bytes::text;
-use crate::bytes::time::Span;
+use crate::bytes::time::TimeDelta;
 use crate::decode::records::{DELTAS, RECORD_BATCH};
-use crate::decode::sasl::{self, TokenClaims};
+use crate::decode::sasl::{self, TokenInfo};
 use crate::facts::fetch::HIGH_WATERMARK;
+use crate::findings::problem::Finding;
 use crate::findings::rule::Evidence;
 use crate::findings::streak::Streak;
-use crate::findings::trouble::Finding;
 use crate::schema::generated::is_secret_text;
 use crate::schema::messages::{FRAME, TAGS, TOLD};
-use crate::schema::values::{self, Names};
-use crate::schema::{self, Direction, FIELDS, Field, Kind, Style};
+use crate::schema::values::{self, ValueNames};
+use crate::schema::{self, Direction, FIELDS, FieldSpec, FieldStyle, FieldType};
 use crate::summary;
 
 /// The name of a topic id, which is not in the bytes.
@@ -59,7 +61,7 @@ struct Painter<'p> {
     packet: &'p sys::kraft_pdu,
     tvb: *mut sys::tvbuff_t,
     pinfo: *mut sys::packet_info,
-    registered: &'static Registered,
+    registered: &'static Registry,
     /// The bytes that offsets refer to: the PDU or a buffer of the tape.
     pdu: &'p [u8],
     tape: &'p Tape,
@@ -72,7 +74,7 @@ struct Painter<'p> {
     /// Whether the texts of findings are needed.
     needs_texts: bool,
     /// The most serious finding whose text is not needed, and its severity. Findings up to this severity are not needed at all.
-    unheard: (c_int, Option<Expert>),
+    unheard: (c_int, Option<ExpertItem>),
     /// The id of the PDU.
     id: Option<PduId>,
     /// The field that contains a SASL token, if there is one.
@@ -82,12 +84,12 @@ struct Painter<'p> {
     /// The open levels, of which the first `depth + 1` are initialized; empty if no tree is needed.
     levels: &'p mut [MaybeUninit<TreeLevel<'p>>],
     /// For each level, the name of the innermost surrounding struct that has one; empty if names are not needed.
-    names: &'p mut [Option<Found<'p>>],
+    names: &'p mut [Option<FoundValue<'p>>],
     depth: usize,
     /// The last item and its field, in case a note about it follows.
     last: (Option<FieldId>, *mut sys::proto_item),
     /// The bytes of the last delta, if its value has not been shown yet.
-    delta: Option<Place>,
+    delta: Option<ByteRange>,
     /// The number of items so far.
     items: u32,
 }
@@ -107,7 +109,7 @@ pub(crate) unsafe fn paint(
     analysis: &Analysis,
     text: &mut String,
 ) {
-    let Some(registered) = registered() else { return };
+    let Some(registered) = registry() else { return };
     let Some(summary) = summary else {
         // SAFETY: as the caller promises.
         return unsafe { paint_failure(packet) };
@@ -159,7 +161,7 @@ pub(crate) unsafe fn paint(
             needs_texts: packet.experts_heard != 0,
             unheard: (packet.severity, None),
             id: summary.id,
-            token: summary.token(),
+            token: summary.sasl_token_field(),
             root,
             levels,
             names,
@@ -190,7 +192,7 @@ pub(crate) unsafe fn paint(
 /// # Safety
 /// As for [`paint`].
 pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, text: &mut String) {
-    let Some(registered) = registered() else { return };
+    let Some(registered) = registry() else { return };
     for finding in analysis.journal.findings_in(packet.frame) {
         let Some(expert) = registered.expert(finding.rule) else { continue };
         text.clear();
@@ -198,11 +200,11 @@ pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analys
         let label = text.len();
         text.extend([" [", finding.rule.summary, "]\0"]);
         let info = text.len();
-        analysis.write(finding, text);
+        analysis.write_finding(finding, text);
         text.push('\0');
-        let times = analysis.repetitions(finding);
+        let times = analysis.occurrences(finding);
         let numbers = [
-            (registered.evidence, analysis.evidence(finding)),
+            (registered.evidence, analysis.evidence_frame(finding)),
             (registered.occurrences, times.map(|times| times.count)),
             (registered.last_occurrence, times.map(|times| times.last.frame)),
         ];
@@ -233,8 +235,8 @@ pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analys
 /// As for [`paint`].
 pub(crate) unsafe fn paint_failure(packet: &sys::kraft_pdu) {
     const LABEL: &str = "Apache Kafka (KRaft), message on which the plugin failed\0";
-    let Some(registered) = registered() else { return };
-    let Some(expert) = registered.expert(&INTERNAL_ERROR).map(Expert::field) else { return };
+    let Some(registered) = registry() else { return };
+    let Some(expert) = registered.expert(&INTERNAL_ERROR).map(ExpertItem::field) else { return };
     // SAFETY: as the caller promises.
     unsafe {
         if !packet.columns.is_null() {
@@ -273,7 +275,7 @@ unsafe fn columns(columns: *mut sys::column_info, ordinal: u32, info: &str) {
 const PROTOCOL: &str = "Apache Kafka (KRaft), ";
 
 /// Adds the item of the whole PDU, with the same text as the Info column.
-unsafe fn protocol_tree(packet: &sys::kraft_pdu, registered: &Registered, label: &str) -> *mut sys::proto_tree {
+unsafe fn protocol_tree(packet: &sys::kraft_pdu, registered: &Registry, label: &str) -> *mut sys::proto_tree {
     // SAFETY: as for `paint`. `label` ends with NUL if it is needed.
     unsafe {
         let (proto, length) = (sys::proto_kraft, packet.captured_length as c_int);
@@ -314,7 +316,7 @@ impl<'p> Painter<'p> {
     ///
     /// # Safety
     /// As for [`paint`]. This also applies to all following functions.
-    unsafe fn tape(&mut self, events: &'p [Event]) {
+    unsafe fn tape(&mut self, events: &'p [TapeEvent]) {
         let mut i = 0;
         while i < events.len() && self.items < FULL {
             // SAFETY: as the caller promises.
@@ -330,12 +332,12 @@ impl<'p> Painter<'p> {
     }
 
     /// In a crowded tree, closes a node that was just opened, unless a fault is inside. Returns the number of events that are done.
-    unsafe fn leave_out(&mut self, events: &[Event]) -> usize {
+    unsafe fn leave_out(&mut self, events: &[TapeEvent]) -> usize {
         // Some nodes have no item, for example a message itself.
-        let (Event::Open { field, .. }, (Some(last), item)) = (events[0], self.last) else { return 1 };
-        let within = node(events);
+        let (TapeEvent::Open { field, .. }, (Some(last), item)) = (events[0], self.last) else { return 1 };
+        let within = node_events(events);
         let is_empty = within.len() <= 2;
-        if field != last || is_empty || within.iter().any(|event| matches!(event, Event::Note { .. })) {
+        if field != last || is_empty || within.iter().any(|event| matches!(event, TapeEvent::Fault { .. })) {
             return 1;
         }
         let why = c" (details not shown: the tree is too large)".as_ptr();
@@ -356,14 +358,16 @@ impl<'p> Painter<'p> {
     }
 
     /// Shows only what is needed, and skips nodes without it.
-    unsafe fn seek(&mut self, events: &'p [Event]) {
+    unsafe fn seek(&mut self, events: &'p [TapeEvent]) {
         let mut i = 0;
         while let Some(event) = events.get(i) {
             let mut taken = 1;
             match *event {
-                Event::Open { field, events, .. } if !self.is_asked_for(field) => taken = events as usize,
-                Event::Open { field, .. } if !self.registered.is_value_asked_for(field) => self.enter(self.level()),
-                Event::Leaf { field, .. } if !self.registered.is_value_asked_for(field) => {}
+                TapeEvent::Open { field, events, .. } if !self.is_asked_for(field) => taken = events as usize,
+                TapeEvent::Open { field, .. } if !self.registered.is_value_referenced(field) => {
+                    self.enter(self.level())
+                }
+                TapeEvent::Leaf { field, .. } if !self.registered.is_value_referenced(field) => {}
                 // SAFETY: as the caller promises.
                 _ => unsafe { self.event(i, events) },
             }
@@ -371,47 +375,47 @@ impl<'p> Painter<'p> {
         }
     }
 
-    unsafe fn event(&mut self, i: usize, events: &'p [Event]) {
+    unsafe fn event(&mut self, i: usize, events: &'p [TapeEvent]) {
         // SAFETY: as the caller promises.
         unsafe {
             match events[i] {
-                Event::Open { field, at, len, prefix, count, .. } => {
+                TapeEvent::Open { field, at, len, prefix, count, .. } => {
                     self.open(field, at, len, prefix, count, &events[i..]);
                 }
-                Event::Leaf { field, at, len, value } => {
+                TapeEvent::Leaf { field, at, len, value } => {
                     self.leaf(field, at, len, value);
                     if field == HIGH_WATERMARK {
                         self.lag(at);
                     }
                 }
-                Event::Note { field, at, len, fault } => self.note(field, at, len, fault),
-                Event::Buffer { number, .. } => self.switch_to_buffer(number, &events[..i]),
-                Event::Close => self.close(),
+                TapeEvent::Fault { field, at, len, fault } => self.note(field, at, len, fault),
+                TapeEvent::Buffer { number, .. } => self.switch_to_buffer(number, &events[..i]),
+                TapeEvent::Close => self.close(),
             }
         }
     }
 
     /// Whether fields that can occur anywhere, such as `kraft.null`, are not needed.
     fn may_pass_over(&self) -> bool {
-        let quiet = !self.visible && self.packet.is_offered == 0 && self.tape.notes().next().is_none();
-        quiet && !self.registered.is_any_asked_for_anywhere()
+        let quiet = !self.visible && self.packet.is_offered == 0 && self.tape.faults().next().is_none();
+        quiet && !self.registered.is_ubiquitous_field_referenced()
     }
 
     /// Whether a field is needed, or one that can occur inside it.
     fn is_asked_within(&self, id: FieldId) -> bool {
-        schema::field(id).is_none_or(|field| self.registered.is_asked_for(id, field))
+        schema::field(id).is_none_or(|field| self.registered.is_subtree_referenced(id, field))
     }
 
     /// The same for any event. Unknown content always counts as needed. An element is needed if its array is.
     fn is_asked_for(&self, id: FieldId) -> bool {
-        let is_struct = || schema::field(id).is_none_or(|field| matches!(field.kind, Kind::Struct(_)));
+        let is_struct = || schema::field(id).is_none_or(|field| matches!(field.kind, FieldType::Struct(_)));
         id.message == TAGS.id || id.ord > 0 && is_struct() || self.is_asked_within(id)
     }
 
     /// Shows only the notes, because no tree is needed.
     unsafe fn notes(&mut self, tape: &Tape) {
-        for event in tape.notes() {
-            if let Event::Note { field, at, len, fault } = *event {
+        for event in tape.faults() {
+            if let TapeEvent::Fault { field, at, len, fault } = *event {
                 // SAFETY: as the caller promises.
                 unsafe { self.note(field, at, len, fault) };
             }
@@ -430,11 +434,11 @@ impl<'p> Painter<'p> {
 
     /// Whether the field is needed.
     #[inline]
-    fn shows(&self, hf: Hf) -> bool {
+    fn shows(&self, hf: HeaderField) -> bool {
         self.visible || hf.is_referenced()
     }
 
-    unsafe fn open(&mut self, id: FieldId, at: u32, len: u32, prefix: u8, count: u32, events: &'p [Event]) {
+    unsafe fn open(&mut self, id: FieldId, at: u32, len: u32, prefix: u8, count: u32, events: &'p [TapeEvent]) {
         let registered = self.registered;
         let is_named = !self.names.is_empty();
         let mut name = self.name();
@@ -446,22 +450,28 @@ impl<'p> Painter<'p> {
             // SAFETY: as the caller promises.
             unsafe {
                 let added = match field.kind {
-                    Kind::Struct(_) => {
-                        self.structure(field, hf.id(), id, View::new(node(events), self.pdu, id.message), name)
-                    }
+                    FieldType::Struct(_) => self.structure(
+                        field,
+                        hf.id(),
+                        id,
+                        StructView::new(node_events(events), self.pdu, id.message),
+                        name,
+                    ),
                     // A nested message, or batches.
-                    Kind::Bytes | Kind::Records if hides(events) => self.hidden(field, hf.id(), at, len, prefix),
-                    Kind::Bytes | Kind::Records => self.bytes(hf.id(), at, len, prefix),
+                    FieldType::Bytes | FieldType::Records if contains_hidden(events) => {
+                        self.hidden(field, hf.id(), at, len, prefix)
+                    }
+                    FieldType::Bytes | FieldType::Records => self.bytes(hf.id(), at, len, prefix),
                     _ => self.count_of(field, hf.id(), at, len, count),
                 };
                 tree = sys::proto_item_add_subtree(added, registered.subtree(field));
                 self.items += 1;
                 self.last = (Some(id), added);
-                self.findings_at(Place { at, len }, added);
+                self.findings_at(ByteRange { at, len }, added);
             }
         }
-        if is_named && id.ord > 0 && schema::field(id).is_some_and(|field| matches!(field.kind, Kind::Struct(_))) {
-            name = summary::general::name_of(&View::new(node(events), self.pdu, id.message)).or(name);
+        if is_named && id.ord > 0 && schema::field(id).is_some_and(|field| matches!(field.kind, FieldType::Struct(_))) {
+            name = summary::generic::name_of(&StructView::new(node_events(events), self.pdu, id.message)).or(name);
         }
         self.enter(TreeLevel { tree, tvb: self.tvb, bytes: self.pdu });
         if let Some(place) = self.names.get_mut(self.depth) {
@@ -470,7 +480,7 @@ impl<'p> Painter<'p> {
     }
 
     /// The name of the innermost surrounding struct that has one, if names are needed.
-    fn name(&self) -> Option<Found<'p>> {
+    fn name(&self) -> Option<FoundValue<'p>> {
         self.names.get(self.depth).copied().flatten()
     }
 
@@ -486,10 +496,10 @@ impl<'p> Painter<'p> {
     }
 
     /// Switches to a buffer of the tape. Wireshark shows it as an additional data source.
-    unsafe fn switch_to_buffer(&mut self, number: u32, before: &[Event]) {
+    unsafe fn switch_to_buffer(&mut self, number: u32, before: &[TapeEvent]) {
         let bytes = self.tape.buffer(number);
         let name = match before.last() {
-            Some(Event::Open { field: RECORD_BATCH, .. }) => c"Reassembled record batch",
+            Some(TapeEvent::Open { field: RECORD_BATCH, .. }) => c"Reassembled record batch",
             _ => c"Decompressed records",
         };
         let (start, len) = (bytes.as_ptr(), bytes.len() as u32);
@@ -501,7 +511,7 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds the number of elements in an array or section, with a unit if that is useful: `2 directories`.
-    unsafe fn count_of(&self, field: &Field, hf: c_int, at: u32, len: u32, count: u32) -> *mut sys::proto_item {
+    unsafe fn count_of(&self, field: &FieldSpec, hf: c_int, at: u32, len: u32, count: u32) -> *mut sys::proto_item {
         let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
@@ -515,17 +525,17 @@ impl<'p> Painter<'p> {
 
     unsafe fn structure(
         &mut self,
-        field: &Field,
+        field: &FieldSpec,
         hf: c_int,
         id: FieldId,
-        view: View,
-        above: Option<Found>,
+        view: StructView,
+        above: Option<FoundValue>,
     ) -> *mut sys::proto_item {
         // SAFETY: as the caller promises.
         unsafe {
-            let Place { at, len } = view.place();
+            let ByteRange { at, len } = view.range();
             // A derived node has no bytes of its own.
-            let len = if field.style == Style::Derived { 0 } else { len };
+            let len = if field.style == FieldStyle::Derived { 0 } else { len };
             let (tree, start, length) = (self.tree(), at as c_int, len as c_int);
             if !self.visible {
                 return sys::proto_tree_add_item(tree, hf, self.tvb, start, length, sys::ENC_NA);
@@ -542,22 +552,22 @@ impl<'p> Painter<'p> {
         }
     }
 
-    unsafe fn leaf(&mut self, id: FieldId, at: u32, len: u32, value: Value) {
-        if let (Value::Bytes { prefix }, Some(role)) = (value, Role::of(id)) {
+    unsafe fn leaf(&mut self, id: FieldId, at: u32, len: u32, value: FieldValue) {
+        if let (FieldValue::Bytes { prefix }, Some(role)) = (value, PayloadRole::of(id)) {
             // SAFETY: as the caller promises.
-            return unsafe { self.payload(role, id, Place { at, len }, prefix) };
+            return unsafe { self.payload(role, id, ByteRange { at, len }, prefix) };
         }
         let registered = self.registered;
         let Some((field, hf)) = schema::field(id).and_then(|field| Some((field, registered.hf(field)?))) else {
             return;
         };
         let shown = match value {
-            Value::Null => registered.null,
+            FieldValue::Null => registered.null,
             _ if is_secret_text(field, value) => registered.secret,
             _ => hf,
         };
         // Below a UUID, there are Kafka's text form and the name of a topic, and below a SASL token the user or the server's error.
-        let below = value == Value::Uuid && (self.shows(registered.uuid) || self.shows(registered.topic_name))
+        let below = value == FieldValue::Uuid && (self.shows(registered.uuid) || self.shows(registered.topic_name))
             || self.token == Some(id);
         if !below && !self.shows(shown) {
             return;
@@ -567,29 +577,29 @@ impl<'p> Painter<'p> {
         unsafe {
             if is_plain(id) {
                 let added = self.value(field, shown.id(), at, len, value);
-                if len == 0 && matches!(value, Value::Int(_)) {
+                if len == 0 && matches!(value, FieldValue::Int(_)) {
                     return self.result(added);
                 }
                 self.last = (Some(id), added);
-                return self.findings_at(Place { at, len }, added);
+                return self.findings_at(ByteRange { at, len }, added);
             }
-            if field.style == Style::Aspect {
+            if field.style == FieldStyle::Aspect {
                 return self.below_previous(field, shown.id(), at, value);
             }
             let added = self.value(field, shown.id(), at, len, value);
-            if field.style == Style::Derived || len == 0 && matches!(value, Value::Int(_)) {
+            if field.style == FieldStyle::Derived || len == 0 && matches!(value, FieldValue::Int(_)) {
                 return self.result(added);
             }
             if DELTAS.contains(&id) {
                 // The line of the value is enough.
-                self.delta = Some(Place { at, len }).filter(|_| self.visible);
+                self.delta = Some(ByteRange { at, len }).filter(|_| self.visible);
                 return sys::kraft_set_hidden(added);
             }
             if self.token == Some(id) {
                 self.told_by_token(field, added, at, payload(self.pdu, at, len, value.prefix()));
             }
             self.last = (Some(id), added);
-            self.findings_at(Place { at, len }, added);
+            self.findings_at(ByteRange { at, len }, added);
         }
     }
 
@@ -598,31 +608,38 @@ impl<'p> Painter<'p> {
         // SAFETY: as the caller promises.
         unsafe {
             generated(item);
-            if let Some(Place { at, len }) = self.delta.take() {
+            if let Some(ByteRange { at, len }) = self.delta.take() {
                 sys::kraft_set_origin(item, self.tvb, at, len);
             }
         }
     }
 
-    unsafe fn value(&mut self, field: &Field, hf: c_int, at: u32, len: u32, value: Value) -> *mut sys::proto_item {
+    unsafe fn value(
+        &mut self,
+        field: &FieldSpec,
+        hf: c_int,
+        at: u32,
+        len: u32,
+        value: FieldValue,
+    ) -> *mut sys::proto_item {
         let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
         // SAFETY: as the caller promises. Ranges on the tape are within the captured bytes.
         unsafe {
             match value {
-                Value::Int(n) => self.number(field, hf, start, length, n),
-                Value::Bool(byte) => sys::proto_tree_add_boolean(tree, hf, tvb, start, length, byte.into()),
-                Value::Uuid => self.uuid(field, hf, at),
-                Value::Text { prefix } => {
+                FieldValue::Int(n) => self.number(field, hf, start, length, n),
+                FieldValue::Bool(byte) => sys::proto_tree_add_boolean(tree, hf, tvb, start, length, byte.into()),
+                FieldValue::Uuid => self.uuid(field, hf, at),
+                FieldValue::Text { prefix } => {
                     set_text(payload(self.pdu, at, len, prefix), self.text);
-                    self.string(tree, hf, field.title(), Place { at, len })
+                    self.string(tree, hf, field.title(), ByteRange { at, len })
                 }
-                Value::Bytes { prefix } => {
-                    let is_empty = matches!(field.kind, Kind::Records) && len == u32::from(prefix);
+                FieldValue::Bytes { prefix } => {
+                    let is_empty = matches!(field.kind, FieldType::Records) && len == u32::from(prefix);
                     self.bytes(hf, at, if is_empty { NO_BATCHES } else { len }, prefix)
                 }
-                Value::Hidden { prefix } => self.hidden(field, hf, at, len, prefix),
-                Value::Null => {
-                    let length = if matches!(field.kind, Kind::Records) { NO_BATCHES as c_int } else { length };
+                FieldValue::Hidden { prefix } => self.hidden(field, hf, at, len, prefix),
+                FieldValue::Null => {
+                    let length = if matches!(field.kind, FieldType::Records) { NO_BATCHES as c_int } else { length };
                     let (format, name) = (c"%s: null".as_ptr(), title(field).as_ptr());
                     sys::proto_tree_add_none_format(tree, hf, tvb, start, length, format, name)
                 }
@@ -640,23 +657,30 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds a number, with its meaning if epan's tables do not contain it.
-    unsafe fn number(&mut self, field: &Field, hf: c_int, start: c_int, length: c_int, n: i64) -> *mut sys::proto_item {
+    unsafe fn number(
+        &mut self,
+        field: &FieldSpec,
+        hf: c_int,
+        start: c_int,
+        length: c_int,
+        n: i64,
+    ) -> *mut sys::proto_item {
         let (tree, tvb) = (self.tree(), self.tvb);
         // SAFETY: as the caller promises.
         unsafe {
             let added = match field.kind {
-                Kind::Float64 => {
+                FieldType::Float64 => {
                     return sys::proto_tree_add_double(tree, hf, tvb, start, length, f64::from_bits(n as u64));
                 }
-                Kind::Int64 | Kind::Varlong => sys::proto_tree_add_int64(tree, hf, tvb, start, length, n),
-                Kind::Int8 | Kind::Int16 | Kind::Int32 | Kind::Varint => {
+                FieldType::Int64 | FieldType::Varlong => sys::proto_tree_add_int64(tree, hf, tvb, start, length, n),
+                FieldType::Int8 | FieldType::Int16 | FieldType::Int32 | FieldType::Varint => {
                     sys::proto_tree_add_int(tree, hf, tvb, start, length, n as i32)
                 }
                 _ => sys::proto_tree_add_uint(tree, hf, tvb, start, length, n as u32),
             };
-            if self.visible && summary::means_more(field) {
+            if self.visible && summary::needs_explanation(field) {
                 self.text.clear();
-                summary::write_meaning(field, n, self.text);
+                summary::write_explanation(field, n, self.text);
                 self.end_text();
                 sys::proto_item_append_text(added, c"%s".as_ptr(), self.text.as_ptr());
             }
@@ -665,7 +689,7 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds an aspect of the previous value below its item.
-    unsafe fn below_previous(&mut self, field: &Field, hf: c_int, at: u32, value: Value) {
+    unsafe fn below_previous(&mut self, field: &FieldSpec, hf: c_int, at: u32, value: FieldValue) {
         let outside = self.level();
         // SAFETY: as the caller promises. The last item belongs to this packet.
         unsafe {
@@ -681,11 +705,11 @@ impl<'p> Painter<'p> {
 
     /// Adds an item for a secret. It covers the bytes and shows their number, but has no value to print, filter or export. `hf` is
     /// a field without a type, or one of bytes, which is then empty.
-    unsafe fn hidden(&mut self, field: &Field, hf: c_int, at: u32, len: u32, prefix: u8) -> *mut sys::proto_item {
+    unsafe fn hidden(&mut self, field: &FieldSpec, hf: c_int, at: u32, len: u32, prefix: u8) -> *mut sys::proto_item {
         let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
         self.text.clear();
         let _ = write!(self.text, "{}: {} bytes, not shown\0", field.title(), len.saturating_sub(prefix.into()));
-        let has_value = !matches!(field.kind, Kind::String) && field.style != Style::Secret;
+        let has_value = !matches!(field.kind, FieldType::String) && field.style != FieldStyle::Secret;
         // SAFETY: as the caller promises. epan copies the text but no secret bytes.
         unsafe {
             if !has_value {
@@ -699,8 +723,8 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds the user or the server's error from a SASL token below its item.
-    unsafe fn told_by_token(&mut self, field: &Field, item: *mut sys::proto_item, at: u32, token: &[u8]) {
-        let Some((id, said)) = sasl::token_claims(token).map(TokenClaims::field) else { return };
+    unsafe fn told_by_token(&mut self, field: &FieldSpec, item: *mut sys::proto_item, at: u32, token: &[u8]) {
+        let Some((id, said)) = sasl::token_info(token).map(TokenInfo::field) else { return };
         set_text(said, self.text);
         // SAFETY: as the caller promises.
         unsafe { self.add_generated_text(id, item, self.registered.subtree(field), at) };
@@ -713,12 +737,12 @@ impl<'p> Painter<'p> {
         // SAFETY: as the caller promises.
         unsafe {
             let tree = sys::proto_item_add_subtree(item, subtree);
-            generated(self.string(tree, hf.id(), field.title(), Place { at, len: 0 }));
+            generated(self.string(tree, hf.id(), field.title(), ByteRange { at, len: 0 }));
         }
     }
 
     /// Adds the findings about this place to its item.
-    unsafe fn findings_at(&mut self, place: Place, item: *mut sys::proto_item) {
+    unsafe fn findings_at(&mut self, place: ByteRange, item: *mut sys::proto_item) {
         if !self.visible {
             return;
         }
@@ -731,14 +755,14 @@ impl<'p> Painter<'p> {
     /// Adds the findings about the whole PDU. Without a tree, adds all findings.
     unsafe fn add_findings_of_pdu(&mut self) {
         let anywhere = !self.visible;
-        for finding in self.findings.iter().filter(|finding| anywhere || finding.place == Place::WHOLE) {
+        for finding in self.findings.iter().filter(|finding| anywhere || finding.place == ByteRange::WHOLE_PDU) {
             // SAFETY: as the caller promises. A tree and an item have the same type.
             unsafe { self.finding(finding, self.root) };
         }
     }
 
     /// Whether the text of an expert item is needed. If not, it may still be the most serious one of the PDU.
-    fn needs_text(&mut self, expert: Expert) -> bool {
+    fn needs_text(&mut self, expert: ExpertItem) -> bool {
         if self.needs_texts || self.shows(expert.hf()) {
             return true;
         }
@@ -762,9 +786,9 @@ impl<'p> Painter<'p> {
         if !self.needs_text(expert) {
             return;
         }
-        let (proof, times) = (self.analysis.evidence(finding), self.analysis.repetitions(finding));
+        let (proof, times) = (self.analysis.evidence_frame(finding), self.analysis.occurrences(finding));
         self.text.clear();
-        self.analysis.write(finding, self.text);
+        self.analysis.write_finding(finding, self.text);
         self.end_text();
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
@@ -781,7 +805,7 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds a number that is not in the message, such as a link to another frame.
-    unsafe fn generated_number(&self, tree: *mut sys::proto_tree, hf: Hf, number: u32) {
+    unsafe fn generated_number(&self, tree: *mut sys::proto_tree, hf: HeaderField, number: u32) {
         // SAFETY: as the caller promises.
         unsafe {
             if self.shows(hf) {
@@ -798,7 +822,7 @@ impl<'p> Painter<'p> {
                 Evidence::PreviousRegistration => self.registered.previous_registration,
                 Evidence::Cause => continue,
             };
-            if let Some(seen) = finding.evidence.and_then(|id| self.analysis.state.pdus.sighting(id)) {
+            if let Some(seen) = finding.evidence.and_then(|id| self.analysis.state.pdus.frame_ref(id)) {
                 // SAFETY: as the caller promises.
                 unsafe { self.generated_number(self.root, link, seen.frame) };
             }
@@ -812,9 +836,9 @@ impl<'p> Painter<'p> {
         tree: *mut sys::proto_tree,
         hf: c_int,
         title: &str,
-        Place { at, len }: Place,
+        ByteRange { at, len }: ByteRange,
     ) -> *mut sys::proto_item {
-        let needs_label = self.visible && !text::is_harmless(self.text);
+        let needs_label = self.visible && !text::is_safe_to_print(self.text);
         self.end_text();
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
@@ -837,7 +861,7 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds a UUID. Its value has the RFC 4122 form. Kafka's form is in the text, and in a separate field for filters.
-    unsafe fn uuid(&mut self, field: &Field, hf: c_int, at: u32) -> *mut sys::proto_item {
+    unsafe fn uuid(&mut self, field: &FieldSpec, hf: c_int, at: u32) -> *mut sys::proto_item {
         let (mut added, mut below) = (self.tree(), self.tree());
         let Some(&id) = self.pdu.get(at as usize..).and_then(|bytes| bytes.first_chunk()) else { return added };
         let kafka = text::kafka_uuid(id);
@@ -856,7 +880,7 @@ impl<'p> Painter<'p> {
                 let text = self.text.as_ptr().cast();
                 generated(sys::proto_tree_add_string(below, of_text.id(), self.tvb, at as c_int, 0, text));
             }
-            if field.names == Names::TopicIds {
+            if field.names == ValueNames::TopicIds {
                 self.topic(field, id, added, below, at);
             }
         }
@@ -866,7 +890,7 @@ impl<'p> Painter<'p> {
     /// Adds the name of a topic id and the frame that contains the name, if it is known.
     unsafe fn topic(
         &mut self,
-        field: &Field,
+        field: &FieldSpec,
         id: [u8; 16],
         item: *mut sys::proto_item,
         below: *mut sys::proto_tree,
@@ -897,10 +921,17 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds the item of the UUID itself.
-    unsafe fn rfc4122(&mut self, field: &Field, hf: c_int, at: u32, id: [u8; 16], kafka: &str) -> *mut sys::proto_item {
+    unsafe fn rfc4122(
+        &mut self,
+        field: &FieldSpec,
+        hf: c_int,
+        at: u32,
+        id: [u8; 16],
+        kafka: &str,
+    ) -> *mut sys::proto_item {
         // SAFETY: as the caller promises.
         let added = unsafe { sys::proto_tree_add_guid(self.tree(), hf, self.tvb, at as c_int, 16, &guid(id)) };
-        let reserved = if field.names == Names::DirectoryIds { values::reserved_directory(id) } else { None };
+        let reserved = if field.names == ValueNames::DirectoryIds { values::reserved_directory(id) } else { None };
         self.text.clear();
         self.text.extend([field.title(), ": "]);
         let value_at = self.text.len();
@@ -914,14 +945,14 @@ impl<'p> Painter<'p> {
 
     /// Adds a note to its item, or to the bytes if there is no item.
     unsafe fn note(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
-        let Some(expert) = self.registered.expert(fault.rule()) else { return };
+        let Some(expert) = self.registered.expert(fault.expert_info()) else { return };
         if !self.needs_text(expert) {
             return;
         }
         // One at its bytes, the expert item, its text, its severity and its group.
         self.items += 5;
         let expert = expert.field();
-        let name = schema::field(field).map_or("", Field::title);
+        let name = schema::field(field).map_or("", FieldSpec::title);
         self.text.clear();
         let _ = write!(self.text, "{name}: {fault}");
         self.end_text();
@@ -971,20 +1002,20 @@ impl<'p> Painter<'p> {
                 Direction::Response => registered.response_to,
             };
             self.generated_number(tree, link, partner.frame);
-            summary.time.into_iter().for_each(|time| self.times(time, summary));
+            summary.response_time.into_iter().for_each(|time| self.times(time, summary));
         }
     }
 
     /// Adds the response time and its parts.
-    unsafe fn times(&mut self, time: Span, summary: &Summary) {
+    unsafe fn times(&mut self, time: TimeDelta, summary: &Summary) {
         let (tree, tvb, registered) = (self.root, self.tvb, self.registered);
         let is_wanted = self.shows(registered.queue_time) || self.shows(registered.service_time);
         let inside = is_wanted.then(|| self.analysis.timing_of(summary)?.queue_and_service).flatten();
         // SAFETY: as the caller promises.
         unsafe {
             self.time(registered.time, "Time: ", time);
-            if registered.time_ms.is_asked_for() {
-                let ms = time.whole_millis();
+            if registered.time_ms.is_requested() {
+                let ms = time.rounded_millis();
                 sys::kraft_set_hidden(sys::proto_tree_add_int(tree, registered.time_ms.id(), tvb, 0, 0, ms));
             }
             if let Some((queue, service)) = inside {
@@ -995,7 +1026,7 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds a span of time. Wireshark would show nine digits after the decimal point.
-    unsafe fn time(&mut self, hf: Hf, label: &str, Span(ns): Span) {
+    unsafe fn time(&mut self, hf: HeaderField, label: &str, TimeDelta(ns): TimeDelta) {
         if !self.shows(hf) {
             return;
         }
@@ -1030,7 +1061,7 @@ impl<'p> Painter<'p> {
         let Some(name) = self.analysis.client_of_request(summary, self.packet.connection()) else { return };
         set_text(&self.analysis.state.names.bytes(name), self.text);
         // SAFETY: as the caller promises.
-        unsafe { generated(self.string(self.root, self.registered.client_id.id(), "Client ID", Place::WHOLE)) };
+        unsafe { generated(self.string(self.root, self.registered.client_id.id(), "Client ID", ByteRange::WHOLE_PDU)) };
     }
 
     /// Adds how far the reader of a partition is behind.
@@ -1071,7 +1102,7 @@ fn set_text(bytes: &[u8], text: &mut String) {
 fn append_label(title: &str, text: &mut String) {
     // Wireshark shows no more of a label.
     const MOST: usize = sys::ITEM_LABEL_LENGTH as usize;
-    let value = text::beginning(&text.as_bytes()[..text.len() - 1], MOST);
+    let value = text::truncate_utf8(&text.as_bytes()[..text.len() - 1], MOST);
     let (mut copy, len) = ([0; MOST], value.len());
     copy[..len].copy_from_slice(value);
     text.extend([title, ": "]);
@@ -1080,7 +1111,7 @@ fn append_label(title: &str, text: &mut String) {
 }
 
 /// The title of a field as a C string.
-fn title(field: &Field) -> &'static CStr {
+fn title(field: &FieldSpec) -> &'static CStr {
     field.filter().map_or(c"", |filter| filter.title)
 }
 
@@ -1094,16 +1125,16 @@ fn is_plain(id: FieldId) -> bool {
     static PLAIN: [bool; FIELDS.len()] = {
         let (mut all, mut i) = ([false; FIELDS.len()], 0);
         while i < all.len() {
-            let is_told = matches!(FIELDS[i].style, Style::Plain | Style::Time | Style::Operations);
-            let is_bytes = matches!(FIELDS[i].kind, Kind::Bytes | Kind::Records | Kind::Rest);
+            let is_told = matches!(FIELDS[i].style, FieldStyle::Plain | FieldStyle::Time | FieldStyle::Operations);
+            let is_bytes = matches!(FIELDS[i].kind, FieldType::Bytes | FieldType::Records | FieldType::Rest);
             all[i] = is_told && !is_bytes;
             i += 1;
         }
         let [timestamp, offset] = DELTAS;
-        (all[schema::place_of(timestamp)], all[schema::place_of(offset)]) = (false, false);
+        (all[schema::field_index(timestamp)], all[schema::field_index(offset)]) = (false, false);
         all
     };
-    PLAIN[schema::place_of(id)]
+    PLAIN[schema::field_index(id)]
 }
 
 unsafe fn generated(item: *mut sys::proto_item) {

@@ -9,18 +9,19 @@ use std::sync::{LazyLock, OnceLock};
 
 use foldhash::HashMap;
 
-use super::kafka::find_fields;
+use super::builtin::find_fields;
 use super::sys;
-use crate::bytes::expert::{ExpertInfo, Group, Severity};
+use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
 use crate::bytes::fault;
 use crate::bytes::tape::FieldId;
 use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
 use crate::rules;
 use crate::schema::messages::{TAGS, TOLD};
-use crate::schema::subject::Subject;
-use crate::schema::values::Names;
+use crate::schema::subject::FieldSubject;
+use crate::schema::values::ValueNames;
 use crate::schema::{
-    Class, FIELDS, FILTER_NAMES, FILTERS, Field, Holds, Kind, MESSAGES, METADATA_RECORDS, generated, header, place_of,
+    FIELDS, FILTER_NAMES, FILTERS, FieldContent, FieldSpec, FieldType, FilterType, MESSAGES, METADATA_RECORDS,
+    field_index, generated, header,
 };
 
 /// The version of the plugin in Wireshark's list of plugins.
@@ -57,9 +58,9 @@ extern "C" fn plugin_describe() -> u32 {
 
 /// A registered field.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Hf(*const sys::header_field_info);
+pub(crate) struct HeaderField(*const sys::header_field_info);
 
-impl Hf {
+impl HeaderField {
     /// epan's id of the field.
     #[inline]
     pub(crate) fn id(self) -> c_int {
@@ -83,7 +84,7 @@ impl Hf {
 
     /// Whether one of these two is the case.
     #[inline]
-    pub(crate) fn is_asked_for(self) -> bool {
+    pub(crate) fn is_requested(self) -> bool {
         self.is_referenced() || self.is_printed()
     }
 
@@ -91,10 +92,10 @@ impl Hf {
     ///
     /// # Safety
     /// Call this only when that dissector has registered its fields.
-    pub(crate) unsafe fn by_name(name: &CStr, kind: sys::ftenum) -> Option<Hf> {
+    pub(crate) unsafe fn by_name(name: &CStr, kind: sys::ftenum) -> Option<HeaderField> {
         // SAFETY: as the caller promises. Registered fields are never freed.
         let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).cast_const().as_ref() }?;
-        (info.type_ == kind).then_some(Hf(info))
+        (info.type_ == kind).then_some(HeaderField(info))
     }
 }
 
@@ -113,11 +114,11 @@ static PRINTED: LazyLock<Vec<c_int>> = LazyLock::new(|| {
 });
 
 /// Everything that was registered.
-pub(crate) struct Registered {
+pub(crate) struct Registry {
     /// The fields, in the order of [`FILTERS`].
     filters: &'static [sys::hf_register_info],
     /// Those of them that need decoded records.
-    of_records: Vec<Hf>,
+    of_records: Vec<HeaderField>,
     /// For each field in [`FIELDS`], where epan stores whether its filter is needed. Fields that can contain another message
     /// always count as needed.
     asked: Vec<*const sys::hf_ref_type>,
@@ -126,56 +127,56 @@ pub(crate) struct Registered {
     /// The subtrees of the fields, in the same order.
     subtrees: &'static [c_int],
     /// Marks a null value.
-    pub(crate) null: Hf,
+    pub(crate) null: HeaderField,
     /// Replaces the value of a secret.
-    pub(crate) secret: Hf,
+    pub(crate) secret: HeaderField,
     /// Kafka's text form of a UUID.
-    pub(crate) uuid: Hf,
+    pub(crate) uuid: HeaderField,
     /// The frame of the response.
-    pub(crate) response_in: Hf,
+    pub(crate) response_in: HeaderField,
     /// The frame of the request.
-    pub(crate) response_to: Hf,
+    pub(crate) response_to: HeaderField,
     /// Time from request to response.
-    pub(crate) time: Hf,
+    pub(crate) time: HeaderField,
     /// The same in milliseconds, for columns.
-    pub(crate) time_ms: Hf,
+    pub(crate) time_ms: HeaderField,
     /// `kraft.queue_time`.
-    pub(crate) queue_time: Hf,
+    pub(crate) queue_time: HeaderField,
     /// `kraft.service_time`.
-    pub(crate) service_time: Hf,
+    pub(crate) service_time: HeaderField,
     /// An error code, in whatever field it is.
-    pub(crate) error: Hf,
+    pub(crate) error: HeaderField,
     /// How far a reader is behind in a partition.
-    pub(crate) lag: Hf,
+    pub(crate) lag: HeaderField,
     /// The name of a topic, a partition and a group. In many messages, other fields contain them.
-    pub(crate) topic_name: Hf,
+    pub(crate) topic_name: HeaderField,
     /// See `topic_name`.
-    pub(crate) partition_id: Hf,
+    pub(crate) partition_id: HeaderField,
     /// See `topic_name`.
-    pub(crate) group_id: Hf,
+    pub(crate) group_id: HeaderField,
     /// The client id.
-    pub(crate) client_id: Hf,
+    pub(crate) client_id: HeaderField,
     /// The previous attempt to register.
-    pub(crate) retry_of: Hf,
+    pub(crate) retry_of: HeaderField,
     /// The last accepted registration with the same broker id.
-    pub(crate) previous_registration: Hf,
+    pub(crate) previous_registration: HeaderField,
     /// The frame that proves a finding.
-    pub(crate) evidence: Hf,
+    pub(crate) evidence: HeaderField,
     /// How often the same was found.
-    pub(crate) occurrences: Hf,
+    pub(crate) occurrences: HeaderField,
     /// The last frame in which the same was found.
-    pub(crate) last_occurrence: Hf,
+    pub(crate) last_occurrence: HeaderField,
     /// The subtree of the protocol.
     pub(crate) ett: c_int,
     /// The expert items by the names of their rules.
-    experts: HashMap<&'static str, Expert>,
+    experts: HashMap<&'static str, ExpertItem>,
 }
 
 /// A registered expert item. epan and the user's preferences may change its settings.
 #[derive(Clone, Copy)]
-pub(crate) struct Expert(*mut sys::ei_register_info);
+pub(crate) struct ExpertItem(*mut sys::ei_register_info);
 
-impl Expert {
+impl ExpertItem {
     /// The identifier that epan's functions need.
     pub(crate) fn field(self) -> *mut sys::expert_field {
         // SAFETY: registered items are never freed, and epan only writes to them during registration.
@@ -183,9 +184,9 @@ impl Expert {
     }
 
     /// The filter field of the expert item.
-    pub(crate) fn hf(self) -> Hf {
+    pub(crate) fn hf(self) -> HeaderField {
         // SAFETY: as above. epan has registered this field.
-        Hf(unsafe { &raw const (*self.0).eiinfo.hf_info.hfinfo })
+        HeaderField(unsafe { &raw const (*self.0).eiinfo.hf_info.hfinfo })
     }
 
     /// The severity (`PI_CHAT` to `PI_ERROR`). Users can change it.
@@ -196,8 +197,8 @@ impl Expert {
 }
 
 /// The indexes in [`FIELDS`] of a field and of all fields that can occur inside it.
-fn inside(id: FieldId, field: &Field) -> Range<usize> {
-    place_of(id)..place_of(id) + usize::from(field.span)
+fn inside(id: FieldId, field: &FieldSpec) -> Range<usize> {
+    field_index(id)..field_index(id) + usize::from(field.span)
 }
 
 /// Whether epan has marked one of these places. Nearly always, none is. So it is faster to read all than to stop early.
@@ -210,54 +211,54 @@ fn are_asked_for(places: &[*const sys::hf_ref_type]) -> bool {
 
 const _: () = assert!(sys::HF_REF_TYPE_NONE == 0);
 
-struct RegisteredCell(OnceLock<Registered>);
+struct RegistryCell(OnceLock<Registry>);
 
 // SAFETY: epan registers and dissects in a single thread.
-unsafe impl Sync for RegisteredCell {}
+unsafe impl Sync for RegistryCell {}
 
-static REGISTERED: RegisteredCell = RegisteredCell(OnceLock::new());
+static REGISTRY: RegistryCell = RegistryCell(OnceLock::new());
 
 /// All registered items; `None` before registration.
-pub(crate) fn registered() -> Option<&'static Registered> {
-    REGISTERED.0.get()
+pub(crate) fn registry() -> Option<&'static Registry> {
+    REGISTRY.0.get()
 }
 
-impl Registered {
+impl Registry {
     /// The registered field; `None` for a message itself.
     #[inline]
-    pub(crate) fn hf(&self, field: &Field) -> Option<Hf> {
-        Some(Hf(&raw const self.filters.get(usize::from(field.filter?))?.hfinfo))
+    pub(crate) fn hf(&self, field: &FieldSpec) -> Option<HeaderField> {
+        Some(HeaderField(&raw const self.filters.get(usize::from(field.filter?))?.hfinfo))
     }
 
     /// The subtree below a field.
     #[inline]
-    pub(crate) fn subtree(&self, field: &Field) -> c_int {
+    pub(crate) fn subtree(&self, field: &FieldSpec) -> c_int {
         field.filter.and_then(|place| self.subtrees.get(usize::from(place))).copied().unwrap_or(self.ett)
     }
 
     /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
-    pub(crate) fn is_asked_for(&self, id: FieldId, field: &Field) -> bool {
+    pub(crate) fn is_subtree_referenced(&self, id: FieldId, field: &FieldSpec) -> bool {
         are_asked_for(self.asked.get(inside(id, field)).unwrap_or_default())
     }
 
     /// The same for a value, which has nothing inside it.
     #[inline]
-    pub(crate) fn is_value_asked_for(&self, id: FieldId) -> bool {
-        are_asked_for(self.asked.get(place_of(id)..=place_of(id)).unwrap_or_default())
+    pub(crate) fn is_value_referenced(&self, id: FieldId) -> bool {
+        are_asked_for(self.asked.get(field_index(id)..=field_index(id)).unwrap_or_default())
     }
 
     /// The same for fields that can occur anywhere, such as `kraft.null`.
-    pub(crate) fn is_any_asked_for_anywhere(&self) -> bool {
+    pub(crate) fn is_ubiquitous_field_referenced(&self) -> bool {
         are_asked_for(&self.anywhere)
     }
 
     /// Whether a filter, column or output option needs a field that can occur in records.
-    pub(crate) fn shows_records(&self) -> bool {
-        self.of_records.iter().any(|hf| hf.is_referenced()) || self.is_any_asked_for_anywhere()
+    pub(crate) fn is_record_field_referenced(&self) -> bool {
+        self.of_records.iter().any(|hf| hf.is_referenced()) || self.is_ubiquitous_field_referenced()
     }
 
     /// The expert item of a rule.
-    pub(crate) fn expert(&self, rule: &ExpertInfo) -> Option<Expert> {
+    pub(crate) fn expert(&self, rule: &ExpertInfo) -> Option<ExpertItem> {
         self.experts.get(rule.name).copied()
     }
 }
@@ -271,7 +272,7 @@ extern "C" fn kraft_register_protocol() {
             sys::proto_register_protocol(c"Apache Kafka (KRaft)".as_ptr(), c"KRaft".as_ptr(), c"kraft".as_ptr());
         sys::proto_kraft = protocol;
         let registered = FieldList::default().register(protocol);
-        REGISTERED.0.get_or_init(|| registered);
+        REGISTRY.0.get_or_init(|| registered);
         sys::kraft_register_gate();
         sys::kraft_register_topics();
         sys::kraft_register_preferences(sys::prefs_register_protocol(protocol, None));
@@ -301,7 +302,7 @@ struct FieldList {
 impl FieldList {
     /// # Safety
     /// Call this only during epan's registration.
-    unsafe fn register(mut self, protocol: c_int) -> Registered {
+    unsafe fn register(mut self, protocol: c_int) -> Registry {
         self.filters();
         let null = self.field("Null", generated::NULL, sys::FT_NONE, "A value that is null");
         let secret =
@@ -370,7 +371,7 @@ impl FieldList {
             ptr::null(),
             "Time between the request and its response, in milliseconds, for columns",
         );
-        let codes = self.fields[FILTERS.iter().position(|filter| filter.names == Names::ErrorCodes).unwrap_or(0)];
+        let codes = self.fields[FILTERS.iter().position(|filter| filter.names == ValueNames::ErrorCodes).unwrap_or(0)];
         let error = self.add(
             "Error",
             generated::ERROR,
@@ -400,10 +401,10 @@ impl FieldList {
         }
         // SAFETY: as the caller promises.
         let experts = unsafe { register_experts(protocol) };
-        let hf = |place: usize| Hf(&raw const fields[place].hfinfo);
+        let hf = |place: usize| HeaderField(&raw const fields[place].hfinfo);
         let of_schema =
             |name| hf(FILTER_NAMES.iter().position(|known| Some(*known) == name).expect("a filter of the schema"));
-        let asked = |field: &&Field| match field.filter {
+        let asked = |field: &&FieldSpec| match field.filter {
             _ if holds_message(field) => &raw const ALWAYS,
             Some(place) => &raw const fields[usize::from(place)].hfinfo.ref_type,
             None => &raw const NEVER,
@@ -411,14 +412,14 @@ impl FieldList {
         let mut asked: Vec<_> = FIELDS.iter().map(asked).collect();
         // The key of a record can be a control record, and the value a metadata record.
         for id in [RECORD_KEY, RECORD_VALUE] {
-            asked[place_of(id)] = &raw const ALWAYS;
+            asked[field_index(id)] = &raw const ALWAYS;
         }
         let generated = [null, secret, uuid, evidence, occurrences, last_occurrence, lag]
             .map(|place| &raw const fields[place].hfinfo.ref_type);
         let anywhere = [TOLD.field_id(0), TAGS.field_id(0), header::UNDECODED].into_iter();
-        let anywhere = anywhere.flat_map(|id| &asked[inside(id, FIELDS[place_of(id)])]);
+        let anywhere = anywhere.flat_map(|id| &asked[inside(id, FIELDS[field_index(id)])]);
         let anywhere: BTreeSet<_> = generated.into_iter().chain(anywhere.copied()).collect();
-        Registered {
+        Registry {
             anywhere: anywhere.into_iter().collect(),
             asked,
             filters: &fields[..FILTERS.len()],
@@ -435,10 +436,10 @@ impl FieldList {
             service_time: hf(service_time),
             error: hf(error),
             lag: hf(lag),
-            topic_name: of_schema(Subject::Topic.filter_name()),
-            partition_id: of_schema(Subject::Partition.filter_name()),
-            group_id: of_schema(Subject::Group.filter_name()),
-            client_id: of_schema(FIELDS[place_of(header::CLIENT_ID)].filter_name()),
+            topic_name: of_schema(FieldSubject::Topic.filter_name()),
+            partition_id: of_schema(FieldSubject::Partition.filter_name()),
+            group_id: of_schema(FieldSubject::Group.filter_name()),
+            client_id: of_schema(FIELDS[field_index(header::CLIENT_ID)].filter_name()),
             retry_of: hf(retry_of),
             previous_registration: hf(previous_registration),
             evidence: hf(evidence),
@@ -451,18 +452,18 @@ impl FieldList {
 
     /// Adds all filters of the schema. They come first, so that their indexes are the same as in [`FILTERS`].
     fn filters(&mut self) {
-        let mut tables: Vec<(Names, *const c_void)> = vec![(Names::None, ptr::null())];
+        let mut tables: Vec<(ValueNames, *const c_void)> = vec![(ValueNames::None, ptr::null())];
         for filter in &FILTERS {
             // epan would show all values without a name as unknown. For such fields, the plugin writes the names itself.
-            let names = if matches!(filter.names, Names::Special(_)) { Names::None } else { filter.names };
+            let names = if matches!(filter.names, ValueNames::Special(_)) { ValueNames::None } else { filter.names };
             let known = tables.iter().find(|(known, _)| *known == names).map(|(_, strings)| *strings);
             let strings = known.unwrap_or_else(|| {
                 let made = value_strings(names);
                 tables.push((names, made));
                 made
             });
-            let (kind, display) = field_type(filter.class);
-            let [name, abbrev, blurb] = [filter.title, filter.name, filter.about].map(CStr::as_ptr);
+            let (kind, display) = field_type(filter.filter_type);
+            let [name, abbrev, blurb] = [filter.title, filter.name, filter.description].map(CStr::as_ptr);
             self.fields.push(info(name, abbrev, blurb, kind, display, strings));
         }
     }
@@ -497,17 +498,20 @@ static ALWAYS: sys::hf_ref_type = sys::HF_REF_TYPE_DIRECT;
 static NEVER: sys::hf_ref_type = sys::HF_REF_TYPE_NONE;
 
 /// Whether a field can contain another message.
-fn holds_message(field: &Field) -> bool {
-    let is_plain = matches!(field.holds, Holds::Nothing | Holds::ProtocolType | Holds::TopicName | Holds::TopicId);
-    !is_plain || matches!(field.kind, Kind::Records)
+fn holds_message(field: &FieldSpec) -> bool {
+    let is_plain = matches!(
+        field.content,
+        FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId
+    );
+    !is_plain || matches!(field.kind, FieldType::Records)
 }
 
 /// The indexes of the filters that occur in records, and of those for all their bytes: only decoding tells whether these are secret.
 fn of_records() -> impl Iterator<Item = usize> {
     let structures = MESSAGES
         .iter()
-        .filter(|message| header::is_of_records(message.id) || METADATA_RECORDS.contains(&Some(message)));
-    let bytes = FIELDS.iter().filter(|field| matches!(field.kind, Kind::Records));
+        .filter(|message| header::is_record_structure(message.id) || METADATA_RECORDS.contains(&Some(message)));
+    let bytes = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
     structures.flat_map(|message| message.fields()).chain(bytes).filter_map(|field| field.filter.map(usize::from))
 }
 
@@ -549,26 +553,26 @@ fn c_string(text: &str) -> CString {
     CString::new(text).unwrap_or_default()
 }
 
-fn field_type(class: Class) -> (sys::ftenum, sys::field_display_e) {
+fn field_type(class: FilterType) -> (sys::ftenum, sys::field_display_e) {
     match class {
-        Class::None => (sys::FT_NONE, sys::BASE_NONE),
-        Class::Bool => (sys::FT_BOOLEAN, sys::BASE_NONE),
-        Class::Int8 => (sys::FT_INT8, sys::BASE_DEC),
-        Class::Int16 => (sys::FT_INT16, sys::BASE_DEC),
-        Class::Uint16 => (sys::FT_UINT16, sys::BASE_DEC),
-        Class::Int32 => (sys::FT_INT32, sys::BASE_DEC),
-        Class::Uint32 => (sys::FT_UINT32, sys::BASE_DEC),
-        Class::Crc => (sys::FT_UINT32, sys::BASE_HEX),
-        Class::Int64 => (sys::FT_INT64, sys::BASE_DEC),
-        Class::Float64 => (sys::FT_DOUBLE, sys::BASE_NONE),
-        Class::Uuid => (sys::FT_GUID, sys::BASE_NONE),
-        Class::String => (sys::FT_STRING, sys::BASE_NONE),
-        Class::Bytes => (sys::FT_BYTES, sys::BASE_NONE),
+        FilterType::None => (sys::FT_NONE, sys::BASE_NONE),
+        FilterType::Bool => (sys::FT_BOOLEAN, sys::BASE_NONE),
+        FilterType::Int8 => (sys::FT_INT8, sys::BASE_DEC),
+        FilterType::Int16 => (sys::FT_INT16, sys::BASE_DEC),
+        FilterType::Uint16 => (sys::FT_UINT16, sys::BASE_DEC),
+        FilterType::Int32 => (sys::FT_INT32, sys::BASE_DEC),
+        FilterType::Uint32 => (sys::FT_UINT32, sys::BASE_DEC),
+        FilterType::Crc => (sys::FT_UINT32, sys::BASE_HEX),
+        FilterType::Int64 => (sys::FT_INT64, sys::BASE_DEC),
+        FilterType::Float64 => (sys::FT_DOUBLE, sys::BASE_NONE),
+        FilterType::Uuid => (sys::FT_GUID, sys::BASE_NONE),
+        FilterType::String => (sys::FT_STRING, sys::BASE_NONE),
+        FilterType::Bytes => (sys::FT_BYTES, sys::BASE_NONE),
     }
 }
 
 /// The names of values in epan's format: an array that ends with an empty entry. Null if there are no names.
-fn value_strings(names: Names) -> *const c_void {
+fn value_strings(names: ValueNames) -> *const c_void {
     let names: Vec<(i64, &str)> = names.all().collect();
     if names.is_empty() {
         return ptr::null();
@@ -590,7 +594,7 @@ fn value_strings(names: Names) -> *const c_void {
 pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
     "internal_error",
     Severity::Error,
-    Group::Undecoded,
+    ExpertGroup::Undecoded,
     "A bug of this dissector: please report it with the capture",
 );
 
@@ -598,8 +602,8 @@ pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
 ///
 /// # Safety
 /// Call this only during epan's registration.
-unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, Expert> {
-    let mut rules: Vec<&'static ExpertInfo> = fault::RULES.iter().chain([&INTERNAL_ERROR]).collect();
+unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, ExpertItem> {
+    let mut rules: Vec<&'static ExpertInfo> = fault::FAULT_EXPERT_INFOS.iter().chain([&INTERNAL_ERROR]).collect();
     for rule in rules::rules().map(|rule| &rule.info) {
         // Some messages share rules.
         if rules.iter().all(|known| known.name != rule.name) {
@@ -611,18 +615,18 @@ unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, Expert> {
     // SAFETY: the array and everything in it are leaked, and the indexes are valid.
     unsafe {
         sys::expert_register_field_array(sys::expert_register_protocol(protocol), first, count as c_int);
-        rules.iter().enumerate().map(|(i, rule)| (rule.name, Expert(first.add(i)))).collect()
+        rules.iter().enumerate().map(|(i, rule)| (rule.name, ExpertItem(first.add(i)))).collect()
     }
 }
 
 fn expert_info(rule: &'static ExpertInfo) -> sys::ei_register_info {
     let group = match rule.group {
-        Group::Malformed => sys::PI_MALFORMED,
-        Group::Protocol => sys::PI_PROTOCOL,
-        Group::Undecoded => sys::PI_UNDECODED,
-        Group::Request => sys::PI_REQUEST_CODE,
-        Group::Response => sys::PI_RESPONSE_CODE,
-        Group::Sequence => sys::PI_SEQUENCE,
+        ExpertGroup::Malformed => sys::PI_MALFORMED,
+        ExpertGroup::Protocol => sys::PI_PROTOCOL,
+        ExpertGroup::Undecoded => sys::PI_UNDECODED,
+        ExpertGroup::Request => sys::PI_REQUEST_CODE,
+        ExpertGroup::Response => sys::PI_RESPONSE_CODE,
+        ExpertGroup::Sequence => sys::PI_SEQUENCE,
     };
     let severity = match rule.severity {
         Severity::Chat => sys::PI_CHAT,

@@ -12,27 +12,30 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::register::INTERNAL_ERROR;
 use super::{Plugin, plugin, sys};
 use crate::analysis::Analysis;
-use crate::bytes::name::Prose;
-use crate::report::listeners::{EVENTS, Listener, PAGE, STORY, WHOLE};
-use crate::report::mask::Mask;
-use crate::report::rows::{Cell, ColumnType, Section};
-use crate::report::selection::CountedPdu;
+use crate::bytes::name::RedactableText;
+use crate::report::mask::NameMasker;
+use crate::report::rows::{Cell, ColumnType, TableSection};
+use crate::report::selection::TappedPdu;
+use crate::report::taps::{EVENTS_TAP, HTML_TAP, JSON_TAP, REPORT_TAP, Tap};
 use crate::report::text::Style;
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
 pub(crate) fn register() {
-    let tables = (0..=STORY).map(|number| described(Listener::new(number))).collect::<Vec<_>>().leak();
+    let tables = (0..=REPORT_TAP).map(|number| described(Tap::new(number))).collect::<Vec<_>>().leak();
     // SAFETY: everything in the tables is leaked.
     unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };
-    for (name, listener) in
-        [(c"kraft,story", STORY), (c"kraft,json", WHOLE), (c"kraft,html", PAGE), (c"kraft,events", EVENTS)]
-    {
+    for (name, listener) in [
+        (c"kraft,story", REPORT_TAP),
+        (c"kraft,json", JSON_TAP),
+        (c"kraft,html", HTML_TAP),
+        (c"kraft,events", EVENTS_TAP),
+    ] {
         // SAFETY: the name is static.
         unsafe { sys::kraft_register_option(name.as_ptr(), listener as u32) };
     }
 }
 
-fn described(mut table: Listener) -> sys::kraft_table {
+fn described(mut table: Tap) -> sys::kraft_table {
     let text = |text: &str| CString::new(text).expect("no name has a zero byte").into_raw().cast_const();
     let kind = |kind| match kind {
         ColumnType::Text => sys::KRAFT_TEXT,
@@ -58,7 +61,7 @@ fn described(mut table: Listener) -> sys::kraft_table {
 
 /// epan has the same columns for all sections of a table. One that the first section lacks stands beside its neighbor. A number cannot be
 /// empty, so all are texts then.
-fn all_columns(sections: &[Section]) -> Vec<(&'static str, ColumnType)> {
+fn all_columns(sections: &[TableSection]) -> Vec<(&'static str, ColumnType)> {
     let mut all = sections[0].columns.clone();
     for columns in sections.iter().map(|section| &section.columns) {
         let place_in = |all: &[(&str, ColumnType)], name| all.iter().position(|(known, _)| *known == name);
@@ -83,8 +86,8 @@ extern "C" fn kraft_tell_pdu(pdu: *const sys::kraft_pdu) {
     let (pdu, Plugin { analysis, tape, summary, listeners, .. }) = unsafe { ((*pdu).view(), plugin()) };
     // A panic is a bug in the plugin. It only affects what is counted of this PDU.
     let _ = catch_unwind(AssertUnwindSafe(|| {
-        let seen = summary.as_ref().and_then(|summary| CountedPdu::of(summary, &pdu, tape, &analysis.state));
-        seen.into_iter().for_each(|seen| listeners.add(seen, analysis));
+        let seen = summary.as_ref().and_then(|summary| TappedPdu::new(summary, &pdu, tape, &analysis.state));
+        seen.into_iter().for_each(|seen| listeners.add_pdu(seen, analysis));
     }));
 }
 
@@ -94,7 +97,7 @@ pub(super) extern "C" fn kraft_table_packet(listener: u32, frame: u32) {
     // SAFETY: the packet is already dissected, and no other entry point is running.
     let Plugin { analysis, listeners, .. } = unsafe { plugin() };
     // As above.
-    let _ = catch_unwind(AssertUnwindSafe(|| listeners.count(listener as usize, frame, analysis)));
+    let _ = catch_unwind(AssertUnwindSafe(|| listeners.on_filter_match(listener as usize, frame, analysis)));
 }
 
 /// Shows the rows of a table, if a packet has passed its filter.
@@ -110,16 +113,16 @@ extern "C" fn kraft_table_show(table: u32) {
 }
 
 /// What a table shows if the plugin has failed on it.
-fn failure(table: u32) -> Vec<Section> {
-    let mut sections = Listener::new(table as usize).sections(&Analysis::new());
+fn failure(table: u32) -> Vec<TableSection> {
+    let mut sections = Tap::new(table as usize).sections(&Analysis::new());
     sections[0].rows = vec![only_text(&sections[0], INTERNAL_ERROR.summary.into())];
     sections
 }
 
 /// A row with a text in the first column for texts.
-fn only_text(section: &Section, text: String) -> Vec<Cell> {
+fn only_text(section: &TableSection, text: String) -> Vec<Cell> {
     let place = section.columns.iter().take_while(|(_, kind)| *kind != ColumnType::Text).count();
-    std::iter::repeat_n(Cell::Unknown, place).chain([Prose::from(text).into()]).collect()
+    std::iter::repeat_n(Cell::Unknown, place).chain([RedactableText::from(text).into()]).collect()
 }
 
 /// Resets a table. It may never get a packet.
@@ -127,7 +130,7 @@ fn only_text(section: &Section, text: String) -> Vec<Cell> {
 extern "C" fn kraft_table_reset(table: u32) {
     // SAFETY: epan calls this between dissections.
     unsafe { plugin() }.listeners.close(table as usize);
-    show(table, Listener::new(table as usize).sections(&Analysis::new()));
+    show(table, Tap::new(table as usize).sections(&Analysis::new()));
 }
 
 /// Prints the report of a listener. Returns false if that has failed.
@@ -137,15 +140,15 @@ extern "C" fn kraft_print_report(listener: u32, is_masked: std::ffi::c_int) -> s
     let Plugin { analysis, listeners, .. } = unsafe { plugin() };
     let printed = catch_unwind(AssertUnwindSafe(|| {
         let listener = listener as usize;
-        let mut report = listeners.close(listener).unwrap_or_else(|| Listener::new(listener)).into_report(analysis);
+        let mut report = listeners.close(listener).unwrap_or_else(|| Tap::new(listener)).into_report(analysis);
         if is_masked != 0 {
-            Mask::default().report(&mut report);
+            NameMasker::default().mask_report(&mut report);
         }
         let mut out = std::io::BufWriter::new(std::io::stdout().lock());
         match listener {
-            STORY => report.write_text(Style::of_stdout(), &mut out)?,
-            EVENTS => report.write_table("events", Style::of_stdout(), &mut out)?,
-            PAGE => report.write_html(&mut out)?,
+            REPORT_TAP => report.write_text(Style::of_stdout(), &mut out)?,
+            EVENTS_TAP => report.write_table("events", Style::of_stdout(), &mut out)?,
+            HTML_TAP => report.write_html(&mut out)?,
             _ => report.write_json(&mut out)?,
         }
         out.flush()
@@ -155,15 +158,15 @@ extern "C" fn kraft_print_report(listener: u32, is_masked: std::ffi::c_int) -> s
 }
 
 /// Replaces the rows of a table.
-fn show(table: u32, sections: Vec<Section>) {
+fn show(table: u32, sections: Vec<TableSection>) {
     // SAFETY: epan has created the table.
     unsafe { sys::kraft_clear_table(table) };
     let all = all_columns(&sections);
     for (number, mut section) in (0..).zip(sections) {
-        if section.left_out > 0 {
+        if section.omitted_rows > 0 {
             let note = format!(
                 "This is not all: {} older rows did not fit. Use a filter, or split the capture with editcap",
-                section.left_out
+                section.omitted_rows
             );
             section.rows.push(only_text(&section, note));
         }
@@ -175,7 +178,7 @@ fn show(table: u32, sections: Vec<Section>) {
             for (column, cell) in cells {
                 let is_number = matches!(cell, Cell::Number(_) | Cell::Seconds(_));
                 let cell = if is_number && all[column].1 == ColumnType::Text {
-                    Prose::from(cell.to_string()).into()
+                    RedactableText::from(cell.to_string()).into()
                 } else {
                     cell
                 };

@@ -1,6 +1,6 @@
 //! Statistics: the statistics tree (`-z kraft,tree`) and service response times (`-z kraft,srt`).
 //!
-//! While a packet is dissected, the shim queues a [`Tally`] for each PDU, if a statistics window or option needs it. After the
+//! While a packet is dissected, the shim queues a [`PduStats`] for each PDU, if a statistics window or option needs it. After the
 //! packet, epan passes the tallies to those whose filter matches.
 //!
 //! This code runs outside the exception guard. It may: epan's counters abort on errors and never throw. Nevertheless, nothing
@@ -14,20 +14,20 @@ use foldhash::HashSet;
 
 use super::{Plugin, plugin, sys};
 use crate::bytes::time::Timestamp;
-use crate::report::statistics::{ROOTS, RowLabel, Tally, Unanswered};
+use crate::report::statistics::{PduStats, ROOTS, RowLabel, UnansweredRequests};
 use crate::schema;
 
-const _: () = assert!(size_of::<Tally>() <= size_of::<sys::kraft_tally>());
-const _: () = assert!(align_of::<Tally>() <= align_of::<sys::kraft_tally>() && !std::mem::needs_drop::<Tally>());
+const _: () = assert!(size_of::<PduStats>() <= size_of::<sys::kraft_tally>());
+const _: () = assert!(align_of::<PduStats>() <= align_of::<sys::kraft_tally>() && !std::mem::needs_drop::<PduStats>());
 
 /// The state of each statistics tree.
 #[derive(Default)]
-pub(crate) struct Trees(Vec<(Tree, Unanswered)>);
+pub(crate) struct StatsTrees(Vec<(StatsTree, UnansweredRequests)>);
 
-impl Trees {
-    fn of(&mut self, tree: *mut sys::stats_tree) -> &mut (Tree, Unanswered) {
+impl StatsTrees {
+    fn of(&mut self, tree: *mut sys::stats_tree) -> &mut (StatsTree, UnansweredRequests) {
         let place = self.0.iter().position(|(known, _)| known.tree == tree).unwrap_or_else(|| {
-            self.0.push((Tree { tree, counted: HashSet::default() }, Unanswered::default()));
+            self.0.push((StatsTree { tree, counted: HashSet::default() }, UnansweredRequests::default()));
             self.0.len() - 1
         });
         &mut self.0[place]
@@ -39,7 +39,7 @@ impl Trees {
 }
 
 /// A statistics tree of epan. It must exist whenever one of these functions is called.
-struct Tree {
+struct StatsTree {
     tree: *mut sys::stats_tree,
     /// The rows that have counted something. They stand above those with 0.
     counted: HashSet<c_int>,
@@ -55,13 +55,13 @@ extern "C" fn kraft_tally_pdu(pdu: *const sys::kraft_pdu, tally: *mut sys::kraft
     let Some(summary) = summary else { return 0 };
     let told = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: `captured` is epan's memory for this packet.
-        let told = Tally::of(summary, pdu.connection(), unsafe { pdu.view() }.captured, tape, analysis);
+        let told = PduStats::new(summary, pdu.connection(), unsafe { pdu.view() }.captured, tape, analysis);
         for (tree, unanswered) in &mut trees.0 {
             // SAFETY: a tree is in the list from its first packet until epan removes it.
-            unanswered.answer(&told, &mut |path, count| unsafe { tree.set(text, path, count) });
+            unanswered.on_response(&told, &mut |path, count| unsafe { tree.set(text, path, count) });
         }
         // SAFETY: the shim has allocated the memory. The assertion above checks its size and alignment.
-        unsafe { tally.cast::<Tally>().write(told) };
+        unsafe { tally.cast::<PduStats>().write(told) };
     }));
     told.is_ok().into()
 }
@@ -96,19 +96,19 @@ extern "C" fn kraft_tree_packet(
     _: sys::tap_flags_t,
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued. The packet is already dissected, and no other entry point is running.
-    let (tally, plugin) = unsafe { (&*tally.cast::<Tally>(), plugin()) };
+    let (tally, plugin) = unsafe { (&*tally.cast::<PduStats>(), plugin()) };
     let Plugin { analysis, text, trees, .. } = plugin;
     let counted = catch_unwind(AssertUnwindSafe(|| {
         let (tree, unanswered) = trees.of(tree);
         // SAFETY: epan passes the tree that counts.
         tally.count(analysis, &mut |path, raised| unsafe { tree.raise(text, path, raised) });
         // SAFETY: as above.
-        unanswered.ask(tally, analysis, &mut |path, count| unsafe { tree.set(text, path, count) });
+        unanswered.on_request(tally, analysis, &mut |path, count| unsafe { tree.set(text, path, count) });
     }));
     if counted.is_ok() { sys::TAP_PACKET_REDRAW } else { sys::TAP_PACKET_DONT_REDRAW }
 }
 
-impl Tree {
+impl StatsTree {
     /// Increases the last `raised` counters of a path by 1.
     ///
     /// # Safety
@@ -211,21 +211,21 @@ extern "C" fn kraft_srt_packet(
     _: sys::tap_flags_t,
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued.
-    let tally = unsafe { &*tally.cast::<Tally>() };
+    let tally = unsafe { &*tally.cast::<PduStats>() };
     let Some((key, Timestamp(asked_ns))) = tally.response_to().filter(|(key, _)| (0..WAITS).contains(key)) else {
         return sys::TAP_PACKET_DONT_REDRAW;
     };
     // epan measures the time from a moment to the packet.
     let since =
         |ns: i64| sys::nstime_t { secs: ns.div_euclid(1_000_000_000), nsecs: ns.rem_euclid(1_000_000_000) as c_int };
-    let waited_ns = tally.waited().0;
+    let waited_ns = tally.long_poll_time().0;
     // SAFETY: epan passes the data of the only table, which `kraft_srt_init` has created with these rows.
     unsafe {
         let tables = (*data.cast::<sys::srt_data_t>()).srt_array;
         let table = *(*tables).data.cast::<*mut sys::srt_stat_table>();
         sys::add_srt_table_data(table, key.into(), &since(asked_ns + waited_ns), pinfo);
         if waited_ns > 0 {
-            let answered_ns = asked_ns + tally.time().0;
+            let answered_ns = asked_ns + tally.response_time().0;
             sys::add_srt_table_data(table, WAITS.into(), &since(answered_ns - waited_ns), pinfo);
         }
     }

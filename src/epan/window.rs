@@ -9,13 +9,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::register::INTERNAL_ERROR;
 use super::{Plugin, plugin, sys};
 use crate::report::Report;
-use crate::report::listeners::{Listener, WINDOW};
-use crate::report::mask::Mask;
+use crate::report::mask::NameMasker;
+use crate::report::taps::{DIAGNOSIS_TAP, Tap};
 use crate::report::text::Style;
 
 /// What the window shows.
 #[derive(Debug, Default)]
-pub(super) struct Window {
+pub(super) struct DiagnosisWindow {
     /// The last report of all frames that were read, or the panic that came instead. It stays while Wireshark reads the frames again for a filter.
     report: Option<Result<Report, ()>>,
     /// The texts that were last lent to C.
@@ -23,20 +23,20 @@ pub(super) struct Window {
     filter: CString,
 }
 
-impl Window {
+impl DiagnosisWindow {
     fn report(&self, is_masked: bool) -> Option<Cow<'_, Report>> {
         let mut report = Cow::Borrowed(self.report.as_ref()?.as_ref().ok()?);
         if is_masked {
-            Mask::default().report(report.to_mut());
+            NameMasker::default().mask_report(report.to_mut());
         }
         Some(report)
     }
 
     fn view(&mut self, chosen: usize, is_masked: bool) -> Option<sys::kraft_view> {
         let (report, mut text) = (self.report(is_masked)?, Vec::new());
-        report.write_story(Style::PLAIN, Some(chosen), &mut text).ok()?;
-        let entry = report.numbered().nth(chosen).map(|(list, place)| &list.entries[place]);
-        let (entries, frame) = (report.numbered().count() as u32, entry.map_or(0, |entry| entry.first_frame));
+        report.write_text_with_selection(Style::PLAIN, Some(chosen), &mut text).ok()?;
+        let entry = report.numbered_entries().nth(chosen).map(|(list, place)| &list.entries[place]);
+        let (entries, frame) = (report.numbered_entries().count() as u32, entry.map_or(0, |entry| entry.first_frame));
         // Control characters were replaced, so there is no zero byte.
         (self.text, self.filter) = (CString::new(text).ok()?, CString::new(entry.map_or("", |it| &it.filter)).ok()?);
         let filter = if self.filter.is_empty() { std::ptr::null() } else { self.filter.as_ptr() };
@@ -74,13 +74,13 @@ fn write_page(report: &Report, path: &str) -> io::Result<()> {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_reset() {
     // SAFETY: epan calls this between dissections.
-    unsafe { plugin() }.listeners.close(WINDOW);
+    unsafe { plugin() }.listeners.close(DIAGNOSIS_TAP);
 }
 
 /// A frame with Kafka has been dissected.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_packet(frame: u32) {
-    super::tables::kraft_table_packet(WINDOW as u32, frame);
+    super::tables::kraft_table_packet(DIAGNOSIS_TAP as u32, frame);
 }
 
 /// The window has had all frames up to this one. Makes a new report, unless more are known: a part of them would give a wrong one.
@@ -91,9 +91,9 @@ extern "C" fn kraft_window_update(frame: u32) -> c_int {
     let Plugin { analysis, listeners, window, .. } = unsafe { plugin() };
     let is_all = frame >= analysis.state.coverage.frames;
     if is_all {
-        let report = || match listeners.get_mut(WINDOW) {
+        let report = || match listeners.get_mut(DIAGNOSIS_TAP) {
             Some(listener) => listener.report(analysis),
-            None => Listener::new(WINDOW).report(analysis),
+            None => Tap::new(DIAGNOSIS_TAP).report(analysis),
         };
         // A panic is a bug in the plugin. The window then says so, instead of what it has said before.
         window.report = Some(catch_unwind(AssertUnwindSafe(report)).map_err(drop));

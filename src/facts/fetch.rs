@@ -4,11 +4,11 @@ use std::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
 
-use super::errors::Target;
-use super::metadata::topic_of;
-use crate::bytes::name::Dictionary;
-use crate::bytes::tape::{FieldId, Found, Place, View};
-use crate::bytes::time::Span;
+use super::errors::TopicPartition;
+use super::metadata::resolve_topic;
+use crate::bytes::name::NameTable;
+use crate::bytes::tape::{ByteRange, FieldId, FoundValue, StructView};
+use crate::bytes::time::TimeDelta;
 use crate::decode::records;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, SHARE_FETCH_REQUEST};
 
@@ -17,7 +17,7 @@ pub(crate) const HIGH_WATERMARK: FieldId =
     FETCH_RESPONSE.id_of("Responses.Response.Partitions.Partition.HighWatermark");
 
 /// The `ord`s of the fields that name a partition, and of the offset that matters.
-struct OffsetFields {
+struct FetchFields {
     topics: u16,
     name: u16,
     id: u16,
@@ -26,7 +26,7 @@ struct OffsetFields {
     offset: u16,
 }
 
-const ASKED: OffsetFields = OffsetFields {
+const ASKED: FetchFields = FetchFields {
     topics: FETCH_REQUEST.ord("Topics"),
     name: FETCH_REQUEST.ord("Topics.Topic.Topic"),
     id: FETCH_REQUEST.ord("Topics.Topic.TopicId"),
@@ -34,7 +34,7 @@ const ASKED: OffsetFields = OffsetFields {
     number: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.Partition"),
     offset: FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.FetchOffset"),
 };
-const ANSWERED: OffsetFields = OffsetFields {
+const ANSWERED: FetchFields = FetchFields {
     topics: FETCH_RESPONSE.ord("Responses"),
     name: FETCH_RESPONSE.ord("Responses.Response.Topic"),
     id: FETCH_RESPONSE.ord("Responses.Response.TopicId"),
@@ -45,28 +45,31 @@ const ANSWERED: OffsetFields = OffsetFields {
 
 /// A partition in a Fetch message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PartitionOffset<'a> {
+pub(crate) struct FetchPartition<'a> {
     /// The id of its topic, or in old versions the name.
-    pub(crate) topic: Found<'a>,
+    pub(crate) topic: FoundValue<'a>,
     /// Its number.
-    pub(crate) number: i64,
+    pub(crate) index: i64,
     /// In a request, the offset that is asked for. In a response, the high watermark.
     pub(crate) offset: i64,
     /// The place of that.
-    pub(crate) place: Place,
+    pub(crate) place: ByteRange,
     /// All its fields.
-    pub(crate) view: View<'a>,
+    pub(crate) view: StructView<'a>,
 }
 
 /// The partitions in a Fetch request or response.
-pub(crate) fn offsets<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item = PartitionOffset<'a>> + use<'a> {
+pub(crate) fn partitions<'a>(
+    message: u16,
+    view: &StructView<'a>,
+) -> impl Iterator<Item = FetchPartition<'a>> + use<'a> {
     let fields = if message == FETCH_REQUEST.id { &ASKED } else { &ANSWERED };
     let topics =
         view.structs(fields.topics).filter_map(|of| Some((of.find(fields.id).or_else(|| of.find(fields.name))?, of)));
     topics.flat_map(move |(topic, of)| {
         of.structs(fields.partitions).filter_map(move |view| {
             let (number, found) = (view.int(fields.number)?, view.find(fields.offset)?);
-            Some(PartitionOffset { topic, number, offset: found.int()?, place: found.place(), view })
+            Some(FetchPartition { topic, index: number, offset: found.int()?, place: found.range(), view })
         })
     })
 }
@@ -74,12 +77,12 @@ pub(crate) fn offsets<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item =
 /// A partition on a connection: a hash of the id or the name of its topic, and its number.
 pub(crate) type PartitionKey = (u64, i64);
 
-fn key(topic: &Found, number: i64) -> PartitionKey {
+fn key(topic: &FoundValue, number: i64) -> PartitionKey {
     (FixedState::default().hash_one(topic.payload()), number)
 }
 
 /// The partitions that a request removes from its session (KIP-227).
-pub(crate) fn forgotten<'a>(view: &View<'a>) -> impl Iterator<Item = PartitionKey> + use<'a> {
+pub(crate) fn forgotten_partitions<'a>(view: &StructView<'a>) -> impl Iterator<Item = PartitionKey> + use<'a> {
     const NAME: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Topic");
     const ID: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.TopicId");
     const PARTITIONS: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Partitions");
@@ -91,29 +94,29 @@ pub(crate) fn forgotten<'a>(view: &View<'a>) -> impl Iterator<Item = PartitionKe
 
 /// How a client fetches on a connection.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Fetching {
+pub(crate) struct FetchConfig {
     /// How long the server may wait for new records before it answers.
-    pub(crate) wait: Span,
+    pub(crate) max_wait: TimeDelta,
     /// Whether it gets only the records of finished transactions (`isolation.level=read_committed`).
-    pub(crate) reads_committed: bool,
+    pub(crate) is_read_committed: bool,
     /// Whether it has a session. Responses then leave out the partitions in which nothing has changed.
     pub(crate) has_session: bool,
     /// The id of the broker or node, if one copies partitions.
-    pub(crate) replica: Option<i32>,
+    pub(crate) replica_id: Option<i32>,
     /// The number of bytes for which the server waits.
     pub(crate) min_bytes: u32,
     /// The most bytes that it takes of a partition, and of all. The first is 0 if the request names no partition.
     pub(crate) limits: (u32, u32),
 }
 
-impl Fetching {
+impl FetchConfig {
     /// Reads a Fetch or ShareFetch request.
-    pub(crate) fn read(message: u16, view: &View) -> Option<Fetching> {
-        let wait = |ord| view.int(ord).map(|ms| Span::millis(ms.max(0)));
+    pub(crate) fn read(message: u16, view: &StructView) -> Option<FetchConfig> {
+        let wait = |ord| view.int(ord).map(|ms| TimeDelta::from_millis(ms.max(0)));
         if message == SHARE_FETCH_REQUEST.id {
-            return Some(Fetching {
-                wait: wait(const { SHARE_FETCH_REQUEST.ord("MaxWaitMs") })?,
-                ..Fetching::default()
+            return Some(FetchConfig {
+                max_wait: wait(const { SHARE_FETCH_REQUEST.ord("MaxWaitMs") })?,
+                ..FetchConfig::default()
             });
         }
         let view = Some(view).filter(|_| message == FETCH_REQUEST.id)?;
@@ -123,14 +126,14 @@ impl Fetching {
             partition.int(const { FETCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PartitionMaxBytes") })
         };
         let of_state = || {
-            view.part(const { FETCH_REQUEST.ord("ReplicaState") })?
+            view.nested_struct(const { FETCH_REQUEST.ord("ReplicaState") })?
                 .int(const { FETCH_REQUEST.ord("ReplicaState.ReplicaId") })
         };
-        Some(Fetching {
-            wait: wait(const { FETCH_REQUEST.ord("MaxWaitMs") })?,
-            reads_committed: view.int(const { FETCH_REQUEST.ord("IsolationLevel") }) == Some(1),
+        Some(FetchConfig {
+            max_wait: wait(const { FETCH_REQUEST.ord("MaxWaitMs") })?,
+            is_read_committed: view.int(const { FETCH_REQUEST.ord("IsolationLevel") }) == Some(1),
             has_session: view.int(const { FETCH_REQUEST.ord("SessionId") }).is_some_and(|id| id != 0),
-            replica: view
+            replica_id: view
                 .int(const { FETCH_REQUEST.ord("ReplicaId") })
                 .or_else(of_state)
                 .filter(|id| *id >= 0)
@@ -146,40 +149,40 @@ impl Fetching {
 
 /// What a consumer gets of a partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Fetched<'a> {
+pub(crate) struct FetchedPartition<'a> {
     /// The partition.
-    pub(crate) target: Target,
+    pub(crate) target: TopicPartition,
     /// The same on its connection.
     pub(crate) key: PartitionKey,
     /// The offset that it has asked for.
-    pub(crate) asked: i64,
+    pub(crate) fetch_offset: i64,
     /// The offset after the batches that it gets.
-    pub(crate) next: i64,
+    pub(crate) next_offset: i64,
     /// The same for the last batch that the application gets to see. Markers and aborted transactions are not for that.
     pub(crate) data_end: Option<i64>,
     /// The first offset of the partition, if the response has it.
-    pub(crate) start: Option<i64>,
+    pub(crate) log_start_offset: Option<i64>,
     /// The offset up to which this consumer may read.
-    pub(crate) end: i64,
+    pub(crate) end_offset: i64,
     /// The first offset of a transaction that is still open: the last stable offset.
-    pub(crate) unstable: Option<i64>,
+    pub(crate) open_transaction_offset: Option<i64>,
     /// The batches.
     pub(crate) batches: &'a [u8],
     /// The place of the high watermark.
-    pub(crate) place: Place,
+    pub(crate) place: ByteRange,
 }
 
-impl Fetched<'_> {
+impl FetchedPartition<'_> {
     /// The number of records that the consumer has still to get.
     pub(crate) fn lag(&self) -> i64 {
-        self.end.saturating_sub(self.next).max(0)
+        self.end_offset.saturating_sub(self.next_offset).max(0)
     }
 }
 
-impl<'a> PartitionOffset<'a> {
+impl<'a> FetchPartition<'a> {
     /// Its key on a connection.
     pub(crate) fn key(&self) -> PartitionKey {
-        key(&self.topic, self.number)
+        key(&self.topic, self.index)
     }
 
     /// The batches in a response.
@@ -188,7 +191,12 @@ impl<'a> PartitionOffset<'a> {
     }
 
     /// What a response brings to a consumer that has asked for this offset; `None` if it is an error.
-    pub(crate) fn fetched(&self, asked: i64, reads_committed: bool, names: &Dictionary) -> Option<Fetched<'a>> {
+    pub(crate) fn to_fetched(
+        &self,
+        asked: i64,
+        reads_committed: bool,
+        names: &NameTable,
+    ) -> Option<FetchedPartition<'a>> {
         const ERROR: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
         const STABLE: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LastStableOffset");
         const START: u16 = FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.LogStartOffset");
@@ -198,19 +206,22 @@ impl<'a> PartitionOffset<'a> {
         let unstable = view.int(STABLE).filter(|stable| (0..self.offset).contains(stable));
         let (batches, has_aborted) = (self.batches(), reads_committed && view.structs(ABORTED).next().is_some());
         let (mut next, mut data_end) = (asked, None);
-        for batch in records::outlines(batches).filter(|batch| batch.next > asked) {
-            next = batch.next;
+        for batch in records::batch_headers(batches).filter(|batch| batch.next_offset > asked) {
+            next = batch.next_offset;
             data_end = if batch.is_control || (has_aborted && batch.is_transactional) { data_end } else { Some(next) };
         }
-        Some(Fetched {
-            target: Target { topic: topic_of(&self.topic, names)?, partition: Some(self.number.try_into().ok()?) },
+        Some(FetchedPartition {
+            target: TopicPartition {
+                topic: resolve_topic(&self.topic, names)?,
+                partition: Some(self.index.try_into().ok()?),
+            },
             key: self.key(),
-            asked,
-            next,
+            fetch_offset: asked,
+            next_offset: next,
             data_end,
-            start: view.int(START).filter(|start| *start >= 0),
-            end: unstable.filter(|_| reads_committed).unwrap_or(self.offset),
-            unstable,
+            log_start_offset: view.int(START).filter(|start| *start >= 0),
+            end_offset: unstable.filter(|_| reads_committed).unwrap_or(self.offset),
+            open_transaction_offset: unstable,
             batches,
             place: self.place,
         })

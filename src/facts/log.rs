@@ -4,8 +4,8 @@ use smallvec::SmallVec;
 
 use super::registration::{Directories, MAX_DIRECTORIES, first_listener};
 
-use crate::bytes::name::{Dictionary, Machine, Name, NameKind};
-use crate::bytes::tape::{Event, FieldId, Tape, Value, View, node};
+use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
+use crate::bytes::tape::{FieldId, FieldValue, StructView, Tape, TapeEvent, node_events};
 use crate::bytes::time::Timestamp;
 use crate::decode::records;
 use crate::schema::messages::{
@@ -14,7 +14,7 @@ use crate::schema::messages::{
     REMOVE_TOPIC_RECORD as REMOVE, TOPIC_RECORD as TOPIC, UNFENCE_BROKER_RECORD as UNFENCE,
     UNREGISTER_BROKER_RECORD as UNREGISTER, VOTERS_RECORD as VOTERS, ZK_MIGRATION_STATE_RECORD as MIGRATION,
 };
-use crate::schema::values::{self, Names};
+use crate::schema::values::{self, ValueNames};
 
 /// The content of a record.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,7 +28,7 @@ pub(crate) enum LogRecord {
         /// Its epoch.
         epoch: i64,
         /// Its first listener.
-        listener: Machine,
+        listener: Endpoint,
         /// Whether it is fenced.
         fenced: bool,
         /// Its log directories.
@@ -52,23 +52,23 @@ pub(crate) enum LogRecord {
         broker: i32,
     },
     /// A feature level was finalized.
-    Level {
+    FeatureLevel {
         /// The feature.
         feature: Name,
         /// Its level.
         level: i16,
     },
     /// A node won an election. This is the first control record that a new leader writes.
-    Elected {
+    LeaderChange {
         /// The node.
         leader: i32,
         /// The voters.
-        voters: Voters,
+        voters: VoterIds,
     },
     /// The set of voters changed (a control record).
     Voters {
         /// The voters.
-        voters: Voters,
+        voters: VoterIds,
     },
     /// The migration from ZooKeeper has reached another step.
     Migration {
@@ -90,13 +90,13 @@ pub(crate) enum LogRecord {
 }
 
 /// The ids of voters.
-pub(crate) type Voters = SmallVec<[i32; 8]>;
+pub(crate) type VoterIds = SmallVec<[i32; 8]>;
 
 /// A record and its position.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Entry {
+pub(crate) struct LogEntry {
     /// The content.
-    pub(crate) told: LogRecord,
+    pub(crate) record: LogRecord,
     /// Its offset in the log.
     pub(crate) offset: i64,
     /// The epoch of the controller that wrote it.
@@ -107,7 +107,7 @@ pub(crate) struct Entry {
     pub(crate) in_snapshot: bool,
 }
 
-impl Entry {
+impl LogEntry {
     /// Returns when the record was written. Replicas may read it much later, at `seen_at`. The clock of the
     /// controller is ignored if it contradicts the capture: the record was written after `after`, and before it was seen.
     pub(crate) fn written_at(&self, after: Timestamp, seen_at: Timestamp) -> Timestamp {
@@ -123,34 +123,40 @@ const SNAPSHOT_END: FieldId = FETCH_SNAPSHOT_RESPONSE.id_of("Topics.Topic.Partit
 const MAX_ENTRIES: usize = 100_000;
 
 /// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
-pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &Dictionary) -> Vec<Entry> {
+pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry> {
     let mut found = Vec::new();
-    if !tape.body().iter().any(|event| matches!(event, Event::Open { field, .. } if may_tell(*field))) {
+    if !tape.body().iter().any(|event| matches!(event, TapeEvent::Open { field, .. } if may_tell(*field))) {
         return found;
     }
     let mut sources = vec![captured];
     let (mut epoch, mut offset, mut time_ms, mut end) = (-1, -1, -1, None);
     for (i, event) in tape.events().iter().enumerate() {
         match *event {
-            Event::Open { field, .. } => {
+            TapeEvent::Open { field, .. } => {
                 let source = sources.last().copied().unwrap_or_default();
                 if found.len() < MAX_ENTRIES {
                     let told = content(field, &tape.events()[i..], source, names);
                     let offset = end.map_or(offset, |end: i64| end.saturating_sub(1));
-                    found.extend(told.map(|told| Entry { told, offset, epoch, time_ms, in_snapshot: end.is_some() }));
+                    found.extend(told.map(|told| LogEntry {
+                        record: told,
+                        offset,
+                        epoch,
+                        time_ms,
+                        in_snapshot: end.is_some(),
+                    }));
                 }
                 sources.push(source);
             }
-            Event::Close => drop(sources.pop()),
-            Event::Buffer { number, .. } => {
+            TapeEvent::Close => drop(sources.pop()),
+            TapeEvent::Buffer { number, .. } => {
                 if let Some(source) = sources.last_mut() {
                     *source = tape.buffer(number);
                 }
             }
-            Event::Leaf { field: SNAPSHOT_END, value: Value::Int(n), .. } => end = Some(n),
-            Event::Leaf { field: records::LEADER_EPOCH, value: Value::Int(n), .. } => epoch = n,
-            Event::Leaf { field: records::OFFSET, value: Value::Int(n), .. } => offset = n,
-            Event::Leaf { field: records::WRITTEN, value: Value::Int(n), .. } => time_ms = n,
+            TapeEvent::Leaf { field: SNAPSHOT_END, value: FieldValue::Int(n), .. } => end = Some(n),
+            TapeEvent::Leaf { field: records::LEADER_EPOCH, value: FieldValue::Int(n), .. } => epoch = n,
+            TapeEvent::Leaf { field: records::OFFSET, value: FieldValue::Int(n), .. } => offset = n,
+            TapeEvent::Leaf { field: records::WRITTEN, value: FieldValue::Int(n), .. } => time_ms = n,
             _ => {}
         }
     }
@@ -163,26 +169,26 @@ fn may_tell(field: FieldId) -> bool {
 }
 
 /// What the node at the start of `events` tells, if it is a record.
-fn content(field: FieldId, events: &[Event], source: &[u8], names: &Dictionary) -> Option<LogRecord> {
+fn content(field: FieldId, events: &[TapeEvent], source: &[u8], names: &NameTable) -> Option<LogRecord> {
     if field == records::METADATA_RECORD {
         let (message, view) = record(events, source)?;
         return log_record(message, &view, names);
     }
-    may_tell(field).then(|| of_quorum(field.message, &View::new(node(events), source, field.message)))?
+    may_tell(field).then(|| of_quorum(field.message, &StructView::new(node_events(events), source, field.message)))?
 }
 
 /// The record at the start of `events`.
-fn record<'a>(events: &'a [Event], source: &'a [u8]) -> Option<(u16, View<'a>)> {
-    let within = node(events);
-    let root = |event: &Event| match event {
-        Event::Open { field, .. } if field.ord == 0 => Some(field.message),
+fn record<'a>(events: &'a [TapeEvent], source: &'a [u8]) -> Option<(u16, StructView<'a>)> {
+    let within = node_events(events);
+    let root = |event: &TapeEvent| match event {
+        TapeEvent::Open { field, .. } if field.ord == 0 => Some(field.message),
         _ => None,
     };
     let message = within.iter().take(8).find_map(root)?;
-    Some((message, View::inside(within, source, message)?))
+    Some((message, StructView::nested(within, source, message)?))
 }
 
-fn log_record(message: u16, view: &View, names: &Dictionary) -> Option<LogRecord> {
+fn log_record(message: u16, view: &StructView, names: &NameTable) -> Option<LogRecord> {
     let broker = |ord| view.int(ord)?.try_into().ok();
     match message {
         id if id == REGISTER.id => registered(view, names),
@@ -190,19 +196,19 @@ fn log_record(message: u16, view: &View, names: &Dictionary) -> Option<LogRecord
         id if id == UNFENCE.id => Some(LogRecord::Fenced { broker: broker(UNFENCE.ord("Id"))?, fenced: false }),
         id if id == CHANGE.id => fencing_change(view),
         id if id == UNREGISTER.id => Some(LogRecord::Unregistered { broker: broker(UNREGISTER.ord("BrokerId"))? }),
-        id if id == LEVEL.id => Some(LogRecord::Level {
-            feature: names.of(NameKind::Term, view.text(LEVEL.ord("Name"))?),
+        id if id == LEVEL.id => Some(LogRecord::FeatureLevel {
+            feature: names.intern(NameKind::Keyword, view.text(LEVEL.ord("Name"))?),
             level: view.int(LEVEL.ord("FeatureLevel"))?.try_into().ok()?,
         }),
         id if id == MIGRATION.id => {
             const PRE_MIGRATION: Option<&str> = Some("PRE_MIGRATION");
             let phase = view.int(MIGRATION.ord("ZkMigrationState"))?;
             Some(LogRecord::Migration {
-                waits: Names::Enumeration(values::MIGRATION_STATES).of(phase) == PRE_MIGRATION,
+                waits: ValueNames::Enumeration(values::MIGRATION_STATES).name_of(phase) == PRE_MIGRATION,
             })
         }
         id if id == TOPIC.id => Some(LogRecord::Topic {
-            name: names.of(NameKind::Topic, view.text(TOPIC.ord("Name"))?),
+            name: names.intern(NameKind::Topic, view.text(TOPIC.ord("Name"))?),
             id: view.uuid(TOPIC.ord("TopicId"))?,
         }),
         id if id == REMOVE.id => Some(LogRecord::TopicRemoved { id: view.uuid(REMOVE.ord("TopicId"))? }),
@@ -211,21 +217,21 @@ fn log_record(message: u16, view: &View, names: &Dictionary) -> Option<LogRecord
 }
 
 /// The content of a control record about the quorum.
-fn of_quorum(message: u16, view: &View) -> Option<LogRecord> {
+fn of_quorum(message: u16, view: &StructView) -> Option<LogRecord> {
     let ids = |array, id: u16| {
         let voters = view.structs(array).filter_map(move |voter| voter.int(id)?.try_into().ok());
-        voters.take(64).collect::<Voters>()
+        voters.take(64).collect::<VoterIds>()
     };
     if message == VOTERS.id {
         return Some(LogRecord::Voters { voters: ids(VOTERS.ord("Voters"), VOTERS.ord("Voters.Voter.VoterId")) });
     }
-    Some(LogRecord::Elected {
+    Some(LogRecord::LeaderChange {
         leader: view.int(ELECTED.ord("LeaderId"))?.try_into().ok()?,
         voters: ids(ELECTED.ord("Voters"), ELECTED.ord("Voters.Voter.VoterId")),
     })
 }
 
-fn registered(view: &View, names: &Dictionary) -> Option<LogRecord> {
+fn registered(view: &StructView, names: &NameTable) -> Option<LogRecord> {
     const LISTENER: [u16; 3] =
         [REGISTER.ord("EndPoints"), REGISTER.ord("EndPoints.EndPoint.Host"), REGISTER.ord("EndPoints.EndPoint.Port")];
     Some(LogRecord::Registered {
@@ -243,7 +249,7 @@ fn registered(view: &View, names: &Dictionary) -> Option<LogRecord> {
 }
 
 /// In Kafka's `BrokerRegistrationFencingChange`, 1 means fence and -1 unfence.
-fn fencing_change(view: &View) -> Option<LogRecord> {
+fn fencing_change(view: &StructView) -> Option<LogRecord> {
     let broker = view.int(CHANGE.ord("BrokerId"))?.try_into().ok()?;
     match (view.int(CHANGE.ord("Fenced")), view.int(CHANGE.ord("InControlledShutdown"))) {
         (Some(1), _) => Some(LogRecord::Fenced { broker, fenced: true }),

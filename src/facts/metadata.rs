@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use smallvec::SmallVec;
 
-use crate::bytes::name::{Dictionary, Machine, Name, NameKind};
-use crate::bytes::tape::{Found, View};
+use crate::bytes::name::{Endpoint, Name, NameKind, NameTable};
+use crate::bytes::tape::{FoundValue, StructView};
 
 use crate::schema::messages::{
     CREATE_TOPICS_RESPONSE, DELETE_TOPICS_RESPONSE, DESCRIBE_TOPIC_PARTITIONS_RESPONSE, FIND_COORDINATOR_REQUEST,
@@ -42,14 +42,14 @@ const TELLERS: [(u16, u16, u16, u16); 4] = [
 ];
 
 /// Whether a message has both names and ids of topics.
-pub(crate) fn names_topics(message: u16) -> bool {
+pub(crate) fn has_topic_ids(message: u16) -> bool {
     TELLERS.iter().any(|(teller, ..)| *teller == message)
 }
 
 /// The topics in such a message: the name, and the id if this version has it.
 pub(crate) fn topics<'a>(
     message: u16,
-    view: &View<'a>,
+    view: &StructView<'a>,
 ) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
     let (view, teller) = (*view, TELLERS.into_iter().find(|(teller, ..)| *teller == message));
     teller.into_iter().flat_map(move |(_, topics, name, id)| {
@@ -58,7 +58,7 @@ pub(crate) fn topics<'a>(
 }
 
 /// The brokers in a Metadata response: id, host and port.
-pub(crate) fn brokers<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
+pub(crate) fn brokers<'a>(view: &StructView<'a>) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
     const ID: u16 = METADATA_RESPONSE.ord("Brokers.Broker.NodeId");
     const HOST: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Host");
     const PORT: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Port");
@@ -66,7 +66,10 @@ pub(crate) fn brokers<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, &'a [u8
 }
 
 /// The same, or the coordinator in a FindCoordinator response.
-pub(crate) fn addresses<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
+pub(crate) fn addresses<'a>(
+    message: u16,
+    view: &StructView<'a>,
+) -> impl Iterator<Item = (i32, &'a [u8], u16)> + use<'a> {
     const OLD: [u16; 3] = [FOUND.ord("NodeId"), FOUND.ord("Host"), FOUND.ord("Port")];
     const NEW: [u16; 3] = [
         FOUND.ord("Coordinators.Coordinator.NodeId"),
@@ -79,13 +82,13 @@ pub(crate) fn addresses<'a>(message: u16, view: &View<'a>) -> impl Iterator<Item
     listed.into_iter().flatten().chain((message == FOUND.id).then(coordinator).flatten())
 }
 
-fn address<'a>(view: &View<'a>, [id, host, port]: [u16; 3]) -> Option<(i32, &'a [u8], u16)> {
+fn address<'a>(view: &StructView<'a>, [id, host, port]: [u16; 3]) -> Option<(i32, &'a [u8], u16)> {
     Some((view.int(id)?.try_into().ok()?, view.text(host)?, view.int(port)?.try_into().ok()?))
 }
 
 /// What a request looks for before the work of a client begins: its only topic, its group or its transactional id. Responses do not
 /// repeat it.
-pub(crate) fn sought(message: u16, view: &View, names: &Dictionary) -> Option<Name> {
+pub(crate) fn lookup_key(message: u16, view: &StructView, names: &NameTable) -> Option<Name> {
     /// The type of key in FindCoordinator (`FindCoordinatorRequest.CoordinatorType`).
     const GROUP: i64 = 0;
     let (kind, name) = if message == METADATA_REQUEST.id {
@@ -105,17 +108,17 @@ pub(crate) fn sought(message: u16, view: &View, names: &Dictionary) -> Option<Na
     } else {
         (NameKind::Id, view.text(const { INIT_PRODUCER_ID_REQUEST.ord("TransactionalId") }))
     };
-    name.filter(|name| !name.is_empty()).map(|name| names.of(kind, name))
+    name.filter(|name| !name.is_empty()).map(|name| names.intern(kind, name))
 }
 
 /// The topic that a name or an id stands for.
-pub(crate) fn topic_of(found: &Found, names: &Dictionary) -> Option<Name> {
-    found.uuid().map(|id| names.topic_or_id(id)).or_else(|| Some(names.of(NameKind::Topic, found.text()?)))
+pub(crate) fn resolve_topic(found: &FoundValue, names: &NameTable) -> Option<Name> {
+    found.uuid().map(|id| names.topic_name_or_id(id)).or_else(|| Some(names.intern(NameKind::Topic, found.text()?)))
 }
 
 /// The id of the cluster in a Metadata response.
-pub(crate) fn cluster(view: &View, names: &Dictionary) -> Option<Name> {
-    view.text(const { METADATA_RESPONSE.ord("ClusterId") }).map(|id| names.of(NameKind::Cluster, id))
+pub(crate) fn cluster_id(view: &StructView, names: &NameTable) -> Option<Name> {
+    view.text(const { METADATA_RESPONSE.ord("ClusterId") }).map(|id| names.intern(NameKind::Cluster, id))
 }
 
 /// The brokers that a client is told of.
@@ -124,19 +127,19 @@ pub(crate) struct BrokerList {
     /// Their number.
     pub(crate) count: usize,
     /// An address that several of them advertise, and their ids.
-    pub(crate) shared: Option<(Machine, Rc<[i32]>)>,
+    pub(crate) shared_address: Option<(Endpoint, Rc<[i32]>)>,
 }
 
 impl BrokerList {
     /// Reads a Metadata response.
-    pub(crate) fn read(view: &View, names: &Dictionary) -> BrokerList {
+    pub(crate) fn read(view: &StructView, names: &NameTable) -> BrokerList {
         let mut all: SmallVec<[_; 8]> = brokers(view).map(|(id, host, port)| ((host, port), id)).collect();
         all.sort_unstable();
         all.dedup();
         let shared = all.chunk_by(|one, other| one.0 == other.0).find(|same| same.len() > 1).map(|same| {
             let ((host, port), _) = same[0];
-            (Machine { host: names.of(NameKind::Host, host), port }, same.iter().map(|(_, id)| *id).collect())
+            (Endpoint { host: names.intern(NameKind::Host, host), port }, same.iter().map(|(_, id)| *id).collect())
         });
-        BrokerList { count: all.len(), shared }
+        BrokerList { count: all.len(), shared_address: shared }
     }
 }

@@ -1,9 +1,9 @@
 //! Reads the messages of the quorum: senders, leaders, and offsets.
 
-use crate::bytes::name::{Dictionary, Name, NameKind};
-use crate::bytes::tape::{Found, Place, View};
+use crate::bytes::name::{Name, NameKind, NameTable};
+use crate::bytes::tape::{ByteRange, FoundValue, StructView};
 use crate::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use crate::schema::Message;
+use crate::schema::MessageSpec;
 use crate::schema::error_codes;
 use crate::schema::messages::{
     ADD_RAFT_VOTER_REQUEST as ADD, ADD_RAFT_VOTER_RESPONSE as ADDED, BEGIN_QUORUM_EPOCH_REQUEST as BEGIN,
@@ -42,17 +42,17 @@ pub(crate) const MESSAGES: &[u16] = &[
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct QuorumMessage<'a> {
     /// The type of message.
-    pub(crate) what: QuorumContent,
+    pub(crate) content: QuorumContent,
     /// The cluster id in a request.
     pub(crate) cluster: Option<&'a [u8]>,
     /// The leader according to the message.
-    pub(crate) claim: Option<LeaderOfEpoch>,
+    pub(crate) leader: Option<LeaderAndEpoch>,
     /// The error code of the partition, or else of the whole response.
     pub(crate) error: i64,
     /// The bytes of that error code.
-    pub(crate) place: Place,
+    pub(crate) place: ByteRange,
     /// What a response does not repeat of its request.
-    pub(crate) details: Details,
+    pub(crate) details: QuorumRequestDetails,
 }
 
 /// Errors after which a node tries again: the leader changes, or the node has to read something else.
@@ -70,14 +70,14 @@ const RETRIED: [i64; 9] = [
 
 impl QuorumMessage<'_> {
     /// Whether a response refuses a node, and not only its request.
-    pub(crate) fn refuses_node(&self) -> bool {
+    pub(crate) fn rejects_node(&self) -> bool {
         !RETRIED.contains(&self.error)
     }
 }
 
 /// Details of a request that explain an error in its response.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Details {
+pub(crate) struct QuorumRequestDetails {
     /// The epoch that the sender knows.
     pub(crate) epoch: Option<i64>,
     /// The log directory of the voter that the request is for or that it changes.
@@ -86,7 +86,7 @@ pub(crate) struct Details {
 
 /// The leader of an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LeaderOfEpoch {
+pub(crate) struct LeaderAndEpoch {
     /// The node; `None` if the sender knows no leader.
     pub(crate) node: Option<i32>,
     /// The epoch.
@@ -97,25 +97,25 @@ pub(crate) struct LeaderOfEpoch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum QuorumContent {
     /// A candidate requests a vote.
-    Asks(Vote),
+    VoteRequest(Vote),
     /// A vote is granted or refused.
-    Votes {
+    VoteResponse {
         /// Whether it is granted.
         granted: bool,
     },
     /// A new leader informs a voter.
-    Begins {
+    BeginEpoch {
         /// The voter (from v1 on).
         voter: Option<i32>,
     },
     /// A leader resigns.
-    Ends,
+    EndEpoch,
     /// The message only names the leader.
-    Names,
+    EpochResponse,
     /// A request was refused, and the response says no more.
-    Refused,
+    Rejected,
     /// A node requests records.
-    Fetches {
+    FetchRequest {
         /// The node; `None` for a normal consumer.
         replica: Option<i32>,
         /// The first requested offset.
@@ -124,12 +124,12 @@ pub(crate) enum QuorumContent {
         epoch: i32,
     },
     /// The response to a Fetch request.
-    Fetched {
+    FetchResponse {
         /// The high watermark; -1 if it is unknown.
         end: i64,
     },
     /// A node requests a chunk of a snapshot.
-    Loads {
+    SnapshotRequest {
         /// The node.
         replica: Option<i32>,
         /// The end offset of the snapshot.
@@ -138,40 +138,40 @@ pub(crate) enum QuorumContent {
         position: i64,
     },
     /// A chunk of a snapshot.
-    Loaded {
+    SnapshotResponse {
         /// The position of its end, in bytes.
         read: i64,
         /// The size of the snapshot in bytes.
         size: i64,
     },
     /// A description of the quorum.
-    Describes {
+    DescribeResponse {
         /// The high watermark.
         end: i64,
     },
     /// A change of the voters is requested.
-    Changes(VoterChange, i32),
+    VoterChangeRequest(VoterChange, i32),
     /// The response to that request.
-    Changed(VoterChange),
+    VoterChangeResponse(VoterChange),
     /// A controller registers.
-    Registers {
+    RegistrationRequest {
         /// Its id.
         controller: i32,
     },
     /// The response to that registration.
-    Registered,
+    RegistrationResponse,
 }
 
 impl QuorumContent {
     /// The node that sent a request, if the request names it. `claim` is the leader in the request.
-    pub(crate) fn sender(self, claim: Option<LeaderOfEpoch>) -> Option<i32> {
+    pub(crate) fn sender(self, claim: Option<LeaderAndEpoch>) -> Option<i32> {
         match self {
-            QuorumContent::Asks(vote) => Some(vote.candidate),
-            QuorumContent::Begins { .. } | QuorumContent::Ends => claim?.node,
-            QuorumContent::Fetches { replica, .. } | QuorumContent::Loads { replica, .. } => replica,
-            QuorumContent::Registers { controller } => Some(controller),
+            QuorumContent::VoteRequest(vote) => Some(vote.candidate),
+            QuorumContent::BeginEpoch { .. } | QuorumContent::EndEpoch => claim?.node,
+            QuorumContent::FetchRequest { replica, .. } | QuorumContent::SnapshotRequest { replica, .. } => replica,
+            QuorumContent::RegistrationRequest { controller } => Some(controller),
             // An administrator adds and removes voters. Each voter updates its own entry.
-            QuorumContent::Changes(VoterChange::Update, voter) => Some(voter),
+            QuorumContent::VoterChangeRequest(VoterChange::Update, voter) => Some(voter),
             _ => None,
         }
     }
@@ -179,9 +179,9 @@ impl QuorumContent {
     /// The voter that a request is for or that it changes.
     pub(crate) fn voter(self) -> Option<i32> {
         match self {
-            QuorumContent::Asks(vote) => vote.voter,
-            QuorumContent::Begins { voter } => voter,
-            QuorumContent::Changes(_, voter) => Some(voter),
+            QuorumContent::VoteRequest(vote) => vote.voter,
+            QuorumContent::BeginEpoch { voter } => voter,
+            QuorumContent::VoterChangeRequest(_, voter) => Some(voter),
             _ => None,
         }
     }
@@ -189,7 +189,7 @@ impl QuorumContent {
 
 /// Reads a message about the quorum of the metadata log. `answers_quorum` tells whether a response answers a request about it:
 /// after an error, the response may not name the metadata log.
-pub(crate) fn read<'a>(message: u16, view: &View<'a>, answers_quorum: bool) -> Option<QuorumMessage<'a>> {
+pub(crate) fn read<'a>(message: u16, view: &StructView<'a>, answers_quorum: bool) -> Option<QuorumMessage<'a>> {
     match message {
         id if id == FETCH.id => fetch(view),
         id if id == FETCHED.id => answer(view, &FETCHED_LAYOUT, answers_quorum, fetched),
@@ -197,30 +197,33 @@ pub(crate) fn read<'a>(message: u16, view: &View<'a>, answers_quorum: bool) -> O
         id if id == VOTED.id => answer(view, &VOTED_LAYOUT, answers_quorum, voted),
         id if id == BEGIN.id => begin(view),
         id if id == END.id => end(view),
-        id if id == BEGUN.id => answer(view, &BEGUN_LAYOUT, answers_quorum, |_| Some(QuorumContent::Names)),
-        id if id == ENDED.id => answer(view, &ENDED_LAYOUT, answers_quorum, |_| Some(QuorumContent::Names)),
+        id if id == BEGUN.id => answer(view, &BEGUN_LAYOUT, answers_quorum, |_| Some(QuorumContent::EpochResponse)),
+        id if id == ENDED.id => answer(view, &ENDED_LAYOUT, answers_quorum, |_| Some(QuorumContent::EpochResponse)),
         id if id == LOAD.id => load(view),
         id if id == LOADED.id => answer(view, &LOADED_LAYOUT, answers_quorum, loaded),
         id if id == DESCRIBED.id => answer(view, &DESCRIBED_LAYOUT, answers_quorum, described),
-        id if id == REGISTER.id => {
-            Some(asked(None, QuorumContent::Registers { controller: number(view, REGISTER.ord("ControllerId"))? }))
-        }
+        id if id == REGISTER.id => Some(asked(
+            None,
+            QuorumContent::RegistrationRequest { controller: number(view, REGISTER.ord("ControllerId"))? },
+        )),
         id if id == REGISTERED.id => {
-            Some(answered(QuorumContent::Registered, None, view.find(REGISTERED.ord("ErrorCode"))))
+            Some(answered(QuorumContent::RegistrationResponse, None, view.find(REGISTERED.ord("ErrorCode"))))
         }
         _ => voters(message, view),
     }
 }
 
-fn voters<'a>(message: u16, view: &View<'a>) -> Option<QuorumMessage<'a>> {
+fn voters<'a>(message: u16, view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     let change = |change, cluster, voter, directory, epoch: Option<u16>| {
-        let details = Details { directory: view.uuid(directory), epoch: epoch.and_then(|ord| view.int(ord)) };
+        let details =
+            QuorumRequestDetails { directory: view.uuid(directory), epoch: epoch.and_then(|ord| view.int(ord)) };
         Some(QuorumMessage {
             details,
-            ..asked(view.text(cluster), QuorumContent::Changes(change, number(view, voter)?))
+            ..asked(view.text(cluster), QuorumContent::VoterChangeRequest(change, number(view, voter)?))
         })
     };
-    let done = |change, claim, error| Some(answered(QuorumContent::Changed(change), claim, view.find(error)));
+    let done =
+        |change, claim, error| Some(answered(QuorumContent::VoterChangeResponse(change), claim, view.find(error)));
     match message {
         id if id == ADD.id => {
             change(VoterChange::Add, ADD.ord("ClusterId"), ADD.ord("VoterId"), ADD.ord("VoterDirectoryId"), None)
@@ -236,7 +239,7 @@ fn voters<'a>(message: u16, view: &View<'a>) -> Option<QuorumMessage<'a>> {
         id if id == ADDED.id => done(VoterChange::Add, None, ADDED.ord("ErrorCode")),
         id if id == REMOVED.id => done(VoterChange::Remove, None, REMOVED.ord("ErrorCode")),
         id if id == UPDATED.id => {
-            let leader = view.part(UPDATED.ord("CurrentLeader"));
+            let leader = view.nested_struct(UPDATED.ord("CurrentLeader"));
             let claim = leader.and_then(|leader| {
                 leader_of_epoch(
                     &leader,
@@ -251,12 +254,27 @@ fn voters<'a>(message: u16, view: &View<'a>) -> Option<QuorumMessage<'a>> {
 
 fn asked(cluster: Option<&[u8]>, what: QuorumContent) -> QuorumMessage<'_> {
     let cluster = cluster.filter(|cluster| !cluster.is_empty());
-    QuorumMessage { what, cluster, claim: None, error: 0, place: Place::WHOLE, details: Details::default() }
+    QuorumMessage {
+        content: what,
+        cluster,
+        leader: None,
+        error: 0,
+        place: ByteRange::WHOLE_PDU,
+        details: QuorumRequestDetails::default(),
+    }
 }
 
-fn answered<'a>(what: QuorumContent, claim: Option<LeaderOfEpoch>, error: Option<Found>) -> QuorumMessage<'a> {
-    let (code, place) = error.and_then(|found| Some((found.int()?, found.place()))).unwrap_or((0, Place::WHOLE));
-    QuorumMessage { what, cluster: None, claim, error: code, place, details: Details::default() }
+fn answered<'a>(what: QuorumContent, claim: Option<LeaderAndEpoch>, error: Option<FoundValue>) -> QuorumMessage<'a> {
+    let (code, place) =
+        error.and_then(|found| Some((found.int()?, found.range()))).unwrap_or((0, ByteRange::WHOLE_PDU));
+    QuorumMessage {
+        content: what,
+        cluster: None,
+        leader: claim,
+        error: code,
+        place,
+        details: QuorumRequestDetails::default(),
+    }
 }
 
 /// Where a response about the metadata log has its only partition, the error codes and the leader.
@@ -276,7 +294,7 @@ struct LogResponseFields {
 }
 
 /// The layout of a response whose partitions name the leader directly.
-const fn plain(message: &'static Message) -> LogResponseFields {
+const fn plain(message: &'static MessageSpec) -> LogResponseFields {
     LogResponseFields {
         error: message.ord("ErrorCode"),
         topics: message.ord("Topics"),
@@ -325,19 +343,19 @@ static LOADED_LAYOUT: LogResponseFields = LogResponseFields {
 
 impl LogResponseFields {
     /// The first partition, if it belongs to the metadata log.
-    fn partition<'a>(&self, view: &View<'a>) -> Option<View<'a>> {
+    fn partition<'a>(&self, view: &StructView<'a>) -> Option<StructView<'a>> {
         let topic = view.structs(self.topics).next()?;
         let is_metadata = match self.id {
-            Some(id) => is_metadata(&topic, self.name, id),
+            Some(id) => is_metadata_topic(&topic, self.name, id),
             None => topic.text(self.name) == Some(METADATA_TOPIC),
         };
         topic.structs(self.partitions).next().filter(|_| is_metadata)
     }
 
     /// Why the request was refused, if the response says no more than that.
-    fn refusal<'a>(&self, view: &View<'a>, answers_quorum: bool) -> Option<Found<'a>> {
+    fn refusal<'a>(&self, view: &StructView<'a>, answers_quorum: bool) -> Option<FoundValue<'a>> {
         let of_all = view.find(self.error).filter(|error| error.int() != Some(0));
-        let is_of_quorum = |error: &Found| error.int().is_some_and(|code| OF_QUORUM.contains(&code));
+        let is_of_quorum = |error: &FoundValue| error.int().is_some_and(|code| OF_QUORUM.contains(&code));
         // Only Fetch requests are also about other topics.
         if self.id.is_some() {
             return of_all.filter(|error| is_of_quorum(error) || answers_quorum);
@@ -353,45 +371,45 @@ const OF_QUORUM: [i64; 2] =
 
 /// Reads a response: its error, its leader, and `what` its partition says.
 fn answer<'a>(
-    view: &View<'a>,
+    view: &StructView<'a>,
     layout: &LogResponseFields,
     answers_quorum: bool,
-    what: impl Fn(&View<'a>) -> Option<QuorumContent>,
+    what: impl Fn(&StructView<'a>) -> Option<QuorumContent>,
 ) -> Option<QuorumMessage<'a>> {
     let Some(partition) = layout.partition(view) else {
-        return layout.refusal(view, answers_quorum).map(|error| answered(QuorumContent::Refused, None, Some(error)));
+        return layout.refusal(view, answers_quorum).map(|error| answered(QuorumContent::Rejected, None, Some(error)));
     };
-    let leader = layout.leader.map_or(Some(partition), |leader| partition.part(leader));
+    let leader = layout.leader.map_or(Some(partition), |leader| partition.nested_struct(leader));
     let claim = leader.and_then(|leader| leader_of_epoch(&leader, layout.claim));
     let of_all = view.find(layout.error).filter(|error| error.int() != Some(0));
     Some(answered(what(&partition)?, claim, of_all.or_else(|| partition.find(layout.error_of_partition))))
 }
 
 /// A number that is a valid node id or epoch.
-fn number(view: &View, ord: u16) -> Option<i32> {
+fn number(view: &StructView, ord: u16) -> Option<i32> {
     view.int(ord)?.try_into().ok()
 }
 
 /// The id of a node; `None` for -1.
-fn node(view: &View, ord: u16) -> Option<i32> {
+fn node(view: &StructView, ord: u16) -> Option<i32> {
     number(view, ord).filter(|node| *node >= 0)
 }
 
-fn leader_of_epoch(view: &View, [node_at, epoch]: [u16; 2]) -> Option<LeaderOfEpoch> {
-    Some(LeaderOfEpoch { node: node(view, node_at), epoch: number(view, epoch).filter(|epoch| *epoch >= 0)? })
+fn leader_of_epoch(view: &StructView, [node_at, epoch]: [u16; 2]) -> Option<LeaderAndEpoch> {
+    Some(LeaderAndEpoch { node: node(view, node_at), epoch: number(view, epoch).filter(|epoch| *epoch >= 0)? })
 }
 
 /// The `ord`s of topics, their names and their partitions.
 type TopicFields = (u16, u16, u16);
 
 /// The partition of the metadata log. It is the only one in a message of the quorum.
-fn partition<'a>(view: &View<'a>, (topics, name, partitions): TopicFields) -> Option<View<'a>> {
+fn partition<'a>(view: &StructView<'a>, (topics, name, partitions): TopicFields) -> Option<StructView<'a>> {
     let topic = view.structs(topics).next()?;
     topic.text(name).filter(|name| *name == METADATA_TOPIC)?;
     topic.structs(partitions).next()
 }
 
-fn fetch<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
+fn fetch<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     const TOPICS: u16 = FETCH.ord("Topics");
     const NAME: u16 = FETCH.ord("Topics.Topic.Topic");
     const ID: u16 = FETCH.ord("Topics.Topic.TopicId");
@@ -402,27 +420,27 @@ fn fetch<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
     const REPLICA: u16 = FETCH.ord("ReplicaId");
     const STATE: u16 = FETCH.ord("ReplicaState");
     const STATE_REPLICA: u16 = FETCH.ord("ReplicaState.ReplicaId");
-    let topic = view.structs(TOPICS).next().filter(|topic| is_metadata(topic, NAME, ID))?;
+    let topic = view.structs(TOPICS).next().filter(|topic| is_metadata_topic(topic, NAME, ID))?;
     let partition = topic.structs(PARTITIONS).next()?;
     let (offset, epoch) = (partition.int(OFFSET)?, partition.int(EPOCH));
-    let replica = node(view, REPLICA).or_else(|| node(&view.part(STATE)?, STATE_REPLICA));
-    let details = Details { directory: None, epoch };
+    let replica = node(view, REPLICA).or_else(|| node(&view.nested_struct(STATE)?, STATE_REPLICA));
+    let details = QuorumRequestDetails { directory: None, epoch };
     let epoch = epoch.and_then(|epoch| epoch.try_into().ok()).unwrap_or(-1);
-    Some(QuorumMessage { details, ..asked(view.text(CLUSTER), QuorumContent::Fetches { replica, offset, epoch }) })
+    Some(QuorumMessage { details, ..asked(view.text(CLUSTER), QuorumContent::FetchRequest { replica, offset, epoch }) })
 }
 
 /// Whether a topic is the metadata log. Depending on the version, a message contains its name or its id.
-pub(crate) fn is_metadata(topic: &View, name: u16, id: u16) -> bool {
+pub(crate) fn is_metadata_topic(topic: &StructView, name: u16, id: u16) -> bool {
     topic.text(name) == Some(METADATA_TOPIC) || topic.uuid(id) == Some(METADATA_TOPIC_ID)
 }
 
-fn fetched(partition: &View) -> Option<QuorumContent> {
+fn fetched(partition: &StructView) -> Option<QuorumContent> {
     const HIGH_WATERMARK: u16 = FETCHED.ord("Responses.Response.Partitions.Partition.HighWatermark");
 
-    Some(QuorumContent::Fetched { end: partition.int(HIGH_WATERMARK).unwrap_or(-1) })
+    Some(QuorumContent::FetchResponse { end: partition.int(HIGH_WATERMARK).unwrap_or(-1) })
 }
 
-fn vote<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
+fn vote<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     const PARTS: TopicFields =
         (VOTE.ord("Topics"), VOTE.ord("Topics.Topic.TopicName"), VOTE.ord("Topics.Topic.Partitions"));
     const EPOCH: u16 = VOTE.ord("Topics.Topic.Partitions.Partition.ReplicaEpoch");
@@ -435,20 +453,20 @@ fn vote<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
         candidate: node(&partition, CANDIDATE)?,
         epoch: number(&partition, EPOCH)?,
         voter: node(view, VOTE.ord("VoterId")),
-        end: partition.int(LAST_OFFSET)?,
+        last_offset: partition.int(LAST_OFFSET)?,
         pre_vote: partition.boolean(PRE_VOTE) == Some(true),
     };
-    let details = Details { epoch: Some(vote.epoch.into()), directory: partition.uuid(DIRECTORY) };
-    Some(QuorumMessage { details, ..asked(view.text(VOTE.ord("ClusterId")), QuorumContent::Asks(vote)) })
+    let details = QuorumRequestDetails { epoch: Some(vote.epoch.into()), directory: partition.uuid(DIRECTORY) };
+    Some(QuorumMessage { details, ..asked(view.text(VOTE.ord("ClusterId")), QuorumContent::VoteRequest(vote)) })
 }
 
-fn voted(partition: &View) -> Option<QuorumContent> {
-    Some(QuorumContent::Votes {
+fn voted(partition: &StructView) -> Option<QuorumContent> {
+    Some(QuorumContent::VoteResponse {
         granted: partition.boolean(VOTED.ord("Topics.Topic.Partitions.Partition.VoteGranted"))?,
     })
 }
 
-fn begin<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
+fn begin<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     const PARTS: TopicFields =
         (BEGIN.ord("Topics"), BEGIN.ord("Topics.Topic.TopicName"), BEGIN.ord("Topics.Topic.Partitions"));
     const CLAIM: [u16; 2] = [
@@ -458,13 +476,13 @@ fn begin<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
     const DIRECTORY: u16 = BEGIN.ord("Topics.Topic.Partitions.Partition.VoterDirectoryId");
     let partition = partition(view, PARTS)?;
     let claim = leader_of_epoch(&partition, CLAIM);
-    let what = QuorumContent::Begins { voter: node(view, BEGIN.ord("VoterId")) };
+    let what = QuorumContent::BeginEpoch { voter: node(view, BEGIN.ord("VoterId")) };
     let epoch = claim.map(|claim| claim.epoch.into());
-    let details = Details { epoch, directory: partition.uuid(DIRECTORY) };
-    Some(QuorumMessage { claim, details, ..asked(view.text(BEGIN.ord("ClusterId")), what) })
+    let details = QuorumRequestDetails { epoch, directory: partition.uuid(DIRECTORY) };
+    Some(QuorumMessage { leader: claim, details, ..asked(view.text(BEGIN.ord("ClusterId")), what) })
 }
 
-fn end<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
+fn end<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     const PARTS: TopicFields =
         (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
     const CLAIM: [u16; 2] = [
@@ -472,12 +490,12 @@ fn end<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
         END.ord("Topics.Topic.Partitions.Partition.LeaderEpoch"),
     ];
     let claim = leader_of_epoch(&partition(view, PARTS)?, CLAIM);
-    let details = Details { directory: None, epoch: claim.map(|claim| claim.epoch.into()) };
-    Some(QuorumMessage { claim, details, ..asked(view.text(END.ord("ClusterId")), QuorumContent::Ends) })
+    let details = QuorumRequestDetails { directory: None, epoch: claim.map(|claim| claim.epoch.into()) };
+    Some(QuorumMessage { leader: claim, details, ..asked(view.text(END.ord("ClusterId")), QuorumContent::EndEpoch) })
 }
 
 /// The preferred successors in an EndQuorumEpoch request, best first.
-pub(crate) fn successors<'a>(view: &View<'a>) -> impl Iterator<Item = i64> + use<'a> {
+pub(crate) fn preferred_successors<'a>(view: &StructView<'a>) -> impl Iterator<Item = i64> + use<'a> {
     const PARTS: TopicFields =
         (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
     const SUCCESSORS: u16 = END.ord("Topics.Topic.Partitions.Partition.PreferredSuccessors");
@@ -490,35 +508,35 @@ pub(crate) fn successors<'a>(view: &View<'a>) -> impl Iterator<Item = i64> + use
     })
 }
 
-fn load<'a>(view: &View<'a>) -> Option<QuorumMessage<'a>> {
+fn load<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     const PARTS: TopicFields = (LOAD.ord("Topics"), LOAD.ord("Topics.Topic.Name"), LOAD.ord("Topics.Topic.Partitions"));
     const ID: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END_OFFSET: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
     const EPOCH: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.CurrentLeaderEpoch");
     let partition = partition(view, PARTS)?;
-    let end = partition.part(ID)?.int(END_OFFSET)?;
+    let end = partition.nested_struct(ID)?.int(END_OFFSET)?;
     let position = partition.int(LOAD.ord("Topics.Topic.Partitions.Partition.Position"))?;
-    let what = QuorumContent::Loads { replica: node(view, LOAD.ord("ReplicaId")), end, position };
-    let details = Details { directory: None, epoch: partition.int(EPOCH) };
+    let what = QuorumContent::SnapshotRequest { replica: node(view, LOAD.ord("ReplicaId")), end, position };
+    let details = QuorumRequestDetails { directory: None, epoch: partition.int(EPOCH) };
     Some(QuorumMessage { details, ..asked(view.text(LOAD.ord("ClusterId")), what) })
 }
 
-fn loaded(partition: &View) -> Option<QuorumContent> {
+fn loaded(partition: &StructView) -> Option<QuorumContent> {
     const SIZE: u16 = LOADED.ord("Topics.Topic.Partitions.Partition.Size");
     const POSITION: u16 = LOADED.ord("Topics.Topic.Partitions.Partition.Position");
     const RECORDS: u16 = LOADED.ord("Topics.Topic.Partitions.Partition.UnalignedRecords");
-    let read = partition.int(POSITION)?.saturating_add(partition.length(RECORDS).into());
-    Some(QuorumContent::Loaded { read, size: partition.int(SIZE)? })
+    let read = partition.int(POSITION)?.saturating_add(partition.content_length(RECORDS).into());
+    Some(QuorumContent::SnapshotResponse { read, size: partition.int(SIZE)? })
 }
 
-fn described(partition: &View) -> Option<QuorumContent> {
-    Some(QuorumContent::Describes {
+fn described(partition: &StructView) -> Option<QuorumContent> {
+    Some(QuorumContent::DescribeResponse {
         end: partition.int(DESCRIBED.ord("Topics.Topic.Partitions.Partition.HighWatermark"))?,
     })
 }
 
 /// The nodes in a description of the quorum: id, end of the log, and whether it is a voter.
-pub(crate) fn replicas<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, i64, bool)> + use<'a> {
+pub(crate) fn replicas<'a>(view: &StructView<'a>) -> impl Iterator<Item = (i32, i64, bool)> + use<'a> {
     const VOTERS: u16 = DESCRIBED.ord("Topics.Topic.Partitions.Partition.CurrentVoters");
     const VOTER: [u16; 2] = [
         DESCRIBED.ord("Topics.Topic.Partitions.Partition.CurrentVoters.CurrentVoter.ReplicaId"),
@@ -529,7 +547,7 @@ pub(crate) fn replicas<'a>(view: &View<'a>) -> impl Iterator<Item = (i32, i64, b
         DESCRIBED.ord("Topics.Topic.Partitions.Partition.Observers.Observer.ReplicaId"),
         DESCRIBED.ord("Topics.Topic.Partitions.Partition.Observers.Observer.LogEndOffset"),
     ];
-    let one = |replica: View, [id, end]: [u16; 2]| Some((node(&replica, id)?, replica.int(end)?));
+    let one = |replica: StructView, [id, end]: [u16; 2]| Some((node(&replica, id)?, replica.int(end)?));
     DESCRIBED_LAYOUT.partition(view).into_iter().flat_map(move |partition| {
         let voters = partition.structs(VOTERS).filter_map(move |of| one(of, VOTER)).map(|(id, end)| (id, end, true));
         let rest = partition.structs(OBSERVERS).filter_map(move |of| one(of, OBSERVER));
@@ -558,7 +576,7 @@ pub(crate) struct Vote {
     /// The voter that is asked (from v1 on).
     pub(crate) voter: Option<i32>,
     /// The end of the candidate's log.
-    pub(crate) end: i64,
+    pub(crate) last_offset: i64,
     /// Whether this is a pre-vote.
     pub(crate) pre_vote: bool,
 }
@@ -568,9 +586,9 @@ pub(crate) const UNKNOWN_SERVER_ERROR: i64 = error_codes::code("UNKNOWN_SERVER_E
 
 /// What is kept of a request to the quorum until its response.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Question {
+pub(crate) struct PendingQuorumRequest {
     /// What it asks for.
-    pub(crate) what: Option<QuorumContent>,
+    pub(crate) content: Option<QuorumContent>,
     /// The node that sent it.
     pub(crate) node: Option<i32>,
     /// The cluster id in the request.
@@ -583,13 +601,13 @@ pub(crate) struct Question {
 
 impl QuorumMessage<'_> {
     /// What is kept of a request.
-    pub(crate) fn question(&self, names: &Dictionary) -> Question {
-        Question {
-            what: Some(self.what),
-            node: self.what.sender(self.claim).filter(|id| *id >= 0),
-            cluster: self.cluster.map(|id| names.of(NameKind::Cluster, id)),
+    pub(crate) fn to_pending(&self, names: &NameTable) -> PendingQuorumRequest {
+        PendingQuorumRequest {
+            content: Some(self.content),
+            node: self.content.sender(self.leader).filter(|id| *id >= 0),
+            cluster: self.cluster.map(|id| names.intern(NameKind::Cluster, id)),
             epoch: self.details.epoch,
-            voter: self.what.voter().filter(|id| *id >= 0).map(|id| (id, self.details.directory)),
+            voter: self.content.voter().filter(|id| *id >= 0).map(|id| (id, self.details.directory)),
         }
     }
 }

@@ -5,10 +5,10 @@ use std::hash::BuildHasher;
 use foldhash::quality::FixedState;
 use smallvec::SmallVec;
 
-use crate::bytes::reader::Reader;
-use crate::bytes::tape::{Tape, View};
+use crate::bytes::reader::ByteReader;
+use crate::bytes::tape::{StructView, Tape};
 use crate::decode::message::decode;
-use crate::decode::records::outlines;
+use crate::decode::records::batch_headers;
 use crate::schema::messages::{
     ALTER_PARTITION_RESPONSE as ALTERED, METADATA_RESPONSE as METADATA, PARTITION_CHANGE_RECORD as CHANGE,
 };
@@ -17,58 +17,58 @@ use crate::schema::messages::{
 const MAX_REPLICAS: usize = 32;
 
 /// The ids of brokers.
-pub(crate) type Brokers = SmallVec<[i32; 4]>;
+pub(crate) type BrokerIds = SmallVec<[i32; 4]>;
 
 /// What a message or a record says about the replicas of a partition.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ReplicaNews {
+pub(crate) struct IsrUpdate {
     /// The id of the topic. A hash of its name stands for it in old versions.
     pub(crate) topic: [u8; 16],
     /// The number of the partition.
     pub(crate) partition: i32,
     /// All replicas, if it tells them.
-    pub(crate) all: Option<Brokers>,
+    pub(crate) replicas: Option<BrokerIds>,
     /// Those that are in sync, if it tells them.
-    pub(crate) in_sync: Option<Brokers>,
+    pub(crate) isr: Option<BrokerIds>,
 }
 
-impl ReplicaNews {
+impl IsrUpdate {
     /// Reads a struct with these `ord`s.
-    fn read(view: &View, topic: [u8; 16], [number, in_sync]: [u16; 2], all: Option<u16>) -> Option<ReplicaNews> {
+    fn read(view: &StructView, topic: [u8; 16], [number, in_sync]: [u16; 2], all: Option<u16>) -> Option<IsrUpdate> {
         let brokers = |ord| {
             let ids = view.values(ord).take(MAX_REPLICAS).filter_map(|id| id.int()?.try_into().ok());
-            view.count(ord).map(|_| ids.collect::<Brokers>()).filter(|ids| !ids.is_empty())
+            view.count(ord).map(|_| ids.collect::<BrokerIds>()).filter(|ids| !ids.is_empty())
         };
-        Some(ReplicaNews {
+        Some(IsrUpdate {
             topic,
             partition: view.int(number)?.try_into().ok()?,
-            all: all.and_then(brokers),
-            in_sync: brokers(in_sync),
+            replicas: all.and_then(brokers),
+            isr: brokers(in_sync),
         })
     }
 
     /// Calls `each` with the changes of partitions in batches of the metadata log, from an offset on. Returns the offset after the batches.
-    pub(crate) fn each_change(batches: &[u8], from: i64, mut each: impl FnMut(ReplicaNews)) -> i64 {
+    pub(crate) fn for_each_in_log(batches: &[u8], from: i64, mut each: impl FnMut(IsrUpdate)) -> i64 {
         /// A record starts with the version of its frame, and its type.
         const START: [u8; 2] = [1, CHANGE.key as u8];
         let (mut tape, mut next) = (Tape::new(), from);
         let mut read = |value: &[u8]| {
             let (version, body) = value.strip_prefix(&START)?.split_first()?;
-            let version = Some(i16::from(*version)).filter(|version| CHANGE.versions.has(*version))?;
+            let version = Some(i16::from(*version)).filter(|version| CHANGE.versions.contains(*version))?;
             tape.clear();
-            decode(&CHANGE, version, &mut Reader::new(body, body.len() as u32), &mut tape).ok()?;
-            let view = View::new(tape.events(), body, CHANGE.id);
+            decode(&CHANGE, version, &mut ByteReader::new(body, body.len() as u32), &mut tape).ok()?;
+            let view = StructView::new(tape.events(), body, CHANGE.id);
             let topic = view.uuid(const { CHANGE.ord("TopicId") })?;
-            ReplicaNews::read(
+            IsrUpdate::read(
                 &view,
                 topic,
                 const { [CHANGE.ord("PartitionId"), CHANGE.ord("Isr")] },
                 Some(const { CHANGE.ord("Replicas") }),
             )
         };
-        for batch in outlines(batches).filter(|batch| batch.next > from) {
-            next = batch.next;
-            batch.each_value(None, |_, value| {
+        for batch in batch_headers(batches).filter(|batch| batch.next_offset > from) {
+            next = batch.next_offset;
+            batch.visit_values(None, |_, value| {
                 read(value).into_iter().for_each(&mut each);
                 true
             });
@@ -77,7 +77,7 @@ impl ReplicaNews {
     }
 
     /// The partitions in a Metadata response, each with the name of its topic.
-    pub(crate) fn of_metadata<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a [u8], ReplicaNews)> + use<'a> {
+    pub(crate) fn from_metadata<'a>(view: &StructView<'a>) -> impl Iterator<Item = (&'a [u8], IsrUpdate)> + use<'a> {
         const NUMBER: u16 = METADATA.ord("Topics.Topic.Partitions.Partition.PartitionIndex");
         const ALL: u16 = METADATA.ord("Topics.Topic.Partitions.Partition.ReplicaNodes");
         const IN_SYNC: u16 = METADATA.ord("Topics.Topic.Partitions.Partition.IsrNodes");
@@ -87,13 +87,13 @@ impl ReplicaNews {
             let id = id.unwrap_or_else(|| u128::from(FixedState::default().hash_one(name)).to_be_bytes());
             let partitions = of.structs(const { METADATA.ord("Topics.Topic.Partitions") });
             partitions.filter_map(move |partition| {
-                Some((name, ReplicaNews::read(&partition, id, [NUMBER, IN_SYNC], Some(ALL))?))
+                Some((name, IsrUpdate::read(&partition, id, [NUMBER, IN_SYNC], Some(ALL))?))
             })
         })
     }
 
     /// The changes that a controller accepts in an AlterPartition response.
-    pub(crate) fn of_altered<'a>(view: &View<'a>) -> impl Iterator<Item = ReplicaNews> + use<'a> {
+    pub(crate) fn from_alter_partition<'a>(view: &StructView<'a>) -> impl Iterator<Item = IsrUpdate> + use<'a> {
         const NUMBER: u16 = ALTERED.ord("Topics.Topic.Partitions.Partition.PartitionIndex");
         const ERROR: u16 = ALTERED.ord("Topics.Topic.Partitions.Partition.ErrorCode");
         const IN_SYNC: u16 = ALTERED.ord("Topics.Topic.Partitions.Partition.Isr");
@@ -101,7 +101,7 @@ impl ReplicaNews {
             let id = of.uuid(const { ALTERED.ord("Topics.Topic.TopicId") });
             let accepted =
                 of.structs(const { ALTERED.ord("Topics.Topic.Partitions") }).filter(|it| it.int(ERROR) == Some(0));
-            accepted.filter_map(move |partition| ReplicaNews::read(&partition, id?, [NUMBER, IN_SYNC], None))
+            accepted.filter_map(move |partition| IsrUpdate::read(&partition, id?, [NUMBER, IN_SYNC], None))
         })
     }
 }

@@ -3,36 +3,36 @@
 use std::ops::Deref;
 
 use super::journal::Journal;
+use super::problem::{Basis, Explanation, Problem};
 use super::reporter::Reporter;
 use super::rule::{Rule, Tier};
 use super::sentence::Sentence;
 use super::streak::Streak;
 use super::subject::{Subject, Who};
-use super::trouble::{Basis, Explanation, Trouble};
-use crate::bytes::name::{Machine, Name, NameKind};
-use crate::bytes::pdu::{PduId, Sighting, Witness};
+use crate::bytes::name::{Endpoint, Name, NameKind};
+use crate::bytes::pdu::{FrameRef, PduId, PduRef};
 use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
+use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
-use crate::facts::message::{Asked, Facts};
-use crate::net::call::Call;
+use crate::facts::message::{Facts, RequestInfo};
+use crate::net::correlation::Exchange;
 use crate::net::framing::ForeignProtocol;
 use crate::net::recognize::Side;
 use crate::net::tcp::{TcpEvent, TcpFrame};
 use crate::net::tls::TlsEvent;
-use crate::schema::Message;
+use crate::schema::MessageSpec;
 use crate::schema::messages::{API_VERSIONS_REQUEST, INIT_PRODUCER_ID_RESPONSE};
 use crate::state::State;
 use crate::state::broker::Broker;
 use crate::state::client::Client;
-use crate::state::connection::{Connection, NextInLogin, Pending, Session};
-use crate::state::repeats::Repeats;
+use crate::state::connection::{Connection, PendingRequest, SaslTurn, Session};
+use crate::state::occurrences::Occurrences;
 use crate::state::server::Server;
 
 /// A message and what was known before it: the input of a rule.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Case<'a> {
+pub(crate) struct RuleContext<'a> {
     /// The message.
     pub(crate) facts: &'a Facts<'a>,
     /// What was known before it.
@@ -45,24 +45,30 @@ pub(crate) struct Case<'a> {
     pub(crate) broker: Option<&'a Broker>,
 }
 
-impl<'a> Case<'a> {
+impl<'a> RuleContext<'a> {
     /// Combines a message with what was known about its subject.
-    pub(crate) fn new(facts: &'a Facts<'a>, state: &'a State) -> Case<'a> {
+    pub(crate) fn new(facts: &'a Facts<'a>, state: &'a State) -> RuleContext<'a> {
         let (subject, session) = (facts.broker(), &state.connection(facts.connection).session);
-        Case { facts, state, session, subject, broker: subject.and_then(|(cluster, id)| state.broker(cluster, id)) }
+        RuleContext {
+            facts,
+            state,
+            session,
+            subject,
+            broker: subject.and_then(|(cluster, id)| state.broker(cluster, id)),
+        }
     }
 
     /// A name in the message.
     pub(crate) fn name(&self, kind: NameKind, bytes: &[u8]) -> Name {
-        self.state.names.of(kind, bytes)
+        self.state.names.intern(kind, bytes)
     }
 
     /// The group or the transactional id that the request of a response is for.
-    pub(crate) fn aim(&self) -> Option<Name> {
-        match self.asked {
-            Asked::About(of) => Some(*of),
-            asked if asked.member().is_some() => Some(asked.member()?.group),
-            _ if self.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.known_client()?.transaction,
+    pub(crate) fn group_or_transaction(&self) -> Option<Name> {
+        match self.request_info {
+            RequestInfo::Lookup(of) => Some(*of),
+            asked if asked.group_request().is_some() => Some(asked.group_request()?.group),
+            _ if self.kind.id == INIT_PRODUCER_ID_RESPONSE.id => self.known_client()?.transactional_id,
             _ => None,
         }
     }
@@ -73,7 +79,7 @@ impl<'a> Case<'a> {
     }
 }
 
-impl<'a> Deref for Case<'a> {
+impl<'a> Deref for RuleContext<'a> {
     type Target = Facts<'a>;
 
     fn deref(&self) -> &Facts<'a> {
@@ -91,7 +97,7 @@ pub struct Check {
     concerns: Concerns,
     /// The error codes whose cause it tells, beside those that it is for.
     explains: &'static [i64],
-    look: fn(&Case, &mut Reporter),
+    look: fn(&RuleContext, &mut Reporter),
 }
 
 /// The messages that a rule is for.
@@ -104,7 +110,7 @@ enum Concerns {
 
 impl Check {
     /// A rule for all messages. `look` checks a message, and reports what it finds.
-    pub(crate) const fn new(rule: Rule, look: fn(&Case, &mut Reporter)) -> Check {
+    pub(crate) const fn new(rule: Rule, look: fn(&RuleContext, &mut Reporter)) -> Check {
         Check { rule, later: None, concerns: Concerns::All, explains: &[], look }
     }
 
@@ -126,13 +132,13 @@ impl Check {
     }
 
     /// Checks only responses with this error code.
-    pub(crate) const fn of_error(mut self, code: i64) -> Check {
+    pub(crate) const fn on_error(mut self, code: i64) -> Check {
         self.concerns = Concerns::Error(code);
         self
     }
 
     /// Checks only responses with an error that no other rule in the same list is for.
-    pub(crate) const fn of_other_errors(mut self) -> Check {
+    pub(crate) const fn on_other_errors(mut self) -> Check {
         self.concerns = Concerns::OtherErrors;
         self
     }
@@ -144,33 +150,33 @@ pub struct Rules {
     /// The ids of the messages.
     pub(crate) messages: &'static [u16],
     /// A quick test whether any rule can apply.
-    gate: Option<fn(&Case) -> bool>,
+    gate: Option<fn(&RuleContext) -> bool>,
     /// The rules.
     pub checks: &'static [Check],
     /// Whether they are only for responses that refuse something to a client.
-    pub(crate) of_refusals: bool,
+    pub(crate) only_on_errors: bool,
 }
 
 impl Rules {
     /// Empty rules for one message.
-    pub(crate) const fn of(message: &'static Message) -> Rules {
+    pub(crate) const fn of(message: &'static MessageSpec) -> Rules {
         Rules::of_each(std::slice::from_ref(&message.id))
     }
 
     /// Empty rules for several messages.
     pub(crate) const fn of_each(messages: &'static [u16]) -> Rules {
-        Rules { messages, gate: None, checks: &[], of_refusals: false }
+        Rules { messages, gate: None, checks: &[], only_on_errors: false }
     }
 
     /// Applies the rules only if a quick test says that one may.
-    pub(crate) const fn only_if(mut self, gate: fn(&Case) -> bool) -> Rules {
+    pub(crate) const fn only_if(mut self, gate: fn(&RuleContext) -> bool) -> Rules {
         self.gate = Some(gate);
         self
     }
 
     /// Applies the rules only to responses with [refusals](Facts::refusals). Other responses cost nothing.
-    pub(crate) const fn if_refused(mut self) -> Rules {
-        self.of_refusals = true;
+    pub(crate) const fn on_errors(mut self) -> Rules {
+        self.only_on_errors = true;
         self
     }
 
@@ -181,25 +187,26 @@ impl Rules {
     }
 
     /// Whether any of the rules may apply to a message.
-    pub(crate) fn may_apply(&self, case: &Case) -> bool {
-        !(self.of_refusals && case.refusals.is_empty()) && self.gate.is_none_or(|gate| gate(case))
+    pub(crate) fn may_apply(&self, case: &RuleContext) -> bool {
+        !(self.only_on_errors && case.errors.is_empty()) && self.gate.is_none_or(|gate| gate(case))
     }
 
     /// Checks the rules for a message.
-    pub(crate) fn look(&'static self, case: &Case, report: &mut Reporter) {
+    pub(crate) fn run(&'static self, case: &RuleContext, report: &mut Reporter) {
         let has_own_rule = |code| self.checks.iter().any(|check| check.concerns == Concerns::Error(code));
         for check in self.checks {
             let applies = match check.concerns {
                 Concerns::All => true,
-                Concerns::Error(code) => case.code() == Some(code),
-                Concerns::OtherErrors => case.code().is_some_and(|code| code != 0 && !has_own_rule(code)),
+                Concerns::Error(code) => case.error_code() == Some(code),
+                Concerns::OtherErrors => case.error_code().is_some_and(|code| code != 0 && !has_own_rule(code)),
             };
             if applies {
                 report.check(&check.rule);
                 (check.look)(case, report);
                 // What is only an event explains nothing that lasts.
-                let own =
-                    case.code().filter(|_| check.concerns != Concerns::All && !matches!(check.rule.tier, Tier::Event));
+                let own = case
+                    .error_code()
+                    .filter(|_| check.concerns != Concerns::All && !matches!(check.rule.tier, Tier::Event));
                 report.settle(check.explains.iter().copied().chain(own));
             }
         }
@@ -208,15 +215,15 @@ impl Rules {
 
 /// What happens on a connection, apart from Kafka's messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConnectionEvent {
+pub enum NetworkEvent {
     /// TCP shows it.
     Tcp(TcpEvent),
     /// The records of TLS show it.
     Tls(TlsEvent),
     /// The server answers in another protocol.
-    Answers(ForeignProtocol),
+    ForeignResponse(ForeignProtocol),
     /// A name server does not know a name that was first asked for right after the server had answered an encrypted connection.
-    Unknown {
+    UnknownHost {
         /// The name.
         name: Name,
         /// When that was.
@@ -224,35 +231,39 @@ pub enum ConnectionEvent {
     },
 }
 
-impl ConnectionEvent {
+impl NetworkEvent {
     /// What a picture says of it, and whether the client does it. `None` if it may be either side.
-    pub(crate) const fn words(&self) -> (&'static str, Option<bool>) {
+    pub(crate) const fn description(&self) -> (&'static str, Option<bool>) {
         match self {
-            ConnectionEvent::Tcp(TcpEvent::Asked) => ("TCP: opens a connection", Some(true)),
-            ConnectionEvent::Tcp(TcpEvent::AskedAgain) => {
+            NetworkEvent::Tcp(TcpEvent::Syn) => ("TCP: opens a connection", Some(true)),
+            NetworkEvent::Tcp(TcpEvent::SynRetransmitted) => {
                 ("TCP: tries again to connect, without an answer", Some(true))
             }
-            ConnectionEvent::Tcp(TcpEvent::Accepted) => ("TCP: accepts the connection", Some(false)),
-            ConnectionEvent::Tcp(TcpEvent::Refused) => ("TCP: refuses the connection", Some(false)),
-            ConnectionEvent::Tcp(TcpEvent::Closed) => ("TCP: closes the connection", None),
-            ConnectionEvent::Tcp(TcpEvent::Repeats) => ("TCP: repeats data that is not acknowledged", Some(true)),
-            ConnectionEvent::Tls(TlsEvent::Works) => ("TLS: the handshake works", Some(false)),
-            ConnectionEvent::Tls(TlsEvent::Fails(_)) => ("TLS: the handshake fails", None),
-            ConnectionEvent::Tls(TlsEvent::AsksAgain) => ("TLS: sends more, while a request has no answer", Some(true)),
-            ConnectionEvent::Tls(TlsEvent::Unreadable { .. }) => ("TLS: encrypted data", None),
-            ConnectionEvent::Answers(_) => ("An answer in another protocol", Some(false)),
-            ConnectionEvent::Unknown { .. } => ("DNS: the client looks for a name that does not exist", None),
+            NetworkEvent::Tcp(TcpEvent::Accepted) => ("TCP: accepts the connection", Some(false)),
+            NetworkEvent::Tcp(TcpEvent::Refused) => ("TCP: refuses the connection", Some(false)),
+            NetworkEvent::Tcp(TcpEvent::Closed) => ("TCP: closes the connection", None),
+            NetworkEvent::Tcp(TcpEvent::DataRetransmitted) => {
+                ("TCP: repeats data that is not acknowledged", Some(true))
+            }
+            NetworkEvent::Tls(TlsEvent::Established) => ("TLS: the handshake works", Some(false)),
+            NetworkEvent::Tls(TlsEvent::Failed(_)) => ("TLS: the handshake fails", None),
+            NetworkEvent::Tls(TlsEvent::RequestRetried) => {
+                ("TLS: sends more, while a request has no answer", Some(true))
+            }
+            NetworkEvent::Tls(TlsEvent::Undecrypted { .. }) => ("TLS: encrypted data", None),
+            NetworkEvent::ForeignResponse(_) => ("An answer in another protocol", Some(false)),
+            NetworkEvent::UnknownHost { .. } => ("DNS: the client looks for a name that does not exist", None),
         }
     }
 }
 
 /// An event of a connection and what was known before it: the input of a rule.
 #[derive(Clone, Copy, Debug)]
-pub struct EventCase<'a> {
+pub struct EventContext<'a> {
     /// The event.
-    pub event: &'a ConnectionEvent,
+    pub event: &'a NetworkEvent,
     /// Its frame and time.
-    pub at: Sighting,
+    pub at: FrameRef,
     /// What TCP knows after the frame, if it is an event of TCP.
     pub tcp: Option<&'a TcpFrame>,
     /// The side of the client.
@@ -260,17 +271,17 @@ pub struct EventCase<'a> {
     /// The client.
     pub client: ClientKey,
     /// The server.
-    pub server: Machine,
+    pub server: Endpoint,
     /// The connection, if anything was read on it.
     pub connection: Option<&'a Connection>,
     /// What was known before.
     pub state: &'a State,
 }
 
-impl<'a> EventCase<'a> {
+impl<'a> EventContext<'a> {
     /// What TCP knows, if this is the event.
     pub(crate) fn after(&self, event: TcpEvent) -> Option<&'a TcpFrame> {
-        self.tcp.filter(|_| *self.event == ConnectionEvent::Tcp(event))
+        self.tcp.filter(|_| *self.event == NetworkEvent::Tcp(event))
     }
 
     /// What TCP knows, if the client has closed the connection.
@@ -280,7 +291,7 @@ impl<'a> EventCase<'a> {
 
     /// Whether the server may have answered although the capture does not show it.
     pub(crate) fn may_lack_answer(&self) -> bool {
-        self.connection.is_some_and(|connection| connection.gaps.may_hide_answer())
+        self.connection.is_some_and(|connection| connection.gaps.may_hide_response())
     }
 
     /// The same for the server.
@@ -289,24 +300,26 @@ impl<'a> EventCase<'a> {
     }
 
     /// The call that the server has to answer next. If decryption has stopped, nobody knows.
-    pub(crate) fn waiting(&self) -> Option<&'a Call<Pending>> {
-        self.connection.filter(|connection| !connection.has_stopped_decrypting())?.calls.next()
+    pub(crate) fn pending_request(&self) -> Option<&'a Exchange<PendingRequest>> {
+        self.connection.filter(|connection| !connection.has_stopped_decrypting())?.exchanges.next_expected()
     }
 
     /// Whether that is an ApiVersions request. Kafka answers it even before a login.
     pub(crate) fn asks_versions(&self) -> bool {
-        self.waiting().is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
+        self.pending_request().is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
     }
 
     /// Whether that is a request for brokers, sent to a controller. It closes the connection then.
     pub(crate) fn asks_controller_in_vain(&self) -> bool {
-        let offer = self.connection.and_then(|connection| connection.session.offer);
-        offer.zip(self.waiting()).is_some_and(|(offer, call)| offer.is_controllers() && !offer.has(call.api.0))
+        let offer = self.connection.and_then(|connection| connection.session.api_versions);
+        offer
+            .zip(self.pending_request())
+            .is_some_and(|(offer, call)| offer.is_controller_listener() && !offer.supports(call.api.0))
     }
 
     /// Who has to send the next message of an unfinished SASL login.
-    pub(crate) fn login(&self) -> Option<NextInLogin> {
-        self.connection?.session.login
+    pub(crate) fn pending_sasl_step(&self) -> Option<SaslTurn> {
+        self.connection?.session.sasl_turn
     }
 
     /// Whether the client has sent something, and the server nothing. A FIN counts as one byte.
@@ -327,12 +340,12 @@ pub struct EventCheck {
     /// The stages.
     pub rules: &'static [&'static Rule],
     /// Checks an event, and reports what it finds. It returns early with `None` if the event is not its own.
-    pub(crate) look: fn(&EventCase, &mut Reporter) -> Option<()>,
+    pub(crate) look: fn(&EventContext, &mut Reporter) -> Option<()>,
 }
 
 impl EventCheck {
     /// Checks an event, up to the first rule that counts it: one event has one cause.
-    pub fn look_at(all: &[&EventCheck], case: &EventCase, report: &mut Reporter) {
+    pub fn run_all(all: &[&EventCheck], case: &EventContext, report: &mut Reporter) {
         for check in all {
             report.check(check.rules[0]);
             (check.look)(case, report);
@@ -349,9 +362,9 @@ pub(crate) struct Conclusion {
     /// Who has it.
     pub(crate) who: Who,
     /// The partition that it is about.
-    pub(crate) target: Option<Target>,
+    pub(crate) target: Option<TopicPartition>,
     /// The first and the last PDU that show it.
-    pub(crate) seen: [Witness; 2],
+    pub(crate) seen: [PduRef; 2],
     /// How often it has happened.
     pub(crate) count: u32,
     /// The cause.
@@ -361,12 +374,17 @@ pub(crate) struct Conclusion {
     /// Whether it holds nobody up.
     is_harmless: bool,
     /// Whether it is over.
-    is_over: bool,
+    is_resolved: bool,
 }
 
 impl Conclusion {
     /// What messages have shown again and again.
-    pub(crate) fn of(who: Who, seen: Repeats, cause: impl Into<Sentence>, remedy: impl Into<Sentence>) -> Conclusion {
+    pub(crate) fn of(
+        who: Who,
+        seen: Occurrences,
+        cause: impl Into<Sentence>,
+        remedy: impl Into<Sentence>,
+    ) -> Conclusion {
         Conclusion {
             who,
             target: None,
@@ -375,7 +393,7 @@ impl Conclusion {
             cause: cause.into(),
             remedy: remedy.into(),
             is_harmless: false,
-            is_over: false,
+            is_resolved: false,
         }
     }
 
@@ -387,7 +405,7 @@ impl Conclusion {
         (cause, remedy): (Sentence, Sentence),
         state: &State,
     ) -> Option<Conclusion> {
-        let [first, last] = pdus.map(|pdu| Some(Witness::new(pdu, state.pdus.sighting(pdu)?)));
+        let [first, last] = pdus.map(|pdu| Some(PduRef::new(pdu, state.pdus.frame_ref(pdu)?)));
         Some(Conclusion {
             who,
             target: None,
@@ -396,24 +414,24 @@ impl Conclusion {
             cause,
             remedy,
             is_harmless: false,
-            is_over: false,
+            is_resolved: false,
         })
     }
 
     /// Says that it is only a note, unless it holds somebody up.
-    pub(crate) const fn trouble_if(mut self, holds_up: bool) -> Conclusion {
+    pub(crate) const fn problem_if(mut self, holds_up: bool) -> Conclusion {
         self.is_harmless = !holds_up;
         self
     }
 
     /// Says whether it is over.
-    pub(crate) const fn over_if(mut self, is_over: bool) -> Conclusion {
-        self.is_over = is_over;
+    pub(crate) const fn resolved_if(mut self, is_over: bool) -> Conclusion {
+        self.is_resolved = is_over;
         self
     }
 
     /// Says which partition it is about.
-    pub(crate) const fn about(mut self, target: Target) -> Conclusion {
+    pub(crate) const fn about(mut self, target: TopicPartition) -> Conclusion {
         self.target = Some(target);
         self
     }
@@ -430,12 +448,21 @@ pub struct EndCheck {
 
 impl EndCheck {
     /// The troubles that the rule finds, each with the last PDU that shows it.
-    pub(crate) fn troubles(&'static self, state: &State, journal: &Journal) -> impl Iterator<Item = (PduId, Trouble)> {
+    pub(crate) fn problems(&'static self, state: &State, journal: &Journal) -> impl Iterator<Item = (PduId, Problem)> {
         (self.look)(state, journal).into_iter().map(
-            |Conclusion { who, target, seen: [first, last], count, cause, remedy, is_harmless, is_over }| {
-                let streak = Streak { first: first.sighting(), last: last.sighting(), count };
-                let scope = who.cluster().and_then(|cluster| state.named(cluster));
-                let subject = Subject { who, scope, target, server: Machine::UNKNOWN };
+            |Conclusion {
+                 who,
+                 target,
+                 seen: [first, last],
+                 count,
+                 cause,
+                 remedy,
+                 is_harmless,
+                 is_resolved: is_over,
+             }| {
+                let streak = Streak { first: first.frame_ref(), last: last.frame_ref(), count };
+                let scope = who.cluster().and_then(|cluster| state.known_cluster_id(cluster));
+                let subject = Subject { who, scope, target, server: Endpoint::UNKNOWN };
                 let library = if let Who::Client(client) = who { state.library_of(client) } else { Library::default() };
                 let said = smallvec::smallvec![Explanation {
                     rule: &self.rule,
@@ -445,7 +472,10 @@ impl EndCheck {
                     basis: Some(Basis::Message(last.pdu, Some(first.pdu)))
                 }];
                 let ended = is_over.then_some((streak.last, None));
-                (last.pdu, Trouble { said, is_harmless, ended, ..Trouble::new(subject, streak, 0) })
+                (
+                    last.pdu,
+                    Problem { explanations: said, is_harmless, resolved_at: ended, ..Problem::new(subject, streak, 0) },
+                )
             },
         )
     }

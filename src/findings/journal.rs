@@ -9,83 +9,83 @@ use foldhash::quality::RandomState;
 use foldhash::{HashMap, HashSet};
 use smallvec::SmallVec;
 
+use super::problem::{Explanation, Finding, Problem, ProblemId, Site};
 use super::rule::Tier;
 use super::streak::Streak;
-use super::subject::{Party, Purpose, Subject, Who};
-use super::trouble::{Explanation, Finding, Site, Trouble, TroubleId};
+use super::subject::{Goal, Party, Subject, Who};
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::cursor::Cursor;
+use crate::bytes::cursor::SearchCursor;
 use crate::bytes::name::Name;
-use crate::bytes::pdu::{PduId, Sighting};
-use crate::facts::errors::Target;
+use crate::bytes::pdu::{FrameRef, PduId};
+use crate::facts::errors::TopicPartition;
 
-/// The maximum number of troubles in each [`Room`].
-const MAX_TROUBLES: usize = 11_000;
+/// The maximum number of troubles in each [`Pool`].
+const MAX_PROBLEMS: usize = 11_000;
 
 /// Where a trouble is kept. Each room has its own limit, so notes never use the room of errors, and what is over does not use that of what
 /// goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Room {
+enum Pool {
     Notes,
     Open,
-    Over,
+    Resolved,
 }
 
-impl Room {
-    const ALL: [Room; 3] = [Room::Open, Room::Notes, Room::Over];
+impl Pool {
+    const ALL: [Pool; 3] = [Pool::Open, Pool::Notes, Pool::Resolved];
 
-    fn of(trouble: &Trouble) -> Room {
-        let is_serious = trouble.explanation().is_some_and(|said| matches!(said.rule.tier, Tier::Trouble));
-        match trouble.ended {
-            _ if !is_serious => Room::Notes,
-            None => Room::Open,
-            Some(_) => Room::Over,
+    fn of(trouble: &Problem) -> Pool {
+        let is_serious = trouble.explanation().is_some_and(|said| matches!(said.rule.tier, Tier::Problem));
+        match trouble.resolved_at {
+            _ if !is_serious => Pool::Notes,
+            None => Pool::Open,
+            Some(_) => Pool::Resolved,
         }
     }
 }
 
 /// The troubles that wait for each purpose of a party, each with its [scope](Subject::scope).
-type Awaited = BTreeMap<Purpose, SmallVec<[(TroubleId, Option<Name>); 1]>>;
+type Awaited = BTreeMap<Goal, SmallVec<[(ProblemId, Option<Name>); 1]>>;
 
 /// All troubles and findings.
 #[derive(Debug, Default)]
 pub struct Journal {
-    rooms: [BoundedMap<TroubleId, Box<Trouble>, MAX_TROUBLES>; Room::ALL.len()],
+    pools: [BoundedMap<ProblemId, Box<Problem>, MAX_PROBLEMS>; Pool::ALL.len()],
     /// The troubles that can still be repeated, by key.
-    open: HashMap<u64, (TroubleId, Room)>,
+    open: HashMap<u64, (ProblemId, Pool)>,
     hasher: RandomState,
     /// The number of the next new trouble.
     next: u32,
-    awaited: BoundedMap<Party, Awaited, { 5 * MAX_TROUBLES }>,
+    awaited: BoundedMap<Party, Awaited, { 5 * MAX_PROBLEMS }>,
     /// The findings in PDUs, in the order of the capture.
     in_pdus: Vec<Finding>,
     /// The findings about connections, in the same order.
     in_frames: Vec<Finding>,
     /// The PDUs that repeat a trouble without a finding of their own, so that a filter can count them.
-    repeats: Vec<(PduId, TroubleId)>,
+    repeats: Vec<(PduId, ProblemId)>,
     /// The PDUs that end a trouble with a topic or partition.
-    endings: Vec<(PduId, TroubleId)>,
+    endings: Vec<(PduId, ProblemId)>,
     /// Where the last searches in `in_pdus`, `repeats` and `endings` ended.
-    places: [Cursor; 3],
+    places: [SearchCursor; 3],
 }
 
 impl Journal {
     /// A trouble, unless it had to make room.
-    pub(crate) fn trouble(&self, id: TroubleId) -> Option<&Trouble> {
-        Room::ALL.iter().find_map(|room| self.rooms[*room as usize].get(&id)).map(|trouble| &**trouble)
+    pub(crate) fn problem(&self, id: ProblemId) -> Option<&Problem> {
+        Pool::ALL.iter().find_map(|room| self.pools[*room as usize].get(&id)).map(|trouble| &**trouble)
     }
 
     /// All troubles, in the order in which they have opened.
-    pub fn troubles(&self) -> Vec<(TroubleId, &Trouble)> {
+    pub fn problems(&self) -> Vec<(ProblemId, &Problem)> {
         let mut all: Vec<_> =
-            self.rooms.iter().flat_map(BoundedMap::iter).map(|(id, trouble)| (id, &**trouble)).collect();
+            self.pools.iter().flat_map(BoundedMap::iter).map(|(id, trouble)| (id, &**trouble)).collect();
         all.sort_unstable_by_key(|(id, _)| *id);
         all
     }
 
     /// What a finding says, unless its trouble had to make room.
     pub(crate) fn explanation(&self, finding: &Finding) -> Option<&Explanation> {
-        self.trouble(finding.trouble)?.said_by(finding.rule)
+        self.problem(finding.problem)?.explanation_by(finding.rule)
     }
 
     /// The findings in a PDU. The newest one usually has none, and then nothing is searched.
@@ -100,16 +100,16 @@ impl Journal {
     }
 
     /// Each PDU in which a trouble was found, with that trouble.
-    pub(crate) fn occurrences(&self) -> impl Iterator<Item = (PduId, TroubleId)> {
+    pub(crate) fn occurrences(&self) -> impl Iterator<Item = (PduId, ProblemId)> {
         let shown = self
             .in_pdus
             .iter()
-            .filter_map(|it| if let Site::Pdu(pdu) = it.site { Some((pdu, it.trouble)) } else { None });
+            .filter_map(|it| if let Site::Pdu(pdu) = it.site { Some((pdu, it.problem)) } else { None });
         shown.chain(self.repeats.iter().copied())
     }
 
     /// The findings about all connections.
-    pub fn of_connections(&self) -> &[Finding] {
+    pub fn connection_findings(&self) -> &[Finding] {
         &self.in_frames
     }
 
@@ -122,28 +122,28 @@ impl Journal {
     }
 
     /// The troubles that a PDU repeats without a finding of its own.
-    pub(crate) fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
+    pub(crate) fn repeated_in(&self, pdu: PduId) -> impl Iterator<Item = ProblemId> {
         of_pdu(pdu, &self.repeats, &self.places[1])
     }
 
     /// The troubles with a topic or partition that a PDU ends.
-    pub(crate) fn ended_in(&self, pdu: PduId) -> impl Iterator<Item = TroubleId> {
+    pub(crate) fn ended_in(&self, pdu: PduId) -> impl Iterator<Item = ProblemId> {
         of_pdu(pdu, &self.endings, &self.places[2])
     }
 
     /// Forgets what was found in all other PDUs than these, and where troubles were found that had to make room.
-    pub(crate) fn forget_pdus(&mut self, needed: &HashSet<PduId>) {
+    pub(crate) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
         self.in_pdus.retain(|finding| matches!(finding.site, Site::Pdu(pdu) if needed.contains(&pdu)));
-        self.in_frames.retain(|finding| self.rooms.iter().any(|room| room.get(&finding.trouble).is_some()));
+        self.in_frames.retain(|finding| self.pools.iter().any(|room| room.get(&finding.problem).is_some()));
         self.repeats.clear();
         self.endings.clear();
     }
 
     /// What had to make room for newer things, with the number of each.
-    pub(crate) fn forgotten(&self) -> [(&'static str, u64); 2] {
+    pub(crate) fn evicted(&self) -> [(&'static str, u64); 2] {
         let [notes, open, over] =
-            [Room::Notes, Room::Open, Room::Over].map(|room| self.rooms[room as usize].forgotten());
-        [("troubles", open + over + self.awaited.forgotten()), ("notes", notes)]
+            [Pool::Notes, Pool::Open, Pool::Resolved].map(|room| self.pools[room as usize].evictions());
+        [("troubles", open + over + self.awaited.evictions()), ("notes", notes)]
     }
 
     /// The key of a trouble. It is another one in each run, so no capture can be made to confuse two.
@@ -152,9 +152,9 @@ impl Journal {
     }
 
     /// The trouble with this key that can still be repeated.
-    pub(super) fn current(&self, key: u64) -> Option<&Trouble> {
+    pub(super) fn current(&self, key: u64) -> Option<&Problem> {
         let (id, room) = self.open.get(&key)?;
-        self.rooms[*room as usize].get(id).map(|trouble| &**trouble)
+        self.pools[*room as usize].get(id).map(|trouble| &**trouble)
     }
 
     /// Counts that something has happened. If it has not before, or `goes_on` denies that it is the same, a trouble opens.
@@ -162,37 +162,39 @@ impl Journal {
         &mut self,
         key: u64,
         subject: &Subject,
-        at: Sighting,
+        at: FrameRef,
         goes_on: &dyn Fn(&Streak) -> bool,
-    ) -> (TroubleId, &Trouble) {
+    ) -> (ProblemId, &Problem) {
         let known = self.open.get(&key).copied();
         let repeated = known.filter(|(id, room)| {
-            let trouble = self.rooms[*room as usize].get_mut(id).filter(|trouble| goes_on(&trouble.streak));
-            trouble.map(|it| (it.streak.last, it.streak.count) = (at, it.streak.count.saturating_add(1))).is_some()
+            let trouble = self.pools[*room as usize].get_mut(id).filter(|trouble| goes_on(&trouble.occurrences));
+            trouble
+                .map(|it| (it.occurrences.last, it.occurrences.count) = (at, it.occurrences.count.saturating_add(1)))
+                .is_some()
         });
         let (id, room) = repeated.unwrap_or_else(|| {
-            let (id, streak) = (TroubleId(self.next), Streak { first: at, last: at, count: 1 });
+            let (id, streak) = (ProblemId(self.next), Streak { first: at, last: at, count: 1 });
             self.next += 1;
-            self.open.insert(key, (id, Room::Notes));
-            (id, self.keep(id, Box::new(Trouble::new(*subject, streak, key))))
+            self.open.insert(key, (id, Pool::Notes));
+            (id, self.keep(id, Box::new(Problem::new(*subject, streak, key))))
         });
-        (id, self.rooms[room as usize].get(&id).expect("it was just put there"))
+        (id, self.pools[room as usize].get(&id).expect("it was just put there"))
     }
 
     /// Puts a trouble into its room.
-    fn keep(&mut self, id: TroubleId, trouble: Box<Trouble>) -> Room {
-        let (room, key) = (Room::of(&trouble), trouble.key);
+    fn keep(&mut self, id: ProblemId, trouble: Box<Problem>) -> Pool {
+        let (room, key) = (Pool::of(&trouble), trouble.key);
         // One of several purposes has ended it. While the others wait, each response is compared with them.
-        if trouble.ended.is_some() && trouble.awaits.len() > 1 {
+        if trouble.resolved_at.is_some() && trouble.awaits.len() > 1 {
             self.stop_waiting(id, &trouble);
         }
         if self.open.get(&key).is_some_and(|(current, _)| *current == id) {
-            match trouble.ended {
+            match trouble.resolved_at {
                 Some(_) => self.open.remove(&key),
                 None => self.open.insert(key, (id, room)),
             };
         }
-        if let Some((id, idlest)) = self.rooms[room as usize].insert(id, trouble) {
+        if let Some((id, idlest)) = self.pools[room as usize].insert(id, trouble) {
             if self.open.get(&idlest.key) == Some(&(id, room)) {
                 self.open.remove(&idlest.key);
             }
@@ -202,7 +204,7 @@ impl Journal {
     }
 
     /// A trouble that is over, or has made room, waits for nothing.
-    fn stop_waiting(&mut self, id: TroubleId, trouble: &Trouble) {
+    fn stop_waiting(&mut self, id: ProblemId, trouble: &Problem) {
         let party = trouble.subject.who.party();
         let Some(all) = self.awaited.get_mut(&party) else { return };
         for purpose in &trouble.awaits {
@@ -220,9 +222,9 @@ impl Journal {
     }
 
     /// Changes a trouble that has not ended in a way that may move it to another room.
-    fn change(&mut self, id: TroubleId, change: impl FnOnce(&mut Trouble)) {
+    fn change(&mut self, id: ProblemId, change: impl FnOnce(&mut Problem)) {
         if let Some(mut trouble) =
-            [Room::Notes, Room::Open].iter().find_map(|room| self.rooms[*room as usize].remove(&id))
+            [Pool::Notes, Pool::Open].iter().find_map(|room| self.pools[*room as usize].remove(&id))
         {
             change(&mut trouble);
             self.keep(id, trouble);
@@ -230,12 +232,12 @@ impl Journal {
     }
 
     /// Adds what a rule says of a trouble.
-    pub(super) fn explain(&mut self, id: TroubleId, explanation: Explanation) {
-        self.change(id, |trouble| trouble.said.push(explanation));
+    pub(super) fn explain(&mut self, id: ProblemId, explanation: Explanation) {
+        self.change(id, |trouble| trouble.explanations.push(explanation));
     }
 
     /// Records that a trouble hits another client, too.
-    pub(super) fn hit(&mut self, id: TroubleId, who: Who) {
+    pub(super) fn hit(&mut self, id: ProblemId, who: Who) {
         self.change(id, |trouble| trouble.others.push(who));
     }
 
@@ -248,14 +250,14 @@ impl Journal {
     }
 
     /// Records that the newest PDU repeats a trouble.
-    pub(super) fn repeat(&mut self, pdu: PduId, trouble: TroubleId) {
+    pub(super) fn repeat(&mut self, pdu: PduId, trouble: ProblemId) {
         self.repeats.push((pdu, trouble));
     }
 
     /// Lets a trouble wait until its party reaches a purpose. If it waits for several, one is enough.
-    pub(super) fn wait(&mut self, id: TroubleId, subject: &Subject, purpose: Purpose) {
+    pub(super) fn wait(&mut self, id: ProblemId, subject: &Subject, purpose: Goal) {
         self.awaited.entry(subject.who.party()).entry(purpose).or_default().push((id, subject.scope));
-        self.rooms.iter_mut().find_map(|room| room.get_mut(&id)).into_iter().for_each(|it| it.awaits.push(purpose));
+        self.pools.iter_mut().find_map(|room| room.get_mut(&id)).into_iter().for_each(|it| it.awaits.push(purpose));
     }
 
     /// Whether any trouble waits for a purpose. In a healthy capture, none does.
@@ -272,23 +274,21 @@ impl Journal {
     /// Whether a trouble of a party waits for a server, whatever that answers.
     pub(crate) fn awaits_server(&self, party: Party) -> bool {
         let last = self.awaited.get(&party).and_then(|all| all.last_key_value());
-        last.is_some_and(|(purpose, _)| {
-            !matches!(purpose, Purpose::Succeeds(..) | Purpose::SucceedsFor(..) | Purpose::Uses(..))
-        })
+        last.is_some_and(|(purpose, _)| !matches!(purpose, Goal::Succeeds(..) | Goal::SucceedsFor(..) | Goal::Uses(..)))
     }
 
     /// Whether a trouble of a party waits until an API succeeds for a topic or partition.
     pub(crate) fn awaits_target(&self, party: Party, api: i16) -> bool {
-        let next = self.awaited.get(&party).and_then(|all| all.range(Purpose::Uses(api, Target::FIRST)..).next());
-        matches!(next, Some((Purpose::Uses(of, _), _)) if *of == api)
+        let next = self.awaited.get(&party).and_then(|all| all.range(Goal::Uses(api, TopicPartition::FIRST)..).next());
+        matches!(next, Some((Goal::Uses(of, _), _)) if *of == api)
     }
 
     /// A party has reached a purpose. The troubles that wait for it are over, unless they have another scope.
-    pub(crate) fn reach(
+    pub(crate) fn resolve(
         &mut self,
         (party, scope): (Party, Option<Name>),
-        purpose: Purpose,
-        at: (Sighting, Option<PduId>),
+        purpose: Goal,
+        at: (FrameRef, Option<PduId>),
     ) {
         let Some(all) = self.awaited.get_mut(&party) else { return };
         let Some(waiting) = all.remove(&purpose) else { return };
@@ -302,8 +302,8 @@ impl Journal {
         for (id, _) in over {
             let mut has_target = false;
             self.change(id, |trouble| {
-                has_target = trouble.ended.is_none() && trouble.subject.target.is_some();
-                trouble.ended.get_or_insert(at);
+                has_target = trouble.resolved_at.is_none() && trouble.subject.target.is_some();
+                trouble.resolved_at.get_or_insert(at);
             });
             self.endings.extend(at.1.filter(|_| has_target).map(|pdu| (pdu, id)));
         }
@@ -311,7 +311,7 @@ impl Journal {
 }
 
 /// The troubles that a list in the order of the capture has for a PDU.
-fn of_pdu(pdu: PduId, list: &[(PduId, TroubleId)], place: &Cursor) -> impl Iterator<Item = TroubleId> {
+fn of_pdu(pdu: PduId, list: &[(PduId, ProblemId)], place: &SearchCursor) -> impl Iterator<Item = ProblemId> {
     let start = place.partition_point(list, |(of, _)| *of < pdu);
     list[start..].iter().take_while(move |(of, _)| *of == pdu).map(|(_, trouble)| *trouble)
 }

@@ -4,10 +4,10 @@
 
 pub mod check;
 pub(crate) mod journal;
+pub mod problem;
 pub mod reporter;
 pub mod rule;
 pub mod sentence;
 mod settings;
 pub mod streak;
 pub mod subject;
-pub mod trouble;

@@ -5,16 +5,16 @@ use std::hash::Hash;
 use smallvec::SmallVec;
 
 use super::journal::Journal;
+use super::problem::{Basis, EventLabel, Explanation, Finding, ProblemId, Site};
 use super::rule::{Rule, Until};
 use super::sentence::Sentence;
 use super::streak::Streak;
-use super::subject::{Purpose, Subject, Who};
-use super::trouble::{Basis, Explanation, Finding, Sign, Site, TroubleId};
-use crate::bytes::expert::{Group, Severity};
+use super::subject::{Goal, Subject, Who};
+use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::name::Name;
-use crate::bytes::pdu::{PduId, Sighting};
-use crate::bytes::tape::Place;
-use crate::facts::errors::Target;
+use crate::bytes::pdu::{FrameRef, PduId};
+use crate::bytes::tape::ByteRange;
+use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
 
 /// The number of findings in a PDU beyond which each rule only gets its first one. The troubles are counted all the same.
@@ -25,19 +25,19 @@ const RECENT: usize = 16;
 
 /// What rules run on: a message, an event of a connection, or the end.
 #[derive(Clone, Copy, Debug)]
-pub struct Occasion {
+pub struct Trigger {
     /// Its frame and time.
-    pub at: Sighting,
+    pub at: FrameRef,
     /// Where its findings stand.
     pub site: Site,
     /// The event of a connection, if it is one.
-    pub sign: Option<Sign>,
+    pub event: Option<EventLabel>,
     /// What they are about, unless a rule says otherwise.
     pub subject: Subject,
     /// The API of the message.
     pub api: Option<i16>,
     /// The group or the transactional id that it is for.
-    pub aim: Option<Name>,
+    pub group_or_transaction: Option<Name>,
     /// The library of the client.
     pub library: Library,
 }
@@ -46,18 +46,18 @@ pub struct Occasion {
 #[derive(Debug)]
 pub struct Reporter<'a> {
     journal: &'a mut Journal,
-    occasion: Occasion,
+    trigger: Trigger,
     /// The rule that is checked, and what its next findings are about.
     rule: &'static Rule,
     subject: Subject,
     /// The voter that the request is meant for, if only success there ends them.
     voter: Option<i32>,
     /// The trouble that was counted last.
-    counted: Option<TroubleId>,
+    counted: Option<ProblemId>,
     /// The number of findings, and the rule of the last one.
     shown: (usize, Option<&'static Rule>),
     /// Whether a trouble waits until the request as a whole succeeds.
-    is_refused: bool,
+    is_rejected: bool,
     /// Whether the rule has shown or repeated a finding.
     has_spoken: bool,
     /// The error codes for which a rule has found the cause.
@@ -66,18 +66,18 @@ pub struct Reporter<'a> {
 
 impl<'a> Reporter<'a> {
     /// Findings on an occasion go to the journal.
-    pub fn new(journal: &'a mut Journal, occasion: Occasion) -> Reporter<'a> {
-        static NO_RULE: Rule = Rule::new("", Severity::Chat, Group::Sequence, "");
+    pub fn new(journal: &'a mut Journal, occasion: Trigger) -> Reporter<'a> {
+        static NO_RULE: Rule = Rule::new("", Severity::Chat, ExpertGroup::Sequence, "");
         let subject = occasion.subject;
         Reporter {
             journal,
-            occasion,
+            trigger: occasion,
             rule: &NO_RULE,
             subject,
             voter: None,
             counted: None,
             shown: (0, None),
-            is_refused: false,
+            is_rejected: false,
             has_spoken: false,
             explained: SmallVec::new(),
         }
@@ -86,7 +86,7 @@ impl<'a> Reporter<'a> {
     /// Sets the rule that is checked.
     #[inline]
     pub(super) fn check(&mut self, rule: &'static Rule) {
-        (self.rule, self.subject, self.voter, self.has_spoken) = (rule, self.occasion.subject, None, false);
+        (self.rule, self.subject, self.voter, self.has_spoken) = (rule, self.trigger.subject, None, false);
     }
 
     /// What the rule has said, if anything, explains these errors of the response.
@@ -107,13 +107,13 @@ impl<'a> Reporter<'a> {
     }
 
     /// Whether a finding, or one that is repeated, says that the request was refused.
-    pub(crate) const fn is_refused(&self) -> bool {
-        self.is_refused
+    pub(crate) const fn is_rejected(&self) -> bool {
+        self.is_rejected
     }
 
     /// Says which topic or partition the next findings of the rule are about. Their trouble is over when that one works, whatever
     /// others do.
-    pub(crate) const fn about(&mut self, target: Option<Target>) -> &mut Self {
+    pub(crate) const fn about(&mut self, target: Option<TopicPartition>) -> &mut Self {
         self.subject.target = target;
         self
     }
@@ -139,7 +139,7 @@ impl<'a> Reporter<'a> {
     /// Adds a finding of the current rule: its place, its evidence, the cause, and what to do. It is shown each time.
     pub(crate) fn find(
         &mut self,
-        place: Place,
+        place: ByteRange,
         evidence: Option<PduId>,
         cause: impl Into<Sentence>,
         remedy: impl Into<Sentence>,
@@ -147,7 +147,7 @@ impl<'a> Reporter<'a> {
         self.find_each(place, evidence, cause.into(), remedy.into());
     }
 
-    fn find_each(&mut self, place: Place, evidence: Option<PduId>, cause: Sentence, remedy: Sentence) {
+    fn find_each(&mut self, place: ByteRange, evidence: Option<PduId>, cause: Sentence, remedy: Sentence) {
         let (id, _, is_said) = self.count_key(self.key((&cause, &remedy)), &|_| true);
         if !is_said {
             self.explain(id, evidence, (cause, remedy));
@@ -159,7 +159,7 @@ impl<'a> Reporter<'a> {
     pub(crate) fn find_once(
         &mut self,
         key: impl Hash,
-        place: Place,
+        place: ByteRange,
         evidence: Option<PduId>,
         cause: impl Into<Sentence>,
         remedy: impl Into<Sentence>,
@@ -182,7 +182,7 @@ impl<'a> Reporter<'a> {
     /// Says what the cause is that was counted last.
     pub(crate) fn say(
         &mut self,
-        place: Place,
+        place: ByteRange,
         evidence: Option<PduId>,
         cause: impl Into<Sentence>,
         remedy: impl Into<Sentence>,
@@ -201,7 +201,7 @@ impl<'a> Reporter<'a> {
 
     /// What [`tally`](Reporter::tally) has counted for another rule with this key, unless it is over.
     pub(crate) fn streak_of(&self, rule: &Rule, key: impl Hash) -> Option<Streak> {
-        Some(self.journal.current(self.key_of(rule, key))?.streak)
+        Some(self.journal.current(self.key_of(rule, key))?.occurrences)
     }
 
     /// What was said of a request by one of these rules, if any.
@@ -213,10 +213,10 @@ impl<'a> Reporter<'a> {
     /// Counts an event of a connection, together with earlier ones of the same rule, host, server and `key` for which `goes_on`
     /// holds. They are over when the party reaches one of the purposes. Nothing is said of them until the rule
     /// [raises](Reporter::raise) them.
-    pub(crate) fn count(&mut self, key: impl Hash, until: &[Purpose], goes_on: impl Fn(&Streak) -> bool) -> Streak {
+    pub(crate) fn count(&mut self, key: impl Hash, until: &[Goal], goes_on: impl Fn(&Streak) -> bool) -> Streak {
         let key = self.key_of_path(self.rule, key);
-        let (id, trouble) = self.journal.count(key, &self.subject, self.occasion.at, &goes_on);
-        let (streak, who) = (trouble.streak, self.subject.who);
+        let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, &goes_on);
+        let (streak, who) = (trouble.occurrences, self.subject.who);
         let is_named = matches!(who, Who::Client(client) if client.id.is_some());
         if is_named && trouble.subject.who != who && !trouble.others.iter().rev().take(RECENT).any(|it| *it == who) {
             self.journal.hit(id, who);
@@ -230,17 +230,22 @@ impl<'a> Reporter<'a> {
 
     /// What [`count`](Reporter::count) has counted for a rule between this host and this server, unless it is over.
     pub(crate) fn streak(&self, rule: &Rule, host: Name) -> Option<Streak> {
-        Some(self.journal.current(self.journal.key((rule.name, Some(host), self.subject.server, ())))?.streak)
+        Some(self.journal.current(self.journal.key((rule.name, Some(host), self.subject.server, ())))?.occurrences)
     }
 
     /// Says what the events are that were counted last, unless something as serious was said before.
     pub(crate) fn raise(&mut self, rule: &'static Rule, cause: impl Into<Sentence>, remedy: impl Into<Sentence>) {
-        self.raise_at(rule, Place::WHOLE, || (cause.into(), remedy.into()));
+        self.raise_at(rule, ByteRange::WHOLE_PDU, || (cause.into(), remedy.into()));
     }
 
     /// The same at a place in the message. `words` makes the cause and the remedy, if they are needed.
-    pub(crate) fn raise_at(&mut self, rule: &'static Rule, place: Place, words: impl FnOnce() -> (Sentence, Sentence)) {
-        let Some((id, trouble)) = self.counted.and_then(|id| Some((id, self.journal.trouble(id)?))) else { return };
+    pub(crate) fn raise_at(
+        &mut self,
+        rule: &'static Rule,
+        place: ByteRange,
+        words: impl FnOnce() -> (Sentence, Sentence),
+    ) {
+        let Some((id, trouble)) = self.counted.and_then(|id| Some((id, self.journal.problem(id)?))) else { return };
         if trouble.explanation().is_none_or(|said| said.rule.severity < rule.severity) {
             let (checked, (cause, remedy)) = (std::mem::replace(&mut self.rule, rule), words());
             self.say(place, None, cause, remedy);
@@ -257,7 +262,7 @@ impl<'a> Reporter<'a> {
     fn key_of(&self, rule: &Rule, key: impl Hash) -> u64 {
         let Subject { who, scope, target, .. } = self.subject;
         // Only what ends with a success depends on what the request is for.
-        let aim = self.occasion.aim.filter(|_| matches!(rule.until, Until::Succeeds));
+        let aim = self.trigger.group_or_transaction.filter(|_| matches!(rule.until, Until::Succeeds));
         self.journal.key((rule.name, who, scope, target, aim, key))
     }
 
@@ -268,17 +273,17 @@ impl<'a> Reporter<'a> {
     }
 
     /// Counts a cause. Returns its trouble, how often it has happened, and whether something was said of it before.
-    fn count_key(&mut self, key: u64, goes_on: &dyn Fn(&Streak) -> bool) -> (TroubleId, Streak, bool) {
-        let (id, trouble) = self.journal.count(key, &self.subject, self.occasion.at, goes_on);
-        let (streak, is_said) = (trouble.streak, !trouble.said.is_empty());
+    fn count_key(&mut self, key: u64, goes_on: &dyn Fn(&Streak) -> bool) -> (ProblemId, Streak, bool) {
+        let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, goes_on);
+        let (streak, is_said) = (trouble.occurrences, !trouble.explanations.is_empty());
         self.counted = Some(id);
-        if let (Until::Succeeds, Some(api)) = (self.rule.until, self.occasion.api) {
-            self.is_refused |= self.subject.target.is_none();
+        if let (Until::Succeeds, Some(api)) = (self.rule.until, self.trigger.api) {
+            self.is_rejected |= self.subject.target.is_none();
             if streak.count == 1 {
-                let purpose = match (self.subject.target, self.occasion.aim) {
-                    (Some(target), _) => Purpose::Uses(api, target),
-                    (None, Some(aim)) => Purpose::SucceedsFor(api, aim),
-                    (None, None) => Purpose::Succeeds(api, self.voter),
+                let purpose = match (self.subject.target, self.trigger.group_or_transaction) {
+                    (Some(target), _) => Goal::Uses(api, target),
+                    (None, Some(aim)) => Goal::SucceedsFor(api, aim),
+                    (None, None) => Goal::Succeeds(api, self.voter),
                 };
                 self.journal.wait(id, &self.subject, purpose);
             }
@@ -286,26 +291,33 @@ impl<'a> Reporter<'a> {
         (id, streak, is_said)
     }
 
-    fn explain(&mut self, id: TroubleId, evidence: Option<PduId>, (cause, remedy): (Sentence, Sentence)) {
-        let Occasion { at, site, sign, library, .. } = self.occasion;
+    fn explain(&mut self, id: ProblemId, evidence: Option<PduId>, (cause, remedy): (Sentence, Sentence)) {
+        let Trigger { at, site, event: sign, library, .. } = self.trigger;
         let message = if let Site::Pdu(pdu) = site { Some(Basis::Message(pdu, evidence)) } else { None };
         let (remedy, basis) = (remedy.for_library(library), sign.map(Basis::Event).or(message));
         self.journal.explain(id, Explanation { rule: self.rule, cause, remedy, at, basis });
     }
 
-    fn repeat(&mut self, id: TroubleId) {
+    fn repeat(&mut self, id: ProblemId) {
         self.has_spoken = true;
-        if let Site::Pdu(pdu) = self.occasion.site {
+        if let Site::Pdu(pdu) = self.trigger.site {
             self.journal.repeat(pdu, id);
         }
     }
 
-    fn show(&mut self, trouble: TroubleId, place: Place, evidence: Option<PduId>, counts_repetitions: bool) {
+    fn show(&mut self, trouble: ProblemId, place: ByteRange, evidence: Option<PduId>, counts_repetitions: bool) {
         let (rule, (count, last)) = (self.rule, self.shown);
         if count >= MAX_FINDINGS && last.is_some_and(|last| last == rule) {
             return self.repeat(trouble);
         }
         (self.shown, self.has_spoken) = ((count + 1, Some(rule)), true);
-        self.journal.show(Finding { rule, trouble, site: self.occasion.site, place, evidence, counts_repetitions });
+        self.journal.show(Finding {
+            rule,
+            problem: trouble,
+            site: self.trigger.site,
+            place,
+            evidence,
+            counts_repetitions,
+        });
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use super::sentence::Certainty;
 use super::streak::Streak;
 use super::subject::Subject;
-use crate::bytes::expert::{ExpertInfo, Group, Severity};
+use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
 
 use crate::schema::generated;
 use crate::state::State;
@@ -53,11 +53,11 @@ pub(crate) enum Tier {
     /// Also among the notes, unless they are over.
     Note,
     /// The same, but among the troubles if this holds at the end. Some things are normal, but only for a while.
-    TroubleIf(fn(&Subject, &Streak, &State) -> bool),
+    ProblemIf(fn(&Subject, &Streak, &State) -> bool),
     /// Like a trouble if this holds at the end, also when it is over. Otherwise, like a note.
     FailureIf(fn(&Subject, &Streak, &State) -> bool),
     /// Among the troubles, or the earlier ones.
-    Trouble,
+    Problem,
 }
 
 /// How much a finding tells of what is wrong with a client. One that tells less is left out if the same client has a trouble that tells
@@ -67,13 +67,13 @@ pub(crate) enum Depth {
     /// A client does not do what such clients do.
     Client,
     /// The reason for which it is slow is known.
-    Pace,
+    Performance,
     /// Its work in a partition does not advance.
     Partition,
     /// Its group does not come to rest.
     Group,
     /// A request or a connection fails, or the cause is known.
-    Call,
+    Request,
 }
 
 /// A kind of finding.
@@ -98,7 +98,7 @@ pub struct Rule {
     /// How much it tells of a client.
     pub(crate) depth: Depth,
     /// Whether it is about a record of the metadata log, and not about the node that reads the record.
-    pub(crate) is_of_log: bool,
+    pub(crate) is_about_log: bool,
     /// What becomes of the connection, if it fails: `refused`.
     pub(crate) outcome: Option<&'static str>,
 }
@@ -121,13 +121,13 @@ impl PartialEq for Rule {
 impl Rule {
     /// A rule whose evidence is a cause. A refused request is over when it succeeds, and anything else lasts. Warnings and
     /// errors are troubles.
-    pub(crate) const fn new(name: &'static str, severity: Severity, group: Group, summary: &'static str) -> Rule {
+    pub(crate) const fn new(name: &'static str, severity: Severity, group: ExpertGroup, summary: &'static str) -> Rule {
         let tier = match severity {
             Severity::Chat => Tier::Detail,
             Severity::Note => Tier::Event,
-            Severity::Warn | Severity::Error => Tier::Trouble,
+            Severity::Warn | Severity::Error => Tier::Problem,
         };
-        let is_refusal = matches!((group, tier), (Group::Response, Tier::Trouble));
+        let is_refusal = matches!((group, tier), (ExpertGroup::Response, Tier::Problem));
         Rule {
             info: ExpertInfo::new(name, severity, group, summary),
             evidence: Evidence::Cause,
@@ -137,8 +137,8 @@ impl Rule {
             certainty: Certainty::Proven,
             leads_to: None,
             stands_alone: false,
-            depth: Depth::Call,
-            is_of_log: false,
+            depth: Depth::Request,
+            is_about_log: false,
             outcome: None,
         }
     }
@@ -193,7 +193,7 @@ impl Rule {
 
     /// Says that it is about a record of the metadata log.
     pub(crate) const fn of_log(mut self) -> Rule {
-        self.is_of_log = true;
+        self.is_about_log = true;
         self
     }
 

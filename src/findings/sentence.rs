@@ -11,13 +11,13 @@ use std::rc::Rc;
 use smallvec::SmallVec;
 
 use super::settings;
-use crate::bytes::name::{Dictionary, Machine, Name, NameKind, Page};
+use crate::bytes::name::{Endpoint, Name, NameKind, NameTable, TextSink};
 use crate::bytes::text::kafka_uuid;
-use crate::bytes::time::{Span, Timestamp};
+use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
+use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
-use crate::schema::values::{self, Names};
+use crate::schema::values::{self, ValueNames};
 
 /// Makes a [`Sentence`]: `say!("Broker {id} is at {host}", id, host = listener)`. The compiler checks that all values are listed.
 macro_rules! say {
@@ -26,7 +26,7 @@ macro_rules! say {
         let _ = format_args!(concat!($text) $(, $name = "")*);
         $crate::findings::sentence::Sentence::new(
             &$crate::findings::sentence::Template { text: $text, names: &[$(stringify!($name)),*] },
-            smallvec::smallvec![$($crate::findings::sentence::Value::from(say!(@value $name $($value)?))),*],
+            smallvec::smallvec![$($crate::findings::sentence::Argument::from(say!(@value $name $($value)?))),*],
         )
     }};
     (@value $name:ident) => { $name };
@@ -48,7 +48,7 @@ pub enum Certainty {
 
 /// A value in a sentence.
 #[derive(Clone, Debug)]
-pub(crate) enum Value {
+pub(crate) enum Argument {
     /// Words of the plugin or of Kafka's protocol.
     Term(&'static str),
     /// The id of a broker or a node.
@@ -64,9 +64,9 @@ pub(crate) enum Value {
     /// The client that has the trouble, by its id or else by its host. The cause is the same if it hits another one.
     Party(Name),
     /// The topic or partition that the trouble is about: `orders-0`. The cause is the same if it hits another one.
-    Target(Target),
+    Target(TopicPartition),
     /// An address.
-    Machine(Machine),
+    Machine(Endpoint),
     /// An id, as Kafka writes it.
     Uuid([u8; 16]),
     /// A process, by the start of its incarnation id. That is enough to tell it from others.
@@ -76,9 +76,9 @@ pub(crate) enum Value {
     /// A level of metadata.version, with its release if that is known: `21 (3.9-IV0)`.
     Level(i64),
     /// A time in seconds: `2.5 s`.
-    Seconds(Span),
+    Seconds(TimeDelta),
     /// A time that was measured, with two or three digits: `62 ms`, `12.4 s`. The cause is the same if it is another one next time.
-    Time(Span),
+    Time(TimeDelta),
     /// The same for a number of bytes: `77 kB`.
     Size(i64),
     /// A day in UTC: `2026-01-01`.
@@ -90,98 +90,99 @@ pub(crate) enum Value {
 /// The number of ids that a list shows.
 const MOST_LISTED: usize = 5;
 
-impl Value {
+impl Argument {
     /// The ids of nodes. Only the first ones of a long list are shown.
-    pub(crate) fn nodes(ids: impl Iterator<Item = i32>) -> Value {
-        Value::Nodes(ids.take(MOST_LISTED + 1).collect())
+    pub(crate) fn nodes(ids: impl Iterator<Item = i32>) -> Argument {
+        Argument::Nodes(ids.take(MOST_LISTED + 1).collect())
     }
 
     /// Writes it for people.
-    pub(crate) fn write(&self, names: &Dictionary, out: &mut impl Page) {
+    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
         let _ = match self {
-            Value::Name(name) | Value::Party(name) => return names.write(*name, out),
-            Value::Machine(machine) => return names.write_machine(*machine, out),
-            Value::Uuid(id) => return out.name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id))),
-            Value::Process(id) => return out.name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id)[..6])),
-            Value::Part(part) => return part.write(names, out),
-            Value::Term(term) => return settings::write(term, Library::default(), out.text()),
-            Value::Target(Target { topic, partition }) => {
+            Argument::Name(name) | Argument::Party(name) => return names.write(*name, out),
+            Argument::Machine(machine) => return names.write_endpoint(*machine, out),
+            Argument::Uuid(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id))),
+            Argument::Process(id) => return out.write_name(NameKind::Id, |text| text.push_str(&kafka_uuid(*id)[..6])),
+            Argument::Part(part) => return part.write(names, out),
+            Argument::Term(term) => return settings::write(term, Library::default(), out.text()),
+            Argument::Target(TopicPartition { topic, partition }) => {
                 names.write(*topic, out);
                 partition.iter().try_for_each(|partition| write!(out.text(), "-{partition}"))
             }
-            Value::Node(id) => write!(out.text(), "{id}"),
-            Value::Nodes(ids) => ids.iter().enumerate().try_for_each(|(place, id)| match place {
+            Argument::Node(id) => write!(out.text(), "{id}"),
+            Argument::Nodes(ids) => ids.iter().enumerate().try_for_each(|(place, id)| match place {
                 0 => write!(out.text(), "{id}"),
                 MOST_LISTED => write!(out.text(), " ..."),
                 _ => write!(out.text(), ", {id}"),
             }),
-            Value::Number(number) | Value::Measure(number) => write!(out.text(), "{number}"),
-            Value::Error(code) => {
-                write!(out.text(), "{} ({code})", Names::ErrorCodes.of(*code).unwrap_or("an unknown error"))
+            Argument::Number(number) | Argument::Measure(number) => write!(out.text(), "{number}"),
+            Argument::Error(code) => {
+                write!(out.text(), "{} ({code})", ValueNames::ErrorCodes.name_of(*code).unwrap_or("an unknown error"))
             }
-            Value::Level(level) => match values::metadata_version(*level) {
+            Argument::Level(level) => match values::metadata_version(*level) {
                 Some(release) => write!(out.text(), "{level} ({release})"),
                 None => write!(out.text(), "{level}"),
             },
-            Value::Seconds(span) => write!(out.text(), "{} s", (span.seconds() * 1e3).round() / 1e3),
-            Value::Time(span) => match span.seconds() {
-                ..0.00995 => write!(out.text(), "{:.1} ms", span.seconds() * 1e3),
-                ..0.9995 => write!(out.text(), "{} ms", span.whole_millis()),
+            Argument::Seconds(span) => write!(out.text(), "{} s", (span.as_secs_f64() * 1e3).round() / 1e3),
+            Argument::Time(span) => match span.as_secs_f64() {
+                ..0.00995 => write!(out.text(), "{:.1} ms", span.as_secs_f64() * 1e3),
+                ..0.9995 => write!(out.text(), "{} ms", span.rounded_millis()),
                 seconds => write!(out.text(), "{seconds:.1} s"),
             },
-            Value::Size(bytes) => match *bytes {
+            Argument::Size(bytes) => match *bytes {
                 ..1000 => write!(out.text(), "{bytes} bytes"),
                 1000..999_500 => write!(out.text(), "{:.0} kB", *bytes as f64 / 1e3),
                 _ => write!(out.text(), "{:.1} MB", *bytes as f64 / 1e6),
             },
-            Value::Day(time) => write!(out.text(), "{}", time.date_time().date()),
+            Argument::Day(time) => write!(out.text(), "{}", time.date_time().date()),
         };
     }
 }
 
-impl Hash for Value {
+impl Hash for Argument {
     /// Only what makes a cause another one.
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         match self {
-            Value::Party(_) | Value::Target(_) | Value::Measure(_) | Value::Time(_) | Value::Size(_) => {}
-            Value::Term(term) => term.hash(hasher),
-            Value::Node(id) => id.hash(hasher),
-            Value::Nodes(ids) => ids.hash(hasher),
-            Value::Number(number) | Value::Error(number) | Value::Level(number) => number.hash(hasher),
-            Value::Name(name) => name.hash(hasher),
-            Value::Machine(machine) => machine.hash(hasher),
-            Value::Uuid(id) | Value::Process(id) => id.hash(hasher),
-            Value::Seconds(span) => span.hash(hasher),
-            Value::Day(time) => time.hash(hasher),
-            Value::Part(part) => part.hash(hasher),
+            Argument::Party(_) | Argument::Target(_) | Argument::Measure(_) | Argument::Time(_) | Argument::Size(_) => {
+            }
+            Argument::Term(term) => term.hash(hasher),
+            Argument::Node(id) => id.hash(hasher),
+            Argument::Nodes(ids) => ids.hash(hasher),
+            Argument::Number(number) | Argument::Error(number) | Argument::Level(number) => number.hash(hasher),
+            Argument::Name(name) => name.hash(hasher),
+            Argument::Machine(machine) => machine.hash(hasher),
+            Argument::Uuid(id) | Argument::Process(id) => id.hash(hasher),
+            Argument::Seconds(span) => span.hash(hasher),
+            Argument::Day(time) => time.hash(hasher),
+            Argument::Part(part) => part.hash(hasher),
         }
     }
 }
 
 macro_rules! values_from {
     ($($from:ty => $make:expr),* $(,)?) => {$(
-        impl From<$from> for Value {
-            fn from(value: $from) -> Value {
+        impl From<$from> for Argument {
+            fn from(value: $from) -> Argument {
                 $make(value)
             }
         }
     )*};
 }
 values_from!(
-    &'static str => Value::Term,
-    i32 => Value::Node,
-    i64 => Value::Number,
-    i16 => |number: i16| Value::Number(number.into()),
-    u16 => |number: u16| Value::Number(number.into()),
-    u32 => |number: u32| Value::Number(number.into()),
-    usize => |number: usize| Value::Number(number as i64),
-    Name => Value::Name,
-    ClientKey => |client: ClientKey| Value::Party(client.id.unwrap_or(client.host)),
-    Machine => Value::Machine,
-    Target => Value::Target,
-    Span => Value::Seconds,
-    Sentence => |part| Value::Part(Rc::new(part)),
-    Option<Sentence> => |part: Option<Sentence>| part.map_or(Value::Term(""), Value::from),
+    &'static str => Argument::Term,
+    i32 => Argument::Node,
+    i64 => Argument::Number,
+    i16 => |number: i16| Argument::Number(number.into()),
+    u16 => |number: u16| Argument::Number(number.into()),
+    u32 => |number: u32| Argument::Number(number.into()),
+    usize => |number: usize| Argument::Number(number as i64),
+    Name => Argument::Name,
+    ClientKey => |client: ClientKey| Argument::Party(client.id.unwrap_or(client.host)),
+    Endpoint => Argument::Machine,
+    TopicPartition => Argument::Target,
+    TimeDelta => Argument::Seconds,
+    Sentence => |part| Argument::Part(Rc::new(part)),
+    Option<Sentence> => |part: Option<Sentence>| part.map_or(Argument::Term(""), Argument::from),
 );
 
 /// A text with `{name}` at the place of each value.
@@ -197,7 +198,7 @@ pub(crate) struct Template {
 #[derive(Clone, Debug)]
 pub(crate) struct Sentence {
     template: &'static Template,
-    values: SmallVec<[Value; 3]>,
+    values: SmallVec<[Argument; 3]>,
     certainty: Certainty,
     /// The library whose names of settings it uses.
     library: Library,
@@ -206,7 +207,7 @@ pub(crate) struct Sentence {
 impl Sentence {
     /// A sentence with the values of its template. Use `say!`.
     #[inline]
-    pub(crate) const fn new(template: &'static Template, values: SmallVec<[Value; 3]>) -> Sentence {
+    pub(crate) const fn new(template: &'static Template, values: SmallVec<[Argument; 3]>) -> Sentence {
         Sentence { template, values, certainty: Certainty::Proven, library: Library::Java }
     }
 
@@ -231,27 +232,27 @@ impl Sentence {
     /// How sure it is: as sure as its weakest part.
     pub(crate) fn certainty(&self) -> Certainty {
         let parts =
-            self.values.iter().filter_map(|value| if let Value::Part(part) = value { Some(part) } else { None });
+            self.values.iter().filter_map(|value| if let Argument::Part(part) = value { Some(part) } else { None });
         parts.map(|part| part.certainty()).fold(self.certainty, Ord::max)
     }
 
     /// Its values with their names, and those of its parts.
-    pub(crate) fn values(&self) -> Vec<(&'static str, &Value)> {
+    pub(crate) fn values(&self) -> Vec<(&'static str, &Argument)> {
         let all = self.template.names.iter().zip(&self.values).flat_map(|(name, value)| match value {
-            Value::Part(part) => part.values(),
+            Argument::Part(part) => part.values(),
             _ => vec![(*name, value)],
         });
         all.collect()
     }
 
     /// The value with this name.
-    pub(crate) fn value(&self, name: &str) -> Option<&Value> {
+    pub(crate) fn value(&self, name: &str) -> Option<&Argument> {
         self.values.get(self.template.names.iter().position(|known| *known == name)?)
     }
 
     /// The topic or partition that it names, if the same cause may hit others.
-    pub(crate) fn target(&self) -> Option<Target> {
-        if let Value::Target(target) = self.find(&|value| matches!(value, Value::Target(_)))? {
+    pub(crate) fn target(&self) -> Option<TopicPartition> {
+        if let Argument::Target(target) = self.find(&|value| matches!(value, Argument::Target(_)))? {
             Some(*target)
         } else {
             None
@@ -260,36 +261,36 @@ impl Sentence {
 
     /// Whether it names a broker or node.
     pub(crate) fn names_node(&self, node: i32) -> bool {
-        self.find(&|value| matches!(value, Value::Node(id) if *id == node)).is_some()
+        self.find(&|value| matches!(value, Argument::Node(id) if *id == node)).is_some()
     }
 
     /// Whether it names the client that has the trouble.
     pub(crate) fn names_party(&self) -> bool {
-        self.find(&|value| matches!(value, Value::Party(_))).is_some()
+        self.find(&|value| matches!(value, Argument::Party(_))).is_some()
     }
 
     /// The first value of a kind, also in its parts. The history asks this for each finding, so nothing is allocated.
-    fn find(&self, is_it: &dyn Fn(&Value) -> bool) -> Option<&Value> {
+    fn find(&self, is_it: &dyn Fn(&Argument) -> bool) -> Option<&Argument> {
         self.values.iter().find_map(|value| match value {
-            Value::Part(part) => part.find(is_it),
+            Argument::Part(part) => part.find(is_it),
             _ => is_it(value).then_some(value),
         })
     }
 
     /// Writes it for people.
-    pub(crate) fn write(&self, names: &Dictionary, out: &mut impl Page) {
+    pub(crate) fn write(&self, names: &NameTable, out: &mut impl TextSink) {
         self.write_for(self.library, names, out);
     }
 
-    fn write_for(&self, library: Library, names: &Dictionary, out: &mut impl Page) {
+    fn write_for(&self, library: Library, names: &NameTable, out: &mut impl TextSink) {
         let mut rest = self.template.text;
         while let Some((before, (name, behind))) =
             rest.split_once('{').and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
         {
             settings::write(before, library, out.text());
             match self.value(name) {
-                Some(Value::Term(term)) => settings::write(term, library, out.text()),
-                Some(Value::Part(part)) => part.write_for(library, names, out),
+                Some(Argument::Term(term)) => settings::write(term, library, out.text()),
+                Some(Argument::Part(part)) => part.write_for(library, names, out),
                 value => value.into_iter().for_each(|value| value.write(names, out)),
             }
             rest = behind;
@@ -298,8 +299,8 @@ impl Sentence {
     }
 
     /// Writes it behind another sentence. One without words adds nothing.
-    pub(crate) fn write_next(&self, names: &Dictionary, out: &mut impl Page) {
-        let (end, start) = (out.full_stop(), out.text().len());
+    pub(crate) fn write_next(&self, names: &NameTable, out: &mut impl TextSink) {
+        let (end, start) = (out.end_sentence(), out.text().len());
         self.write(names, out);
         if out.text().len() == start {
             out.text().truncate(end);
@@ -310,7 +311,7 @@ impl Sentence {
 impl From<&'static str> for Sentence {
     fn from(text: &'static str) -> Sentence {
         static PLAIN: Template = Template { text: "{}", names: &[""] };
-        Sentence::new(&PLAIN, smallvec::smallvec![Value::Term(text)])
+        Sentence::new(&PLAIN, smallvec::smallvec![Argument::Term(text)])
     }
 }
 
@@ -329,8 +330,8 @@ mod tests {
 
     #[test]
     fn a_name_is_only_a_value() {
-        let (names, mut text) = (Dictionary::default(), String::new());
-        let sentence = say!("{host} refuses node {id}", host = names.of(NameKind::Host, b"unlikely{id}\n"), id = 7);
+        let (names, mut text) = (NameTable::default(), String::new());
+        let sentence = say!("{host} refuses node {id}", host = names.intern(NameKind::Host, b"unlikely{id}\n"), id = 7);
         sentence.write(&names, &mut text);
         assert_eq!((&*text, sentence.certainty()), ("unlikely{id}\u{240a} refuses node 7", Certainty::Proven));
         assert_eq!(say!("{why}", why = say!("late").likely()).certainty(), Certainty::Likely);
@@ -338,9 +339,10 @@ mod tests {
 
     #[test]
     fn a_cause_is_the_same_for_each_client_that_it_hits() {
-        let names = Dictionary::default();
+        let names = NameTable::default();
         let hash = |client: &[u8], topic: &[u8]| {
-            let (client, topic) = (Value::Party(names.of(NameKind::Client, client)), names.of(NameKind::Topic, topic));
+            let (client, topic) =
+                (Argument::Party(names.intern(NameKind::Client, client)), names.intern(NameKind::Topic, topic));
             foldhash::fast::FixedState::default().hash_one(say!("{client} cannot write to {topic}", client, topic))
         };
         assert_eq!(hash(b"shop", b"orders"), hash(b"till", b"orders"));

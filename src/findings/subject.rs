@@ -1,8 +1,8 @@
 //! Who has a trouble, and what they want to reach.
 
-use crate::bytes::name::{Machine, Name};
+use crate::bytes::name::{Endpoint, Name};
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
+use crate::facts::errors::TopicPartition;
 
 /// Who a finding is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -69,32 +69,32 @@ pub struct Subject {
     /// What tells it from others that are the same party, if that is known: the cluster of a node, or the user who lacks a right.
     pub scope: Option<Name>,
     /// The topic or partition.
-    pub target: Option<Target>,
+    pub target: Option<TopicPartition>,
     /// The server that was asked.
-    pub server: Machine,
+    pub server: Endpoint,
 }
 
 /// What a party wants to reach. When it does, its troubles that wait for this are over. Those of requests sort before those of servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Purpose {
+pub(crate) enum Goal {
     /// A request of this API succeeds, at any server. A request for a vote is meant for one voter.
     Succeeds(i16, Option<i32>),
     /// A request of this API succeeds for a group or a transactional id, at any server.
     SucceedsFor(i16, Name),
     /// A request of this API succeeds for a topic or partition, at any server.
-    Uses(i16, Target),
+    Uses(i16, TopicPartition),
     /// This server accepts a connection.
-    Connects(Machine),
+    Connects(Endpoint),
     /// A TLS handshake with this server works.
-    Encrypts(Machine),
+    Encrypts(Endpoint),
     /// This server answers more than the greeting and the login.
-    Served(Machine),
+    Served(Endpoint),
     /// It does so on a new connection.
-    Admits(Machine),
+    Admits(Endpoint),
     /// It answers more than the search for brokers.
-    Works(Machine),
+    Works(Endpoint),
     /// A message of several packets gets to this server, or comes from it.
-    Carries(Machine),
+    Carries(Endpoint),
     /// This broker answers, at any address.
     Broker(i32),
     /// Any server answers in Kafka's protocol.

@@ -11,7 +11,7 @@ use time::{Date, Month, Time};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
     /// When it is valid, in seconds since the epoch.
-    pub valid: Range<i64>,
+    pub validity: Range<i64>,
     /// The DNS names that it is for. Only the first few are kept.
     pub names: Vec<Box<str>>,
 }
@@ -36,21 +36,21 @@ const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1d, 0x11];
 
 impl Certificate {
     /// Reads a certificate. `None` if it has no dates.
-    pub(crate) fn read(der: &[u8]) -> Option<Certificate> {
-        let mut body = Values(der).inside(tag::SEQUENCE)?.inside(tag::SEQUENCE)?;
+    pub(crate) fn parse(der: &[u8]) -> Option<Certificate> {
+        let mut body = DerReader(der).inside(tag::SEQUENCE)?.inside(tag::SEQUENCE)?;
         if body.0.first() == Some(&tag::VERSION) {
             body.next();
         }
         // The serial number, the algorithm of the signature, and the issuer.
-        let mut dates = Values(body.nth(3).filter(|(tag, _)| *tag == tag::SEQUENCE)?.1);
+        let mut dates = DerReader(body.nth(3).filter(|(tag, _)| *tag == tag::SEQUENCE)?.1);
         let valid = seconds(dates.next()?)?..seconds(dates.next()?)?;
         let extensions = body.find(|(tag, _)| *tag == tag::EXTENSIONS).map(|(_, extensions)| extensions);
         let names = extensions.and_then(alternative_names).unwrap_or_default();
-        Some(Certificate { valid, names })
+        Some(Certificate { validity: valid, names })
     }
 
     /// Whether it is for this host. Names of certificates may begin with `*`, which stands for one label (RFC 6125).
-    pub(crate) fn is_for(&self, host: &str) -> bool {
+    pub(crate) fn matches_host(&self, host: &str) -> bool {
         let is_one = |name: &str| match name.strip_prefix("*.") {
             Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
             None => name.eq_ignore_ascii_case(host),
@@ -61,16 +61,16 @@ impl Certificate {
 
 fn alternative_names(extensions: &[u8]) -> Option<Vec<Box<str>>> {
     let is_wanted = |(_, extension): &(u8, &[u8])| {
-        Values(extension).next().is_some_and(|id| id == (tag::OBJECT_ID, ALTERNATIVE_NAMES))
+        DerReader(extension).next().is_some_and(|id| id == (tag::OBJECT_ID, ALTERNATIVE_NAMES))
     };
-    let (_, extension) = Values(extensions).inside(tag::SEQUENCE)?.find(is_wanted)?;
-    let (_, value) = Values(extension).find(|(tag, _)| *tag == tag::OCTETS)?;
-    let names = Values(value).inside(tag::SEQUENCE)?.filter(|(tag, _)| *tag == tag::DNS_NAME);
-    Some(names.filter_map(|(_, name)| host_name(name)).take(MAX_NAMES).collect())
+    let (_, extension) = DerReader(extensions).inside(tag::SEQUENCE)?.find(is_wanted)?;
+    let (_, value) = DerReader(extension).find(|(tag, _)| *tag == tag::OCTETS)?;
+    let names = DerReader(value).inside(tag::SEQUENCE)?.filter(|(tag, _)| *tag == tag::DNS_NAME);
+    Some(names.filter_map(|(_, name)| parse_host_name(name)).take(MAX_NAMES).collect())
 }
 
 /// A host name, if these bytes can be one. It goes into texts, so nothing else may be in it.
-pub(crate) fn host_name(bytes: &[u8]) -> Option<Box<str>> {
+pub(crate) fn parse_host_name(bytes: &[u8]) -> Option<Box<str>> {
     const MAX_NAME: usize = 253;
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_*".contains(byte);
     let is_name = (1..=MAX_NAME).contains(&bytes.len()) && bytes.iter().all(is_allowed);
@@ -95,16 +95,16 @@ fn seconds((kind, text): (u8, &[u8])) -> Option<i64> {
 }
 
 /// The values in a structure, each with its tag (X.690).
-struct Values<'a>(&'a [u8]);
+struct DerReader<'a>(&'a [u8]);
 
-impl<'a> Values<'a> {
+impl<'a> DerReader<'a> {
     /// The values inside the next one, if that has this tag.
-    fn inside(&mut self, tag: u8) -> Option<Values<'a>> {
-        self.next().filter(|(found, _)| *found == tag).map(|(_, inside)| Values(inside))
+    fn inside(&mut self, tag: u8) -> Option<DerReader<'a>> {
+        self.next().filter(|(found, _)| *found == tag).map(|(_, inside)| DerReader(inside))
     }
 }
 
-impl<'a> Iterator for Values<'a> {
+impl<'a> Iterator for DerReader<'a> {
     type Item = (u8, &'a [u8]);
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -140,24 +140,24 @@ mod tests {
 
     #[test]
     fn dates_and_names_are_read() {
-        let certificate = Certificate::read(&expired()).expect("a certificate");
-        assert_eq!(certificate.valid, 1_735_689_600..1_767_225_601);
+        let certificate = Certificate::parse(&expired()).expect("a certificate");
+        assert_eq!(certificate.validity, 1_735_689_600..1_767_225_601);
         assert_eq!(certificate.names.join(" "), "controller-1.example.test *.kafka.example.test");
         let hosts =
             ["CONTROLLER-1.example.test", "a.kafka.example.test", "kafka.example.test", "a.b.kafka.example.test"];
-        assert_eq!(hosts.map(|host| certificate.is_for(host)), [true, true, false, false]);
+        assert_eq!(hosts.map(|host| certificate.matches_host(host)), [true, true, false, false]);
     }
 
     #[test]
     fn a_damaged_certificate_is_no_trouble() {
         let whole = expired();
         for end in 0..whole.len() {
-            assert_eq!(Certificate::read(&whole[..end]), None);
+            assert_eq!(Certificate::parse(&whole[..end]), None);
         }
         for at in 0..whole.len() {
             let mut damaged = whole.clone();
             damaged[at] ^= 0xff;
-            let names = Certificate::read(&damaged).map(|certificate| certificate.names).unwrap_or_default();
+            let names = Certificate::parse(&damaged).map(|certificate| certificate.names).unwrap_or_default();
             assert!(names.iter().all(|name| name.is_ascii()));
         }
     }
@@ -165,6 +165,6 @@ mod tests {
     #[test]
     fn only_host_names_are_names() {
         let names = [&b"b1.example.test"[..], b"", b"a b", b"a\n", &[b'a'; 254]];
-        assert_eq!(names.map(|name| host_name(name).is_some()), [true, false, false, false, false]);
+        assert_eq!(names.map(|name| parse_host_name(name).is_some()), [true, false, false, false, false]);
     }
 }

@@ -1,10 +1,9 @@
 //! What happens on connections: where PDUs start, which response belongs to which request, and what TCP, TLS and DNS reveal. Nothing
 //! here judges.
 
-pub(crate) mod call;
 pub mod certificate;
+pub(crate) mod correlation;
 pub(crate) mod dns;
-pub(crate) mod exchange;
 pub mod framing;
 pub(crate) mod gaps;
 pub mod pdus;
@@ -14,5 +13,6 @@ pub mod recognize;
 pub(crate) mod route;
 pub(crate) mod snapshots;
 pub mod tcp;
+pub mod tcp_timing;
 pub mod tls;
-pub mod wire;
+pub(crate) mod tls_session;

@@ -2,10 +2,10 @@
 
 use foldhash::{HashMap, HashSet};
 
-use super::call::IdBeginning;
-use crate::bytes::cursor::Cursor;
-use crate::bytes::numbered::Numbered;
-use crate::bytes::pdu::{PduId, Sighting};
+use super::correlation::CorrelationIdPrefix;
+use crate::bytes::cursor::SearchCursor;
+use crate::bytes::numbered::NumberedList;
+use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::time::Timestamp;
 use crate::schema::Direction;
 
@@ -22,7 +22,7 @@ pub enum PduKind {
 
 /// What the header of a PDU contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Heading {
+pub(crate) struct PduHeader {
     /// Which way it goes.
     pub(crate) direction: Direction,
     /// The correlation id; `None` if the PDU ends before it.
@@ -30,9 +30,9 @@ pub(crate) struct Heading {
     /// API key and version. For a response, they come from its request.
     pub(crate) api: Option<(i16, i16)>,
     /// What kind of bytes they are.
-    pub(crate) nature: PduKind,
+    pub(crate) kind: PduKind,
     /// The first bytes of the correlation id, if a response ends within it.
-    pub(crate) id_beginning: IdBeginning,
+    pub(crate) id_prefix: CorrelationIdPrefix,
 }
 
 /// The broker that a request names. Only a limited number of brokers is distinguished, so that the statistics stay small.
@@ -53,49 +53,49 @@ const NO_BROKER: u16 = u16::MAX;
 
 /// The record of a PDU.
 #[derive(Clone, Copy, Debug)]
-struct Record {
+struct PduRecord {
     time: Timestamp,
     frame: u32,
     /// The request or response that belongs to it, or `NOBODY`.
     partner: u32,
     api: (i16, i16),
-    /// The index in `Pdus::named` of the broker that a request names, or `NO_BROKER`.
+    /// The index in `PduIndex::broker_ids` of the broker that a request names, or `NO_BROKER`.
     broker: u16,
     direction: Direction,
-    nature: PduKind,
+    kind: PduKind,
 }
 
-const _: () = assert!(size_of::<Record>() <= 24);
+const _: () = assert!(size_of::<PduRecord>() <= 24);
 
 /// All PDUs of a capture.
 #[derive(Debug, Default)]
-pub struct Pdus {
-    records: Numbered<Record>,
+pub struct PduIndex {
+    records: NumberedList<PduRecord>,
     /// The first PDU of each frame.
-    firsts: Vec<PduId>,
+    first_in_frame: Vec<PduId>,
     /// Where the last search in `firsts` ended.
-    read: Cursor,
+    cursor: SearchCursor,
     /// The ids of the first brokers that requests name, and the index of each.
-    named: Vec<i32>,
-    named_places: HashMap<i32, u16>,
+    broker_ids: Vec<i32>,
+    broker_indexes: HashMap<i32, u16>,
     /// The API key and version inside each Envelope request.
     forwarded: HashMap<PduId, (i16, i16)>,
     /// The number of stray bytes, if a PDU starts behind them in their segment. Only a host with later passes records it.
     strays: HashMap<PduId, u32>,
 }
 
-impl Pdus {
+impl PduIndex {
     /// The id that the next PDU will get.
     pub fn next_id(&self) -> PduId {
-        PduId(self.records.next())
+        PduId(self.records.next_number())
     }
 
     /// Starts a new frame in the first pass.
     pub(crate) fn begin_frame(&mut self) {
         let next = self.next_id();
         // A frame without the end of a PDU has none.
-        if self.firsts.last() != Some(&next) {
-            self.firsts.push(next);
+        if self.first_in_frame.last() != Some(&next) {
+            self.first_in_frame.push(next);
         }
     }
 
@@ -103,29 +103,41 @@ impl Pdus {
     /// Wireshark's read filter pass their number on to the next frame.
     pub(crate) fn first_of_frame(&self, frame: u32) -> Option<PduId> {
         let frame_of = |first: &PduId| self.get(*first).map_or(u32::MAX, |record| record.frame);
-        let behind = self.read.partition_point(&self.firsts, |first| frame_of(first) <= frame);
-        self.firsts.get(behind.checked_sub(1)?).copied().filter(|first| frame_of(first) == frame)
+        let behind = self.cursor.partition_point(&self.first_in_frame, |first| frame_of(first) <= frame);
+        self.first_in_frame.get(behind.checked_sub(1)?).copied().filter(|first| frame_of(first) == frame)
     }
 
     /// Records a PDU that could not be dissected, so that the PDUs after it in the same frame get the right ids. It does not
     /// count as stray, so decoding continues after it.
-    pub(crate) fn record_undissected(&mut self, id: PduId, sighting: Sighting) {
+    pub(crate) fn record_undissected(&mut self, id: PduId, sighting: FrameRef) {
         if self.next_id() == id {
-            let (direction, nature, id_beginning) = (Direction::Request, PduKind::Message, IdBeginning::default());
-            self.record(sighting, &Heading { direction, correlation_id: None, api: None, nature, id_beginning }, None);
+            let (direction, nature, id_beginning) =
+                (Direction::Request, PduKind::Message, CorrelationIdPrefix::default());
+            self.record(
+                sighting,
+                &PduHeader { direction, correlation_id: None, api: None, kind: nature, id_prefix: id_beginning },
+                None,
+            );
         }
     }
 
     /// Records a PDU, with the request that it answers.
     pub(crate) fn record(
         &mut self,
-        Sighting { frame, time }: Sighting,
-        heading: &Heading,
+        FrameRef { frame, time }: FrameRef,
+        heading: &PduHeader,
         request: Option<PduId>,
     ) -> PduId {
-        let (id, Heading { direction, nature, api, .. }) = (self.next_id(), *heading);
-        let mut record =
-            Record { time, frame, partner: NOBODY, api: api.unwrap_or((-1, -1)), broker: NO_BROKER, direction, nature };
+        let (id, PduHeader { direction, kind: nature, api, .. }) = (self.next_id(), *heading);
+        let mut record = PduRecord {
+            time,
+            frame,
+            partner: NOBODY,
+            api: api.unwrap_or((-1, -1)),
+            broker: NO_BROKER,
+            direction,
+            kind: nature,
+        };
         if let Some((request, asked)) =
             request.and_then(|PduId(request)| Some((request, self.records.get_mut(request)?)))
         {
@@ -135,7 +147,7 @@ impl Pdus {
         id
     }
 
-    fn get(&self, id: PduId) -> Option<&Record> {
+    fn get(&self, id: PduId) -> Option<&PduRecord> {
         let record = self.records.get(id.0);
         debug_assert!(record.is_some() || id >= self.next_id(), "{id:?} is forgotten: add it to `State::cited_pdus`");
         record
@@ -148,33 +160,33 @@ impl Pdus {
     }
 
     /// Records the API key and version inside an Envelope request.
-    pub(crate) fn forward(&mut self, envelope: PduId, api: (i16, i16)) {
+    pub(crate) fn set_forwarded_api(&mut self, envelope: PduId, api: (i16, i16)) {
         self.forwarded.insert(envelope, api);
     }
 
     /// The API key and version inside an Envelope request.
-    pub(crate) fn forwarded(&self, envelope: PduId) -> Option<(i16, i16)> {
+    pub(crate) fn forwarded_api(&self, envelope: PduId) -> Option<(i16, i16)> {
         self.forwarded.get(&envelope).copied()
     }
 
     /// Records that the next PDU is this number of stray bytes, and that its segment goes on behind them.
-    pub(crate) fn split_behind_next(&mut self, stray: u32) {
+    pub(crate) fn set_next_stray_bytes(&mut self, stray: u32) {
         self.strays.insert(self.next_id(), stray);
     }
 
     /// The number of stray bytes at the start of a segment of this length and frame, whose first PDU would have this id.
     pub(crate) fn stray_bytes(&self, id: PduId, frame: u32, length: u32) -> u32 {
-        let is_stray = self.get(id).is_some_and(|record| record.frame == frame && record.nature == PduKind::Stray);
+        let is_stray = self.get(id).is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
         if is_stray { self.strays.get(&id).map_or(length, |stray| length.min(*stray)) } else { 0 }
     }
 
     /// Records the broker that a request names.
     pub(crate) fn set_named_broker(&mut self, request: PduId, broker: i32) {
-        let next = self.named.len();
-        let place = self.named_places.get(&broker).copied().unwrap_or(next as u16);
+        let next = self.broker_ids.len();
+        let place = self.broker_indexes.get(&broker).copied().unwrap_or(next as u16);
         if usize::from(place) == next && next < MAX_NAMED {
-            self.named.push(broker);
-            self.named_places.insert(broker, place);
+            self.broker_ids.push(broker);
+            self.broker_indexes.insert(broker, place);
         }
         self.records.get_mut(request.0).into_iter().for_each(|record| record.broker = place);
     }
@@ -186,13 +198,13 @@ impl Pdus {
             Direction::Response => self.partner_id(id)?,
         };
         let place = self.get(request)?.broker;
-        let named = self.named.get(usize::from(place)).map_or(NamedBroker::Other, |id| NamedBroker::Id(*id));
+        let named = self.broker_ids.get(usize::from(place)).map_or(NamedBroker::Other, |id| NamedBroker::Id(*id));
         (place != NO_BROKER).then_some(named)
     }
 
     /// The frame and time at which a PDU was complete.
-    pub fn sighting(&self, id: PduId) -> Option<Sighting> {
-        self.get(id).map(|record| Sighting { frame: record.frame, time: record.time })
+    pub fn frame_ref(&self, id: PduId) -> Option<FrameRef> {
+        self.get(id).map(|record| FrameRef { frame: record.frame, time: record.time })
     }
 
     /// That frame.
@@ -206,8 +218,8 @@ impl Pdus {
     }
 
     /// The kind of data in a PDU.
-    pub(crate) fn nature(&self, id: PduId) -> Option<PduKind> {
-        Some(self.get(id)?.nature)
+    pub(crate) fn kind(&self, id: PduId) -> Option<PduKind> {
+        Some(self.get(id)?.kind)
     }
 
     /// The response to the request `id`, or the request of the response `id`.

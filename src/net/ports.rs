@@ -25,23 +25,26 @@ impl Default for Ports {
 
 impl Ports {
     /// Whether controllers listen at a port.
-    pub(crate) fn has_controllers(&self, port: u16) -> bool {
+    pub(crate) fn is_controller_port(&self, port: u16) -> bool {
         self.controllers.iter().any(|range| range.contains(&port))
     }
 
     /// Whether controllers or brokers do.
-    pub(crate) fn has_servers(&self, port: u16) -> bool {
-        self.brokers.contains(&port) || self.has_controllers(port)
+    pub(crate) fn is_server_port(&self, port: u16) -> bool {
+        self.brokers.contains(&port) || self.is_controller_port(port)
     }
 
     /// Whether TLS at a port is taken for Kafka's, although other data there is not.
-    pub(crate) fn has_tls(&self, port: u16) -> bool {
-        self.tls.iter().any(|range| range.contains(&port)) && !self.has_servers(port)
+    pub(crate) fn is_tls_only_port(&self, port: u16) -> bool {
+        self.tls.iter().any(|range| range.contains(&port)) && !self.is_server_port(port)
     }
 
     /// Whether servers listen at a port, or often do.
-    pub(crate) fn may_have_servers(&self, port: u16) -> bool {
-        self.has_servers(port) || self.has_tls(port) || is_customary(port) || is_brokers(port)
+    pub(crate) fn may_be_server_port(&self, port: u16) -> bool {
+        self.is_server_port(port)
+            || self.is_tls_only_port(port)
+            || is_common_controller_port(port)
+            || is_common_broker_port(port)
     }
 }
 
@@ -55,22 +58,22 @@ pub(crate) const ZOOKEEPER: u16 = 2181;
 
 /// Whether controllers often use this port. Kafka's examples have 9093; people who need more ports take 9094, 19093, 9193 and
 /// the like. 9093 itself is left out, because the user can configure it.
-pub(crate) const fn is_customary(port: u16) -> bool {
-    port > 9000 && port % 100 >= 90 && !is_brokers(port) && port != CONTROLLERS
+pub(crate) const fn is_common_controller_port(port: u16) -> bool {
+    port > 9000 && port % 100 >= 90 && !is_common_broker_port(port) && port != CONTROLLERS
 }
 
 /// Whether brokers usually use this port, so that nobody expects a controller there.
-pub(crate) const fn is_brokers(port: u16) -> bool {
+pub(crate) const fn is_common_broker_port(port: u16) -> bool {
     port % 10_000 == BROKERS
 }
 
 /// Whether a port is like those in Kafka's examples: 9092 to 9094, 19092 or 9192. Hardly anybody else uses such ports for TLS.
-pub(crate) const fn is_of_examples(port: u16) -> bool {
+pub(crate) const fn resembles_default_port(port: u16) -> bool {
     matches!(port % 10_000, 9092..=9094) || (port / 1000 == 9 && matches!(port % 100, 92..=94))
 }
 
 /// Whether a port may be a typing error for the port of a controller.
-pub(crate) fn is_near(port: u16, controllers: u16) -> bool {
+pub(crate) fn may_be_typo_of(port: u16, controllers: u16) -> bool {
     const NEAR: u16 = 10;
-    port.abs_diff(controllers) <= NEAR && !is_brokers(port)
+    port.abs_diff(controllers) <= NEAR && !is_common_broker_port(port)
 }

@@ -15,25 +15,25 @@ pub(crate) struct Route {
     /// The side that sends the packet.
     pub(crate) sender: Side,
     /// The port that the connection was opened to, if its handshake was captured.
-    pub(crate) opened_to: Option<u16>,
+    pub(crate) server_port: Option<u16>,
 }
 
 impl Route {
     /// Addresses and ports.
-    pub(crate) fn ends(&self) -> Option<[SocketAddr; 2]> {
+    pub(crate) fn socket_addrs(&self) -> Option<[SocketAddr; 2]> {
         self.hosts.map(|hosts| [0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
     }
 
     /// The side that has opened the connection, if that is known.
-    pub(crate) fn opener(&self) -> Option<Side> {
-        self.other_than(|port| Some(port) == self.opened_to)
+    pub(crate) fn initiator(&self) -> Option<Side> {
+        self.other_than(|port| Some(port) == self.server_port)
     }
 
     /// The side that must be the client: it has opened the connection, or only the other side has the port of a server.
     pub(crate) fn client(&self, ports: &Ports) -> Option<Side> {
-        self.opener()
-            .or_else(|| self.other_than(|port| ports.has_servers(port)))
-            .or_else(|| self.other_than(|port| ports.has_tls(port)))
+        self.initiator()
+            .or_else(|| self.other_than(|port| ports.is_server_port(port)))
+            .or_else(|| self.other_than(|port| ports.is_tls_only_port(port)))
     }
 
     /// The side whose port is not that of a server, if the other one's is.

@@ -23,22 +23,22 @@ const MAX_RESPONSES: usize = 1_000_000;
 
 /// A snapshot that is being fetched on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Fetch {
+pub(crate) struct SnapshotKey {
     /// The connection.
     pub(crate) connection: ConnectionId,
     /// The partition. There is only one, that of the metadata log.
     pub(crate) partition: i32,
     /// The offset after the last record of the snapshot.
-    pub(crate) end: i64,
+    pub(crate) end_offset: i64,
     /// The epoch of its last record.
     pub(crate) epoch: i32,
 }
 
 /// A chunk of a snapshot.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Chunk<'a> {
+pub(crate) struct SnapshotChunk<'a> {
     /// The snapshot.
-    pub(crate) fetch: Fetch,
+    pub(crate) snapshot: SnapshotKey,
     /// Position of the chunk in the snapshot, in bytes.
     pub(crate) position: i64,
     /// The bytes.
@@ -47,15 +47,15 @@ pub(crate) struct Chunk<'a> {
 
 /// What is at the start of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Start {
+pub(crate) enum ChunkBeginning {
     /// The start of a batch.
     Batch,
     /// The end of a batch that started in an earlier response. Contains the earlier bytes.
-    End(Rc<[u8]>),
+    BatchEnd(Rc<[u8]>),
     /// The end of a large batch that an earlier response already contained.
-    Again,
+    RepeatedBatchEnd,
     /// The middle of a batch that also continues after the chunk.
-    Midst,
+    BatchMiddle,
     /// The middle of a batch whose start was not captured.
     Unknown,
     /// The middle of a batch that is too large to be reassembled.
@@ -64,41 +64,41 @@ pub(crate) enum Start {
 
 /// The state of a snapshot that is being fetched.
 #[derive(Debug)]
-struct Transfer {
+struct SnapshotTransfer {
     /// The expected position of the next chunk.
     next: i64,
     /// The bytes of the incomplete batch; `None` if it is too large.
     tail: Option<Vec<u8>>,
     /// Position, length and start of the last chunk, because it may be sent again.
-    last: (i64, usize, Start),
+    last: (i64, usize, ChunkBeginning),
 }
 
 /// The snapshots of one capture file.
 #[derive(Debug, Default)]
-pub(crate) struct Snapshots {
-    fetches: HashMap<Fetch, Transfer>,
-    starts: HashMap<PduId, Start>,
+pub(crate) struct SnapshotReassembler {
+    fetches: HashMap<SnapshotKey, SnapshotTransfer>,
+    starts: HashMap<PduId, ChunkBeginning>,
     /// The number of stored bytes, for responses and incomplete batches.
     kept: usize,
 }
 
-impl Snapshots {
+impl SnapshotReassembler {
     /// Processes a chunk in the first pass.
-    pub(crate) fn read(&mut self, pdu: PduId, chunk: &Chunk) {
+    pub(crate) fn add_chunk(&mut self, pdu: PduId, chunk: &SnapshotChunk) {
         let start = self.advance(chunk);
         // The first chunk always starts with a batch, so there is nothing to store.
-        let is_known = start == Start::Batch && chunk.position == 0;
+        let is_known = start == ChunkBeginning::Batch && chunk.position == 0;
         if !is_known && self.starts.len() < MAX_RESPONSES {
             self.starts.insert(pdu, start);
         }
     }
 
     /// What is at the start of the chunk in a response.
-    pub(crate) fn start(&self, pdu: Option<PduId>, position: i64) -> Start {
+    pub(crate) fn chunk_start(&self, pdu: Option<PduId>, position: i64) -> ChunkBeginning {
         match pdu.and_then(|pdu| self.starts.get(&pdu)) {
             Some(start) => start.clone(),
-            None if position == 0 => Start::Batch,
-            None => Start::Unknown,
+            None if position == 0 => ChunkBeginning::Batch,
+            None => ChunkBeginning::Unknown,
         }
     }
 
@@ -108,8 +108,8 @@ impl Snapshots {
         self.kept = self.fetches.values().filter_map(|transfer| transfer.tail.as_ref()).map(Vec::len).sum();
     }
 
-    fn advance(&mut self, chunk: &Chunk) -> Start {
-        let Chunk { fetch, position, bytes } = *chunk;
+    fn advance(&mut self, chunk: &SnapshotChunk) -> ChunkBeginning {
+        let SnapshotChunk { snapshot: fetch, position, bytes } = *chunk;
         let before = self.fetches.remove(&fetch);
         self.kept -= before.as_ref().and_then(|before| before.tail.as_ref()).map_or(0, Vec::len);
         let (start, tail) = match before {
@@ -117,60 +117,62 @@ impl Snapshots {
             // may be tiny.
             Some(before) if before.last.0 == position && before.last.1 == bytes.len() => {
                 let start = match &before.last.2 {
-                    Start::End(beginning) if beginning.len() > MAX_AGAIN => Start::Again,
+                    ChunkBeginning::BatchEnd(beginning) if beginning.len() > MAX_AGAIN => {
+                        ChunkBeginning::RepeatedBatchEnd
+                    }
                     start => start.clone(),
                 };
                 return self.keep_state(fetch, before, start);
             }
             Some(before) if (1..before.next).contains(&position) => {
-                return self.keep_state(fetch, before, Start::Unknown);
+                return self.keep_state(fetch, before, ChunkBeginning::Unknown);
             }
             _ if position == 0 => self.begin(bytes),
             Some(before) if before.next == position => match before.tail {
                 Some(tail) => self.continue_batch(tail, bytes),
-                None => (Start::TooLarge, None),
+                None => (ChunkBeginning::TooLarge, None),
             },
             // A chunk is missing, so the start of the next batch is unknown.
-            _ => return Start::Unknown,
+            _ => return ChunkBeginning::Unknown,
         };
         self.kept += tail.as_ref().map_or(0, Vec::len);
         if self.fetches.len() >= MAX_SNAPSHOTS {
             self.forget_one();
         }
         let next = position.saturating_add(bytes.len() as i64);
-        self.fetches.insert(fetch, Transfer { next, tail, last: (position, bytes.len(), start.clone()) });
+        self.fetches.insert(fetch, SnapshotTransfer { next, tail, last: (position, bytes.len(), start.clone()) });
         start
     }
 
     /// Keeps the previous state.
-    fn keep_state(&mut self, fetch: Fetch, before: Transfer, start: Start) -> Start {
+    fn keep_state(&mut self, fetch: SnapshotKey, before: SnapshotTransfer, start: ChunkBeginning) -> ChunkBeginning {
         self.kept += before.tail.as_ref().map_or(0, Vec::len);
         self.fetches.insert(fetch, before);
         start
     }
 
     /// Processes a chunk that starts with a batch.
-    fn begin(&self, bytes: &[u8]) -> (Start, Option<Vec<u8>>) {
-        (Start::Batch, self.keep(behind_batches(bytes)))
+    fn begin(&self, bytes: &[u8]) -> (ChunkBeginning, Option<Vec<u8>>) {
+        (ChunkBeginning::Batch, self.keep(behind_batches(bytes)))
     }
 
     /// Processes a chunk that continues the batch in `tail`.
-    fn continue_batch(&mut self, mut tail: Vec<u8>, bytes: &[u8]) -> (Start, Option<Vec<u8>>) {
+    fn continue_batch(&mut self, mut tail: Vec<u8>, bytes: &[u8]) -> (ChunkBeginning, Option<Vec<u8>>) {
         if tail.is_empty() {
             return self.begin(bytes);
         }
-        match bytes_of_last_batch(&tail, bytes) {
+        match bytes_to_complete_batch(&tail, bytes) {
             Some(taken) => {
                 let rest = behind_batches(&bytes[taken..]);
                 self.kept += tail.len();
-                (Start::End(tail.into()), self.keep(rest))
+                (ChunkBeginning::BatchEnd(tail.into()), self.keep(rest))
             }
             None if tail.len() + bytes.len() > MAX_BATCH || self.kept + tail.len() + bytes.len() > MAX_KEPT => {
-                (Start::TooLarge, None)
+                (ChunkBeginning::TooLarge, None)
             }
             None => {
                 tail.extend_from_slice(bytes);
-                (Start::Midst, Some(tail))
+                (ChunkBeginning::BatchMiddle, Some(tail))
             }
         }
     }
@@ -190,7 +192,7 @@ impl Snapshots {
 
 /// The number of bytes of the chunk that complete the batch in `tail`; `None` if the batch continues after the chunk. If the
 /// batch has an invalid length, it ends with its chunk.
-pub(crate) fn bytes_of_last_batch(tail: &[u8], bytes: &[u8]) -> Option<usize> {
+pub(crate) fn bytes_to_complete_batch(tail: &[u8], bytes: &[u8]) -> Option<usize> {
     let mut head = [0; 12];
     let of_tail = tail.len().min(head.len());
     let of_bytes = bytes.len().min(head.len() - of_tail);

@@ -6,23 +6,23 @@
 //! A server that refuses a client in TLS 1.3 sends an alert and closes the connection. Only both together count, because a short
 //! answer has the same length. Sources: RFC 5246 and RFC 8446.
 
-use super::certificate::{Certificate, host_name};
-use super::exchange::Exchange;
-use super::framing::{Segment, Unit};
+use super::certificate::{Certificate, parse_host_name};
+use super::framing::{PduLength, Segment};
 use super::recognize::Side;
+use super::tls_session::TlsSession;
 use crate::bytes::time::Timestamp;
 
 /// What becomes clear on a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TlsEvent {
     /// The handshake works.
-    Works,
+    Established,
     /// The handshake fails.
-    Fails(TlsFailure),
+    Failed(TlsFailure),
     /// Nobody can read the requests, and the client sends another one although the last is overdue.
-    AsksAgain,
+    RequestRetried,
     /// Requests were sent and answered, but nobody could read them.
-    Unreadable {
+    Undecrypted {
         /// Whether the handshake was captured. Without it, secrets do not help.
         has_start: bool,
     },
@@ -32,7 +32,7 @@ pub enum TlsEvent {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFailure {
     /// The cause.
-    pub cause: TlsCause,
+    pub cause: TlsFailureCause,
     /// The number of the alert, if it was readable.
     pub alert: Option<u8>,
     /// The refused certificate, if it was readable.
@@ -43,7 +43,7 @@ pub struct TlsFailure {
 
 /// The cause of a failed handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum TlsCause {
+pub enum TlsFailureCause {
     /// The client refuses the server's certificate.
     ServerCertificate,
     /// The server refuses the client's certificate.
@@ -51,7 +51,7 @@ pub enum TlsCause {
     /// The server requires a certificate, and the client sends none.
     NoClientCertificate,
     /// There is no common version or cipher.
-    NothingInCommon,
+    NoCommonVersionOrCipher,
 }
 
 /// Alerts that are used here (RFC 8446, 6).
@@ -141,25 +141,25 @@ impl<'a> TlsRecord<'a> {
 }
 
 /// Whether bytes begin with the header of a record.
-pub(crate) fn begins_record(bytes: &[u8]) -> bool {
+pub(crate) fn starts_with_record(bytes: &[u8]) -> bool {
     matches!(*bytes, [kind::CHANGE_CIPHER..=kind::DATA, 3, 0..=4, high, low, ..]
         if usize::from(u16::from_be_bytes([high, low])) <= TlsRecord::MAX_LENGTH)
 }
 
 /// Whether a segment has more than alerts.
-pub(crate) fn has_data(segment: &Segment) -> bool {
+pub(crate) fn has_application_data(segment: &Segment) -> bool {
     let mut records = TlsRecord::all(segment).peekable();
     records.peek().is_none() || records.any(|record| record.kind == kind::DATA && !record.is_alert())
 }
 
 /// The length of the record that a segment starts with. If there is none, the rest of the segment counts as one.
-pub(crate) fn record_length(segment: &Segment) -> Unit {
+pub(crate) fn record_length(segment: &Segment) -> PduLength {
     match *segment.captured {
         [kind::CHANGE_CIPHER..=kind::DATA, 3, _, high, low, ..] => {
-            Unit::Has(TlsRecord::HEADER as u32 + u32::from(u16::from_be_bytes([high, low])))
+            PduLength::Known(TlsRecord::HEADER as u32 + u32::from(u16::from_be_bytes([high, low])))
         }
-        [_, _, _, _, _, ..] => Unit::Has(segment.length),
-        _ => segment.without_header(),
+        [_, _, _, _, _, ..] => PduLength::Known(segment.length),
+        _ => segment.missing_header(),
     }
 }
 
@@ -183,8 +183,8 @@ impl TlsReader {
         // A segment never has two events: after a handshake, both sides have to send something.
         let news =
             TlsRecord::all(segment).filter_map(|record| self.hear(&record, (sender, now), client, is_readable)).last();
-        if let TlsState::Begun(exchange, _) = &mut self.0 {
-            exchange.is_cut |= segment.captured.len() < segment.length as usize;
+        if let TlsState::Active(exchange, _) = &mut self.0 {
+            exchange.is_truncated |= segment.captured.len() < segment.length as usize;
         }
         news
     }
@@ -199,17 +199,17 @@ impl TlsReader {
         if matches!(self.0, TlsState::New) {
             self.0 = TlsState::first(record, (sender, now), client);
         }
-        let TlsState::Begun(exchange, unfinished) = &mut self.0 else { return None };
+        let TlsState::Active(exchange, unfinished) = &mut self.0 else { return None };
         let client = exchange.client;
         let Some(handshake) = unfinished else {
             return follow(exchange, record, (sender, now)).filter(|_| !is_readable).map(|event| (client, event));
         };
         let event = handshake.hear(sender, record);
-        exchange.shakes(sender, now);
+        exchange.on_handshake_record(sender, now);
         exchange.host = exchange.host.take().or_else(|| handshake.host.clone());
-        exchange.has_tickets = handshake.is_1_3 == Some(true) && handshake.shown == SentByClient::Nothing;
+        exchange.may_send_tickets = handshake.is_1_3 == Some(true) && handshake.shown == ClientCertificate::Nothing;
         match event {
-            Some(TlsEvent::Works) => *unfinished = None,
+            Some(TlsEvent::Established) => *unfinished = None,
             None if !handshake.is_foreign => {}
             _ => self.0 = TlsState::Done,
         }
@@ -217,8 +217,8 @@ impl TlsReader {
     }
 
     /// What both sides have sent, unless the handshake has failed or is that of another protocol.
-    pub(crate) fn exchange(&self) -> Option<&Exchange> {
-        if let TlsState::Begun(exchange, _) = &self.0 { Some(exchange) } else { None }
+    pub(crate) fn session(&self) -> Option<&TlsSession> {
+        if let TlsState::Active(exchange, _) = &self.0 { Some(exchange) } else { None }
     }
 
     /// Whether more records could tell something.
@@ -227,8 +227,8 @@ impl TlsReader {
     }
 
     /// The connection ends. Returns the client, and what becomes clear.
-    pub(crate) fn end(&mut self) -> Option<(Side, TlsEvent)> {
-        let TlsState::Begun(exchange, Some(handshake)) = &mut self.0 else { return None };
+    pub(crate) fn on_close(&mut self) -> Option<(Side, TlsEvent)> {
+        let TlsState::Active(exchange, Some(handshake)) = &mut self.0 else { return None };
         let news = handshake.end().map(|event| (exchange.client, event));
         self.0 = TlsState::Done;
         news
@@ -236,15 +236,15 @@ impl TlsReader {
 }
 
 /// Passes on a record behind the handshake. Returns what becomes clear if nobody can read it.
-fn follow(exchange: &mut Exchange, record: &TlsRecord, (sender, now): (Side, Timestamp)) -> Option<TlsEvent> {
+fn follow(exchange: &mut TlsSession, record: &TlsRecord, (sender, now): (Side, Timestamp)) -> Option<TlsEvent> {
     if record.kind == kind::ALERT || record.is_alert() {
-        exchange.alerts(sender, now);
+        exchange.on_alert(sender, now);
         return None;
     }
     (record.kind == kind::DATA).then_some(())?;
-    match exchange.carries(sender, record.length, now) {
-        true => (exchange.answers == 1).then_some(TlsEvent::Unreadable { has_start: exchange.has_start }),
-        false => exchange.is_overdue(now).then_some(TlsEvent::AsksAgain),
+    match exchange.on_application_data(sender, record.length, now) {
+        true => (exchange.responses == 1).then_some(TlsEvent::Undecrypted { has_start: exchange.has_client_hello }),
+        false => exchange.is_overdue(now).then_some(TlsEvent::RequestRetried),
     }
 }
 
@@ -253,7 +253,7 @@ enum TlsState {
     #[default]
     New,
     /// With the handshake, as long as that goes on.
-    Begun(Box<Exchange>, Option<Box<Handshake>>),
+    Active(Box<TlsSession>, Option<Box<TlsHandshake>>),
     /// Nothing more can become clear.
     Done,
 }
@@ -263,23 +263,23 @@ impl TlsState {
     fn first(record: &TlsRecord, (sender, now): (Side, Timestamp), client: Option<Side>) -> TlsState {
         let is_hello = record.kind == kind::HANDSHAKE && record.body.first() == Some(&message::CLIENT_HELLO);
         let Some(client) = is_hello.then_some(sender).or(client) else { return TlsState::Done };
-        TlsState::Begun(
-            Box::new(Exchange::new(client, is_hello, now)),
-            is_hello.then(|| Box::new(Handshake::new(client))),
+        TlsState::Active(
+            Box::new(TlsSession::new(client, is_hello, now)),
+            is_hello.then(|| Box::new(TlsHandshake::new(client))),
         )
     }
 }
 
 /// What a client has answered to the server in TLS 1.3, or sent as its certificate before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SentByClient {
+enum ClientCertificate {
     Nothing,
     EmptyList,
     Certificate,
 }
 
 #[derive(Debug)]
-struct Handshake {
+struct TlsHandshake {
     client: Side,
     host: Option<Box<str>>,
     /// Whether the client offers another protocol than Kafka's.
@@ -291,16 +291,16 @@ struct Handshake {
     has_finished: [bool; 2],
     /// The readable certificates.
     certificates: [Option<Certificate>; 2],
-    shown: SentByClient,
+    shown: ClientCertificate,
     /// Whether the last record of the server can be an alert.
     is_alerted: bool,
     /// How much of a message continues in the next record.
     continues: [usize; 2],
 }
 
-impl Handshake {
-    fn new(client: Side) -> Handshake {
-        Handshake {
+impl TlsHandshake {
+    fn new(client: Side) -> TlsHandshake {
+        TlsHandshake {
             client,
             host: None,
             is_foreign: false,
@@ -308,7 +308,7 @@ impl Handshake {
             is_sealed: [false; 2],
             has_finished: [false; 2],
             certificates: [None, None],
-            shown: SentByClient::Nothing,
+            shown: ClientCertificate::Nothing,
             is_alerted: false,
             continues: [0; 2],
         }
@@ -320,7 +320,7 @@ impl Handshake {
         match record.kind {
             kind::DATA if self.is_1_3 == Some(true) && by_client => self.hear_client(record),
             kind::DATA if self.is_1_3 == Some(true) => self.hear_server(record),
-            kind::DATA => Some(TlsEvent::Works),
+            kind::DATA => Some(TlsEvent::Established),
             kind::CHANGE_CIPHER => {
                 self.is_sealed[side] = self.is_1_3 != Some(true);
                 None
@@ -328,7 +328,7 @@ impl Handshake {
             kind::ALERT if !self.is_sealed[side] => self.alerted(by_client, record),
             kind::HANDSHAKE if self.is_sealed[side] => {
                 self.has_finished[side] = true;
-                (self.has_finished == [true; 2]).then_some(TlsEvent::Works)
+                (self.has_finished == [true; 2]).then_some(TlsEvent::Established)
             }
             kind::HANDSHAKE => {
                 self.read(sender, record.body, record.length);
@@ -341,22 +341,25 @@ impl Handshake {
     /// An encrypted record of the client in TLS 1.3.
     fn hear_client(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
         match self.shown {
-            SentByClient::Nothing if record.is_alert() => Some(self.fails(TlsCause::ServerCertificate, None)),
-            SentByClient::Nothing if record.is_finished() => Some(TlsEvent::Works),
-            SentByClient::Nothing => {
-                self.shown = if record.is_empty_list() { SentByClient::EmptyList } else { SentByClient::Certificate };
+            ClientCertificate::Nothing if record.is_alert() => {
+                Some(self.fails(TlsFailureCause::ServerCertificate, None))
+            }
+            ClientCertificate::Nothing if record.is_finished() => Some(TlsEvent::Established),
+            ClientCertificate::Nothing => {
+                self.shown =
+                    if record.is_empty_list() { ClientCertificate::EmptyList } else { ClientCertificate::Certificate };
                 None
             }
             // The client says goodbye, so nothing has failed.
-            _ => record.is_alert().then_some(TlsEvent::Works),
+            _ => record.is_alert().then_some(TlsEvent::Established),
         }
     }
 
     /// An encrypted record of the server in TLS 1.3.
     fn hear_server(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
-        let goes_on = self.shown != SentByClient::Nothing && (self.is_alerted || !record.is_alert());
-        self.is_alerted = self.shown != SentByClient::Nothing;
-        goes_on.then_some(TlsEvent::Works)
+        let goes_on = self.shown != ClientCertificate::Nothing && (self.is_alerted || !record.is_alert());
+        self.is_alerted = self.shown != ClientCertificate::Nothing;
+        goes_on.then_some(TlsEvent::Established)
     }
 
     /// The connection ends.
@@ -366,11 +369,11 @@ impl Handshake {
     }
 
     /// Why the server refuses the client, if it has asked for a certificate.
-    const fn refused_client(&self) -> Option<TlsCause> {
+    const fn refused_client(&self) -> Option<TlsFailureCause> {
         match self.shown {
-            SentByClient::Nothing => None,
-            SentByClient::EmptyList => Some(TlsCause::NoClientCertificate),
-            SentByClient::Certificate => Some(TlsCause::ClientCertificate),
+            ClientCertificate::Nothing => None,
+            ClientCertificate::EmptyList => Some(TlsFailureCause::NoClientCertificate),
+            ClientCertificate::Certificate => Some(TlsFailureCause::ClientCertificate),
         }
     }
 
@@ -382,22 +385,22 @@ impl Handshake {
             matches!(alert, alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY);
         let is_of_certificate = alert::is_of_certificate(alert);
         let cause = match (by_client, self.refused_client()) {
-            (true, _) if is_of_certificate => TlsCause::ServerCertificate,
+            (true, _) if is_of_certificate => TlsFailureCause::ServerCertificate,
             (false, Some(cause)) if is_of_certificate || alert == alert::HANDSHAKE_FAILURE => cause,
-            _ if is_of_choice => TlsCause::NothingInCommon,
+            _ if is_of_choice => TlsFailureCause::NoCommonVersionOrCipher,
             _ => return None,
         };
         Some(self.fails(cause, Some(alert)))
     }
 
-    fn fails(&mut self, cause: TlsCause, alert: Option<u8>) -> TlsEvent {
+    fn fails(&mut self, cause: TlsFailureCause, alert: Option<u8>) -> TlsEvent {
         let owner = match cause {
-            TlsCause::ServerCertificate => Some(self.client.other()),
-            TlsCause::ClientCertificate => Some(self.client),
-            TlsCause::NoClientCertificate | TlsCause::NothingInCommon => None,
+            TlsFailureCause::ServerCertificate => Some(self.client.other()),
+            TlsFailureCause::ClientCertificate => Some(self.client),
+            TlsFailureCause::NoClientCertificate | TlsFailureCause::NoCommonVersionOrCipher => None,
         };
         let certificate = owner.and_then(|owner| self.certificates[owner as usize].take());
-        TlsEvent::Fails(TlsFailure { cause, alert, certificate, host: self.host.take() })
+        TlsEvent::Failed(TlsFailure { cause, alert, certificate, host: self.host.take() })
     }
 
     /// Reads the handshake messages in a record of this length.
@@ -405,11 +408,11 @@ impl Handshake {
         let continues = &mut self.continues[sender as usize];
         let skipped = (*continues).min(length);
         *continues -= skipped;
-        let (mut rest, mut left) = (Rest(body.get(skipped..).unwrap_or_default()), length - skipped);
+        let (mut rest, mut left) = (HandshakeReader(body.get(skipped..).unwrap_or_default()), length - skipped);
         while let (Some(kind), Some(size)) = (rest.number(1), rest.number(3)) {
             left = left.saturating_sub(4);
             let message = rest.take(size.min(rest.0.len())).unwrap_or_default();
-            self.note(sender, kind, Rest(message));
+            self.note(sender, kind, HandshakeReader(message));
             if size > left {
                 self.continues[sender as usize] = size - left;
                 return;
@@ -419,20 +422,20 @@ impl Handshake {
     }
 
     /// Remembers what a message says. If a part is missing, nothing is known of it.
-    fn note(&mut self, sender: Side, kind: usize, mut message: Rest) {
+    fn note(&mut self, sender: Side, kind: usize, mut message: HandshakeReader) {
         let by_client = sender == self.client;
         match u8::try_from(kind) {
             Ok(message::CLIENT_HELLO) if by_client => {
-                self.is_foreign |= Rest(message.0).offers_other_protocol() == Some(true);
+                self.is_foreign |= HandshakeReader(message.0).offers_other_protocol() == Some(true);
                 self.host = message.host_of_hello().or(self.host.take());
             }
             Ok(message::SERVER_HELLO) if !by_client => self.is_1_3 = Some(message.chooses_1_3() == Some(true)),
             Ok(message::CERTIFICATE) => {
                 let is_empty = message.number(3) == Some(0);
                 if by_client {
-                    self.shown = if is_empty { SentByClient::EmptyList } else { SentByClient::Certificate };
+                    self.shown = if is_empty { ClientCertificate::EmptyList } else { ClientCertificate::Certificate };
                 }
-                self.certificates[sender as usize] = message.list(3).and_then(Certificate::read);
+                self.certificates[sender as usize] = message.list(3).and_then(Certificate::parse);
             }
             _ => {}
         }
@@ -440,9 +443,9 @@ impl Handshake {
 }
 
 /// The rest of a message. Lists begin with their length.
-struct Rest<'a>(&'a [u8]);
+struct HandshakeReader<'a>(&'a [u8]);
 
-impl<'a> Rest<'a> {
+impl<'a> HandshakeReader<'a> {
     fn take(&mut self, length: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;
@@ -465,18 +468,18 @@ impl<'a> Rest<'a> {
     }
 
     /// The content of an extension. Extensions are the last part of both hellos.
-    fn extension(&mut self, wanted: usize) -> Option<Rest<'a>> {
-        let mut all = Rest(self.list(2)?);
+    fn extension(&mut self, wanted: usize) -> Option<HandshakeReader<'a>> {
+        let mut all = HandshakeReader(self.list(2)?);
         loop {
             let (kind, content) = (all.number(2)?, all.list(2)?);
             if kind == wanted {
-                return Some(Rest(content));
+                return Some(HandshakeReader(content));
             }
         }
     }
 
     /// The same, from the beginning of a client's hello.
-    fn extension_of_client(&mut self, wanted: usize) -> Option<Rest<'a>> {
+    fn extension_of_client(&mut self, wanted: usize) -> Option<HandshakeReader<'a>> {
         self.skip_beginning()?;
         let _ciphers = self.list(2)?;
         let _compressions = self.list(1)?;
@@ -486,15 +489,15 @@ impl<'a> Rest<'a> {
     /// Whether a client names an application protocol (RFC 7301). Kafka has no such name, but Istio has one for whatever it carries.
     fn offers_other_protocol(&mut self) -> Option<bool> {
         const ALPN: usize = 16;
-        Some(!Rest(self.extension_of_client(ALPN)?.list(2)?).list(1)?.starts_with(b"istio"))
+        Some(!HandshakeReader(self.extension_of_client(ALPN)?.list(2)?).list(1)?.starts_with(b"istio"))
     }
 
     /// The name of the server that a client looks for (RFC 6066, 3).
     fn host_of_hello(&mut self) -> Option<Box<str>> {
         const SERVER_NAME: usize = 0;
         const HOST: usize = 0;
-        let mut names = Rest(self.extension_of_client(SERVER_NAME)?.list(2)?);
-        (names.number(1)? == HOST).then(|| host_name(names.list(2)?))?
+        let mut names = HandshakeReader(self.extension_of_client(SERVER_NAME)?.list(2)?);
+        (names.number(1)? == HOST).then(|| parse_host_name(names.list(2)?))?
     }
 
     /// Whether a server chooses TLS 1.3.
@@ -559,14 +562,14 @@ mod tests {
             reader.read(&segment(bytes), (*sender, Timestamp(0)), Some(CLIENT), false)
         };
         let mut news: Vec<_> = hellos.iter().chain(segments).filter_map(read).collect();
-        news.extend(reader.end());
+        news.extend(reader.on_close());
         assert!(news.iter().all(|(client, _)| *client == CLIENT));
         news.into_iter().map(|(_, event)| event).collect()
     }
 
-    fn causes(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<Option<TlsCause>> {
+    fn causes(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<Option<TlsFailureCause>> {
         let cause = |event| match event {
-            TlsEvent::Fails(failure) => Some(failure.cause),
+            TlsEvent::Failed(failure) => Some(failure.cause),
             _ => None,
         };
         after_hellos(is_1_3, segments).into_iter().map(cause).collect()
@@ -577,15 +580,15 @@ mod tests {
         let flight = (SERVER, sealed(1327));
         for alert in [19, 35] {
             let failure = TlsFailure {
-                cause: TlsCause::ServerCertificate,
+                cause: TlsFailureCause::ServerCertificate,
                 alert: None,
                 certificate: None,
                 host: Some("host".into()),
             };
-            assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]), [TlsEvent::Fails(failure)]);
+            assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]), [TlsEvent::Failed(failure)]);
         }
-        assert_eq!(causes(true, &[flight.clone(), (CLIENT, fatal(45))]), [Some(TlsCause::ServerCertificate)]);
-        assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]), [TlsEvent::Works]);
+        assert_eq!(causes(true, &[flight.clone(), (CLIENT, fatal(45))]), [Some(TlsFailureCause::ServerCertificate)]);
+        assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]), [TlsEvent::Established]);
         assert_eq!(after_hellos(true, &[flight]), [], "a probe that leaves");
     }
 
@@ -597,9 +600,9 @@ mod tests {
         };
         let alert = (SERVER, sealed(35));
         for empty in [25, 41, 61, 93] {
-            assert_eq!(after(empty, std::slice::from_ref(&alert)), [Some(TlsCause::NoClientCertificate)]);
+            assert_eq!(after(empty, std::slice::from_ref(&alert)), [Some(TlsFailureCause::NoClientCertificate)]);
         }
-        assert_eq!(after(900, &[(CLIENT, sealed(86)), alert.clone()]), [Some(TlsCause::ClientCertificate)]);
+        assert_eq!(after(900, &[(CLIENT, sealed(86)), alert.clone()]), [Some(TlsFailureCause::ClientCertificate)]);
         assert_eq!(after(900, &[alert.clone(), (SERVER, sealed(200))]), [None], "a short answer");
         assert_eq!(after(900, &[(SERVER, sealed(200)), alert.clone()]), [None], "it ends later");
         assert_eq!(after(93, &[(CLIENT, sealed(35)), alert]), [None], "the client ends it");
@@ -612,11 +615,11 @@ mod tests {
         let finished =
             |sender| (sender, [record(kind::CHANGE_CIPHER, &[1]), record(kind::HANDSHAKE, &[7; 40])].concat());
         let refused = |shown: &[u8], alert| causes(false, &[(CLIENT, shown.to_vec()), (SERVER, fatal(alert))]);
-        assert_eq!(refused(&empty, 42), [Some(TlsCause::NoClientCertificate)]);
-        assert_eq!(refused(&full, 48), [Some(TlsCause::ClientCertificate)]);
-        assert_eq!(causes(false, &[(SERVER, full), (CLIENT, fatal(46))]), [Some(TlsCause::ServerCertificate)]);
-        assert_eq!(causes(false, &[(SERVER, fatal(40))]), [Some(TlsCause::NothingInCommon)]);
-        assert_eq!(after_hellos(false, &[finished(CLIENT), finished(SERVER)]), [TlsEvent::Works]);
+        assert_eq!(refused(&empty, 42), [Some(TlsFailureCause::NoClientCertificate)]);
+        assert_eq!(refused(&full, 48), [Some(TlsFailureCause::ClientCertificate)]);
+        assert_eq!(causes(false, &[(SERVER, full), (CLIENT, fatal(46))]), [Some(TlsFailureCause::ServerCertificate)]);
+        assert_eq!(causes(false, &[(SERVER, fatal(40))]), [Some(TlsFailureCause::NoCommonVersionOrCipher)]);
+        assert_eq!(after_hellos(false, &[finished(CLIENT), finished(SERVER)]), [TlsEvent::Established]);
         assert_eq!(after_hellos(false, &[(CLIENT, record(kind::ALERT, &[1, 0]))]), [], "it says goodbye");
     }
 
@@ -630,12 +633,12 @@ mod tests {
             };
             segments.iter().filter_map(read).map(|(_, event)| event).next()
         };
-        let unreadable = |has_start| Some(TlsEvent::Unreadable { has_start });
+        let unreadable = |has_start| Some(TlsEvent::Undecrypted { has_start });
         assert_eq!(last(&[request.clone(), answer.clone()], false), unreadable(false));
         assert_eq!(last(&[request, answer.clone()], true), None);
         assert_eq!(last(&[(CLIENT, bye), answer], false), None);
         let works = [(SERVER, sealed(1327)), (CLIENT, sealed(53)), (CLIENT, sealed(200)), (SERVER, sealed(300))];
-        assert_eq!(after_hellos(true, &works), [TlsEvent::Works, TlsEvent::Unreadable { has_start: true }]);
+        assert_eq!(after_hellos(true, &works), [TlsEvent::Established, TlsEvent::Undecrypted { has_start: true }]);
     }
 
     #[test]
@@ -643,7 +646,7 @@ mod tests {
         let hello = client_hello();
         let (first, rest) = hello[5..].split_at(40);
         let split = [record(kind::HANDSHAKE, first), record(kind::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat())];
-        let mut handshake = Handshake::new(CLIENT);
+        let mut handshake = TlsHandshake::new(CLIENT);
         for record in TlsRecord::all(&segment(&split.concat())) {
             assert_eq!(handshake.hear(CLIENT, &record), None);
         }
@@ -661,7 +664,7 @@ mod tests {
                 for (side, end) in [(CLIENT, at + 1), (SERVER, at + 1), (CLIENT, whole.len()), (SERVER, whole.len())] {
                     reader.read(&segment(&damaged[..end]), (side, Timestamp(0)), Some(CLIENT), false);
                 }
-                reader.end();
+                reader.on_close();
             }
         }
     }

@@ -7,8 +7,8 @@ use flate2::read::MultiGzDecoder;
 use pcap_file::pcap::PcapParser;
 use pcap_file::{DataLink, PcapError, TsResolution};
 
-use super::packet::{NANOSECONDS, Packet, Part};
-use super::pcapng::{self, Section};
+use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
+use super::pcapng::{self, PcapNgSection};
 use crate::bytes::time::Timestamp;
 
 /// How much is read at a time. It fits into the cache of a processor, and is the largest packet that tcpdump captures.
@@ -22,17 +22,17 @@ pub(crate) struct CaptureFile<'a> {
     buffer: Vec<u8>,
     /// The part of the buffer that is not parsed yet.
     unread: Range<usize>,
-    format: Format,
+    format: FileFormat,
     /// The packet without its bytes, and where those are in the buffer.
     current: (Packet<'static>, Range<usize>),
     /// Whether it had secrets for TLS so far.
     pub(crate) has_secrets: bool,
 }
 
-enum Format {
+enum FileFormat {
     Unknown,
     Pcap(PcapParser),
-    PcapNg(Section),
+    PcapNg(PcapNgSection),
 }
 
 impl<'a> CaptureFile<'a> {
@@ -49,7 +49,7 @@ impl<'a> CaptureFile<'a> {
             _ => Box::new(source),
         };
         let nothing = Packet { link: DataLink::NULL, time: Timestamp(0), captured: &[], length: 0 };
-        let (buffer, format, current) = (vec![0; CHUNK], Format::Unknown, (nothing, 0..0));
+        let (buffer, format, current) = (vec![0; CHUNK], FileFormat::Unknown, (nothing, 0..0));
         let mut file = CaptureFile { source, buffer, unread: 0..0, format, current, has_secrets: false };
         match patiently(|| file.next_part()) {
             Ok(Some(_)) => Ok(file),
@@ -84,8 +84,10 @@ impl<'a> CaptureFile<'a> {
             match self.format.parse(&self.buffer[self.unread.clone()]) {
                 Ok((rest, part)) => {
                     self.unread.start = self.unread.end - rest.len();
-                    self.has_secrets |= matches!(part, Part::Secrets);
-                    let Part::Packet(Packet { link, time, captured, length }) = part else { return Ok(Some(false)) };
+                    self.has_secrets |= matches!(part, FileBlock::Secrets);
+                    let FileBlock::Packet(Packet { link, time, captured, length }) = part else {
+                        return Ok(Some(false));
+                    };
                     let start = captured.as_ptr().addr() - self.buffer.as_ptr().addr();
                     self.current = (Packet { link, time, captured: &[], length }, start..start + captured.len());
                     return Ok(Some(true));
@@ -127,48 +129,49 @@ impl<'a> CaptureFile<'a> {
     }
 }
 
-impl Format {
+impl FileFormat {
     /// The size that no packet or block exceeds.
     fn max_part(&self) -> usize {
         match self {
-            Format::Pcap(parser) => (parser.header().snaplen as usize).clamp(CHUNK, MAX_BLOCK) + 16,
-            Format::Unknown | Format::PcapNg(_) => MAX_BLOCK,
+            FileFormat::Pcap(parser) => (parser.header().snaplen as usize).clamp(CHUNK, MAX_BLOCK) + 16,
+            FileFormat::Unknown | FileFormat::PcapNg(_) => MAX_BLOCK,
         }
     }
 
     /// The part that the bytes begin with, and what is behind it.
-    fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], Part<'b>), PcapError> {
+    fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
         match self {
-            Format::Unknown if bytes.starts_with(&pcapng::MAGIC) => {
-                let mut section = Section::default();
-                section.parse(bytes).inspect(|_| *self = Format::PcapNg(section))
+            FileFormat::Unknown if bytes.starts_with(&pcapng::MAGIC) => {
+                let mut section = PcapNgSection::default();
+                section.parse(bytes).inspect(|_| *self = FileFormat::PcapNg(section))
             }
-            Format::Unknown => {
+            FileFormat::Unknown => {
                 let (rest, parser) = PcapParser::new(bytes)?;
-                *self = Format::Pcap(parser);
-                Ok((rest, Part::Other))
+                *self = FileFormat::Pcap(parser);
+                Ok((rest, FileBlock::Other))
             }
-            Format::Pcap(parser) => pcap_packet(parser, bytes),
-            Format::PcapNg(section) => section.parse(bytes),
+            FileFormat::Pcap(parser) => pcap_packet(parser, bytes),
+            FileFormat::PcapNg(section) => section.parse(bytes),
         }
     }
 }
 
 /// The crate's checked packet refuses one that a snap length has cut, so the raw one is taken.
-fn pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], Part<'b>), PcapError> {
+fn pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
     let ((rest, packet), header) = (parser.next_raw_packet(bytes)?, parser.header());
     let unit = if header.ts_resolution == TsResolution::MicroSecond { 1_000 } else { 1 };
     // A pcap file has no marks between packets, so damage shows as an impossible header. Its time must not become the end of the capture.
-    let fraction = packet.ts_frac.checked_mul(unit).filter(|fraction| *fraction <= NANOSECONDS && packet.orig_len > 0);
+    let fraction =
+        packet.ts_frac.checked_mul(unit).filter(|fraction| *fraction <= NANOS_PER_SECOND && packet.orig_len > 0);
     let fraction = fraction.ok_or(PcapError::InvalidField("the header of a packet is invalid"))?;
     let packet = Packet {
         // The upper bits say whether frames end with a checksum.
         link: (u32::from(header.datalink) & 0xffff).into(),
-        time: Timestamp(i64::from(packet.ts_sec) * i64::from(NANOSECONDS) + i64::from(fraction)),
+        time: Timestamp(i64::from(packet.ts_sec) * i64::from(NANOS_PER_SECOND) + i64::from(fraction)),
         captured: &bytes[16..16 + packet.data.len()],
         length: packet.orig_len,
     };
-    Ok((rest, Part::Packet(packet)))
+    Ok((rest, FileBlock::Packet(packet)))
 }
 
 /// Repeats a read until it does not have to wait. Sources that say so have waited a while themselves.

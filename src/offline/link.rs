@@ -19,7 +19,7 @@ const MAX_TUNNELS: usize = 4;
 
 /// What a packet carries.
 #[derive(Debug)]
-pub(crate) enum Carried<'a> {
+pub(crate) enum PacketPayload<'a> {
     /// A segment of TCP.
     Tcp(TcpSegment<'a>),
     /// A message of a name server, and who gets it.
@@ -27,7 +27,7 @@ pub(crate) enum Carried<'a> {
     /// Nothing of interest.
     Other,
     /// Nobody knows, because its link type is not read here.
-    Unknown,
+    UnknownLinkType,
 }
 
 /// A segment of TCP.
@@ -44,7 +44,7 @@ pub(crate) struct TcpSegment<'a> {
 }
 
 /// What a packet carries.
-pub(crate) fn carried<'a>(packet: &Packet<'a>) -> Carried<'a> {
+pub(crate) fn parse_packet<'a>(packet: &Packet<'a>) -> PacketPayload<'a> {
     let bytes = packet.captured;
     let layers = match packet.link {
         DataLink::ETHERNET => LaxSlicedPacket::from_ethernet(bytes).ok(),
@@ -56,10 +56,10 @@ pub(crate) fn carried<'a>(packet: &Packet<'a>) -> Carried<'a> {
         DataLink::RAW | DataLink::IPV4 | DataLink::IPV6 | DataLink::Unknown(12 | 14) => {
             LaxSlicedPacket::from_ip(bytes).ok()
         }
-        _ => return Carried::Unknown,
+        _ => return PacketPayload::UnknownLinkType,
     };
     let cut = (packet.length as usize).saturating_sub(bytes.len());
-    layers.and_then(|layers| innermost(layers, cut)).unwrap_or(Carried::Other)
+    layers.and_then(|layers| innermost(layers, cut)).unwrap_or(PacketPayload::Other)
 }
 
 /// The layers behind a header of this length, which has their `EtherType` at this offset.
@@ -72,13 +72,13 @@ fn behind_header(bytes: &[u8], type_at: usize, length: usize) -> Option<LaxSlice
 }
 
 /// What the layers carry behind all tunnels. `cut` bytes at the end of the packet were not captured.
-fn innermost(mut layers: LaxSlicedPacket<'_>, cut: usize) -> Option<Carried<'_>> {
+fn innermost(mut layers: LaxSlicedPacket<'_>, cut: usize) -> Option<PacketPayload<'_>> {
     for _ in 0..=MAX_TUNNELS {
         let net = layers.net.as_ref()?;
         layers = match layers.transport {
-            Some(TransportSlice::Tcp(tcp)) => return segment(net, tcp, cut).map(Carried::Tcp),
+            Some(TransportSlice::Tcp(tcp)) => return segment(net, tcp, cut).map(PacketPayload::Tcp),
             Some(TransportSlice::Udp(udp)) => match (udp.source_port(), udp.destination_port(), udp.payload()) {
-                (DNS, _, message) => return Some(Carried::Dns(message, receiver(net))),
+                (DNS, _, message) => return Some(PacketPayload::Dns(message, receiver(net))),
                 (_, port, payload) if VXLAN.contains(&port) => {
                     LaxSlicedPacket::from_ethernet(payload.get(8..)?).ok()?
                 }

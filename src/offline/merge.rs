@@ -12,7 +12,7 @@ use super::packet::Packet;
 use crate::bytes::time::Timestamp;
 
 /// Where a capture comes from.
-pub(crate) enum Input<'a> {
+pub(crate) enum CaptureSource<'a> {
     /// A file.
     Path(PathBuf),
     /// Anything else, with its name for messages.
@@ -21,7 +21,7 @@ pub(crate) enum Input<'a> {
 
 /// A file that could not be read to its end.
 #[derive(Debug)]
-pub(crate) struct Damage {
+pub(crate) struct DamagedFile {
     /// Its name.
     pub(crate) name: String,
     /// The number of its packets before the fault.
@@ -32,8 +32,8 @@ pub(crate) struct Damage {
 
 /// All inputs.
 #[derive(Default)]
-pub(crate) struct Merge<'a> {
-    open: Vec<Open<'a>>,
+pub(crate) struct MergedCaptures<'a> {
+    open: Vec<OpenCapture<'a>>,
     /// Files whose time has not come, each with that of its first packet; the next one is last. A ring buffer may have thousands.
     later: Vec<(Timestamp, PathBuf)>,
     /// The place in `open` of the file with the current packet.
@@ -43,12 +43,12 @@ pub(crate) struct Merge<'a> {
     /// The number of all bytes, if all inputs are files.
     pub(crate) size: Option<u64>,
     /// The files that have ended too early.
-    pub(crate) damages: Vec<Damage>,
+    pub(crate) damaged_files: Vec<DamagedFile>,
     /// Whether any had secrets for TLS.
     pub(crate) has_secrets: bool,
 }
 
-struct Open<'a> {
+struct OpenCapture<'a> {
     name: String,
     file: CaptureFile<'a>,
     packets: u64,
@@ -57,35 +57,37 @@ struct Open<'a> {
 }
 
 /// A source that counts its bytes.
-struct Counted<R>(R, Rc<Cell<u64>>);
+struct CountingReader<R>(R, Rc<Cell<u64>>);
 
-impl<R: Read> Read for Counted<R> {
+impl<R: Read> Read for CountingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.read(buffer).inspect(|count| self.1.set(self.1.get() + *count as u64))
     }
 }
 
-impl<'a> Merge<'a> {
+impl<'a> MergedCaptures<'a> {
     /// Checks that each input is a capture.
     ///
     /// # Errors
     /// One is not, or cannot be read. The text names it.
-    pub(crate) fn new(inputs: Vec<Input<'a>>) -> io::Result<Merge<'a>> {
-        let (mut merge, is_alone) = (Merge { size: Some(0), ..Merge::default() }, inputs.len() == 1);
+    pub(crate) fn new(inputs: Vec<CaptureSource<'a>>) -> io::Result<MergedCaptures<'a>> {
+        let (mut merge, is_alone) = (MergedCaptures { size: Some(0), ..MergedCaptures::default() }, inputs.len() == 1);
         for input in inputs {
             let size = match &input {
-                Input::Path(path) => fs::metadata(path).ok().filter(fs::Metadata::is_file).map(|file| file.len()),
-                Input::Stream(..) => None,
+                CaptureSource::Path(path) => {
+                    fs::metadata(path).ok().filter(fs::Metadata::is_file).map(|file| file.len())
+                }
+                CaptureSource::Stream(..) => None,
             };
             merge.size = merge.size.zip(size).map(|(sum, size)| sum + size);
             match input {
                 // The newest file of a ring buffer that still runs may have nothing yet.
-                Input::Path(path) if size == Some(0) && !is_alone => {
+                CaptureSource::Path(path) if size == Some(0) && !is_alone => {
                     let (name, error) = (path.display().to_string(), io::Error::other("it is empty"));
-                    merge.damages.push(Damage { name, packets: 0, error });
+                    merge.damaged_files.push(DamagedFile { name, packets: 0, error });
                 }
-                Input::Path(path) if size.is_some() && !is_alone => {
-                    let Open { mut file, .. } = open(Input::Path(path.clone()), Rc::default())?;
+                CaptureSource::Path(path) if size.is_some() && !is_alone => {
+                    let OpenCapture { mut file, .. } = open(CaptureSource::Path(path.clone()), Rc::default())?;
                     let has_packet = file.advance().unwrap_or(false);
                     merge.later.push((if has_packet { file.packet().time } else { Timestamp::MIN }, path));
                 }
@@ -108,10 +110,12 @@ impl<'a> Merge<'a> {
                 (self.current, self.open[place].is_ready) = (place, false);
                 return Some(true);
             };
-            match open(Input::Path(path.clone()), Rc::clone(&self.read)) {
+            match open(CaptureSource::Path(path.clone()), Rc::clone(&self.read)) {
                 Ok(file) => self.open.push(file),
                 // A ring buffer that still runs deletes its oldest file.
-                Err(error) => self.damages.push(Damage { name: path.display().to_string(), packets: 0, error }),
+                Err(error) => {
+                    self.damaged_files.push(DamagedFile { name: path.display().to_string(), packets: 0, error })
+                }
             }
         }
     }
@@ -126,8 +130,8 @@ impl<'a> Merge<'a> {
                 Ok(true) => (open.is_ready, open.packets) = (true, open.packets + 1),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return None,
                 _ => {
-                    let Open { name, packets, .. } = self.open.remove(place);
-                    self.damages.extend(result.err().map(|error| Damage { name, packets, error }));
+                    let OpenCapture { name, packets, .. } = self.open.remove(place);
+                    self.damaged_files.extend(result.err().map(|error| DamagedFile { name, packets, error }));
                 }
             }
         }
@@ -140,10 +144,10 @@ impl<'a> Merge<'a> {
     }
 
     /// Gives up the rest of all files.
-    pub(crate) fn give_up(&mut self, why: &'static str) {
+    pub(crate) fn abort(&mut self, why: &'static str) {
         self.later.clear();
-        let damage = |Open { name, packets, .. }| Damage { name, packets, error: io::Error::other(why) };
-        self.damages.extend(self.open.drain(..).map(damage));
+        let damage = |OpenCapture { name, packets, .. }| DamagedFile { name, packets, error: io::Error::other(why) };
+        self.damaged_files.extend(self.open.drain(..).map(damage));
     }
 
     /// The number of bytes that were read.
@@ -152,15 +156,16 @@ impl<'a> Merge<'a> {
     }
 }
 
-fn open(input: Input<'_>, read: Rc<Cell<u64>>) -> io::Result<Open<'_>> {
+fn open(input: CaptureSource<'_>, read: Rc<Cell<u64>>) -> io::Result<OpenCapture<'_>> {
     let (name, file) = match input {
-        Input::Path(path) => {
-            (path.display().to_string(), File::open(path).and_then(|file| CaptureFile::open(Counted(file, read))))
-        }
-        Input::Stream(name, source) => (name, CaptureFile::open(Counted(source, read))),
+        CaptureSource::Path(path) => (
+            path.display().to_string(),
+            File::open(path).and_then(|file| CaptureFile::open(CountingReader(file, read))),
+        ),
+        CaptureSource::Stream(name, source) => (name, CaptureFile::open(CountingReader(source, read))),
     };
     match file {
-        Ok(file) => Ok(Open { name, file, packets: 0, is_ready: false }),
+        Ok(file) => Ok(OpenCapture { name, file, packets: 0, is_ready: false }),
         Err(error) => Err(io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))),
     }
 }

@@ -8,15 +8,15 @@
 //!
 //! `reader.rs` is what users call.
 
-pub mod feed;
+pub mod dissect;
 mod file;
-mod host;
 mod link;
 mod merge;
-mod order;
 mod packet;
 mod pcapng;
+mod processor;
 pub(crate) mod reader;
 mod reassembly;
+mod reorder;
 mod streams;
 mod tcp;

@@ -18,7 +18,7 @@ pub(crate) struct Packet<'a> {
 }
 
 /// What a header or a block of a file is.
-pub(super) enum Part<'a> {
+pub(super) enum FileBlock<'a> {
     Packet(Packet<'a>),
     /// Secrets for TLS.
     Secrets,
@@ -26,4 +26,4 @@ pub(super) enum Part<'a> {
 }
 
 /// Those of a second.
-pub(super) const NANOSECONDS: u32 = 1_000_000_000;
+pub(super) const NANOS_PER_SECOND: u32 = 1_000_000_000;

@@ -8,7 +8,7 @@ use pcap_file::pcapng::blocks::{
 };
 use pcap_file::{DataLink, PcapError};
 
-use super::packet::{NANOSECONDS, Packet, Part};
+use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
 use crate::bytes::time::Timestamp;
 
 /// What a file starts with, in either byte order.
@@ -26,7 +26,7 @@ const MAX_INTERFACES: usize = 1 << 16;
 
 /// The current section of a file.
 #[derive(Debug, Default)]
-pub(super) struct Section {
+pub(super) struct PcapNgSection {
     is_big_endian: bool,
     interfaces: Vec<Interface>,
 }
@@ -41,12 +41,12 @@ struct Interface {
     offset: i64,
 }
 
-impl Section {
+impl PcapNgSection {
     /// The block that the bytes begin with, and what is behind it.
-    pub(super) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], Part<'b>), PcapError> {
+    pub(super) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
         let head = bytes.get(..12).ok_or(PcapError::IncompleteBuffer)?;
         if head.starts_with(&MAGIC) {
-            *self = Section { is_big_endian: head[8..] == BYTE_ORDER.to_be_bytes(), interfaces: Vec::new() };
+            *self = PcapNgSection { is_big_endian: head[8..] == BYTE_ORDER.to_be_bytes(), interfaces: Vec::new() };
         }
         let length = self.word(head, 1).filter(|length| *length >= 12 && length % 4 == 0);
         let length = length.ok_or(PcapError::InvalidField("a block has an impossible length"))? as usize;
@@ -57,12 +57,12 @@ impl Section {
     }
 
     /// What the body of a block is; `None` if it is damaged.
-    fn part<'b>(&mut self, kind: u32, body: &'b [u8]) -> Option<Part<'b>> {
+    fn part<'b>(&mut self, kind: u32, body: &'b [u8]) -> Option<FileBlock<'b>> {
         match kind {
-            SECTION_HEADER_BLOCK => (self.word(body, 0)? == BYTE_ORDER).then_some(Part::Other),
+            SECTION_HEADER_BLOCK => (self.word(body, 0)? == BYTE_ORDER).then_some(FileBlock::Other),
             INTERFACE_DESCRIPTION_BLOCK => {
                 self.interfaces.push(self.interface(body)?);
-                (self.interfaces.len() <= MAX_INTERFACES).then_some(Part::Other)
+                (self.interfaces.len() <= MAX_INTERFACES).then_some(FileBlock::Other)
             }
             ENHANCED_PACKET_BLOCK => self.packet(self.word(body, 0)?, body),
             PACKET_BLOCK => self.packet(self.half(body, 0)?.into(), body),
@@ -70,10 +70,10 @@ impl Section {
                 let (Interface { link, snap_length, .. }, length) = (*self.interfaces.first()?, self.word(body, 0)?);
                 let captured = if snap_length == 0 { length } else { length.min(snap_length) };
                 let captured = body.get(4..)?.get(..captured as usize)?;
-                Some(Part::Packet(Packet { link, time: Timestamp(0), captured, length }))
+                Some(FileBlock::Packet(Packet { link, time: Timestamp(0), captured, length }))
             }
-            SECRETS_BLOCK if self.word(body, 0)? == TLS_KEY_LOG => Some(Part::Secrets),
-            _ => Some(Part::Other),
+            SECRETS_BLOCK if self.word(body, 0)? == TLS_KEY_LOG => Some(FileBlock::Secrets),
+            _ => Some(FileBlock::Other),
         }
     }
 
@@ -96,13 +96,13 @@ impl Section {
         Some(interface)
     }
 
-    fn packet<'b>(&self, interface: u32, body: &'b [u8]) -> Option<Part<'b>> {
+    fn packet<'b>(&self, interface: u32, body: &'b [u8]) -> Option<FileBlock<'b>> {
         let Interface { link, ticks_per_second, offset, .. } = *self.interfaces.get(interface as usize)?;
         let ticks = u128::from(self.word(body, 1)?) << 32 | u128::from(self.word(body, 2)?);
-        let time = i64::try_from(ticks * u128::from(NANOSECONDS) / u128::from(ticks_per_second)).ok()?;
-        let time = Timestamp(time.checked_add(offset.checked_mul(NANOSECONDS.into())?)?);
+        let time = i64::try_from(ticks * u128::from(NANOS_PER_SECOND) / u128::from(ticks_per_second)).ok()?;
+        let time = Timestamp(time.checked_add(offset.checked_mul(NANOS_PER_SECOND.into())?)?);
         let captured = body.get(20..)?.get(..self.word(body, 3)? as usize)?;
-        Some(Part::Packet(Packet { link, time, captured, length: self.word(body, 4)? }))
+        Some(FileBlock::Packet(Packet { link, time, captured, length: self.word(body, 4)? }))
     }
 
     fn word(&self, bytes: &[u8], place: usize) -> Option<u32> {

@@ -1,32 +1,32 @@
 //! Puts a PDU or a TLS record together from segments that are in order. As in Wireshark, the reader of a segment says what is unfinished
 //! in it, and gets that again when it is whole.
 
-use super::order::Chunk;
-use crate::bytes::pdu::Sighting;
-use crate::net::tcp::ahead;
+use super::reorder::StreamChunk;
+use crate::bytes::pdu::FrameRef;
+use crate::net::tcp::seq_distance;
 
 /// How much of a PDU is kept if there is no room: its header and its first fields.
 const BEGINNING: usize = 256;
 
 /// What continues behind a segment.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Unfinished {
+pub(crate) struct PartialPdu {
     /// Where it begins in the segment.
-    pub(crate) at: u32,
+    pub(crate) offset: u32,
     /// Its whole length; `None` if the segment ends before that is known.
     pub(crate) length: Option<u32>,
 }
 
-impl Unfinished {
+impl PartialPdu {
     /// The same in a segment that has more bytes at its start.
-    pub(crate) fn behind(self, count: u32) -> Unfinished {
-        Unfinished { at: self.at + count, ..self }
+    pub(crate) fn shifted_by(self, count: u32) -> PartialPdu {
+        PartialPdu { offset: self.offset + count, ..self }
     }
 }
 
 /// One direction.
 #[derive(Debug, Default)]
-pub(crate) struct Reassembly {
+pub(crate) struct Reassembler {
     /// The sequence number and the length of what is unfinished.
     open: Option<(u32, Option<u32>)>,
     /// Its bytes, up to the first one that is not in the capture.
@@ -34,19 +34,22 @@ pub(crate) struct Reassembly {
     /// Whether some of them had to make room.
     is_shortened: bool,
     /// The last segment.
-    last: Option<Sighting>,
+    last: Option<FrameRef>,
 }
 
-impl Reassembly {
+impl Reassembler {
     /// Adds the next segment. Returns whether it has ended something that was [shortened](Reassembly::make_room).
-    pub(crate) fn add(&mut self, chunk: Chunk, read: &mut impl FnMut(Chunk) -> Option<Unfinished>) -> bool {
+    pub(crate) fn add(&mut self, chunk: StreamChunk, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) -> bool {
         self.give_up_until(chunk.sequence, read);
-        self.last = Some(chunk.sighting);
+        self.last = Some(chunk.frame_ref);
         let mut was_shortened = false;
         let rest = match self.open.map(|(begin, length)| (begin, chunk.sequence.wrapping_sub(begin), length)) {
             Some((begin, at, None)) if at as usize == self.bytes.len() => {
                 let joined = [&self.bytes, chunk.captured].concat();
-                self.begin(Chunk { sequence: begin, captured: &joined, length: at + chunk.length, ..chunk }, read);
+                self.begin(
+                    StreamChunk { sequence: begin, captured: &joined, length: at + chunk.length, ..chunk },
+                    read,
+                );
                 None
             }
             Some((begin, at, Some(length))) if at < length => {
@@ -54,9 +57,9 @@ impl Reassembly {
                 if chunk.length < length - at {
                     return false;
                 }
-                read(Chunk { sequence: begin, captured: &self.bytes, length, ..chunk });
+                read(StreamChunk { sequence: begin, captured: &self.bytes, length, ..chunk });
                 (self.open, was_shortened) = (None, self.is_shortened);
-                chunk.behind(length - at)
+                chunk.skip(length - at)
             }
             _ => Some(chunk),
         };
@@ -65,19 +68,19 @@ impl Reassembly {
     }
 
     /// No more bytes before a sequence number will come. If what is unfinished ends before it, it is read as far as it was captured.
-    pub(crate) fn give_up_until(&mut self, number: u32, read: &mut impl FnMut(Chunk) -> Option<Unfinished>) {
+    pub(crate) fn give_up_until(&mut self, number: u32, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
         let (Some((sequence, Some(length))), Some(sighting)) = (self.open, self.last) else { return };
-        if ahead(number, sequence.wrapping_add(length)) >= 0 {
-            read(Chunk { sequence, captured: &self.bytes, length, sighting });
+        if seq_distance(number, sequence.wrapping_add(length)) >= 0 {
+            read(StreamChunk { sequence, captured: &self.bytes, length, frame_ref: sighting });
             self.open = None;
         }
     }
 
     /// Reads a segment that continues nothing.
-    fn begin(&mut self, chunk: Chunk, read: &mut impl FnMut(Chunk) -> Option<Unfinished>) {
+    fn begin(&mut self, chunk: StreamChunk, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
         (self.open, self.is_shortened) = (None, false);
         self.bytes.clear();
-        if let Some((rest, length)) = read(chunk).and_then(|it| Some((chunk.behind(it.at)?, it.length))) {
+        if let Some((rest, length)) = read(chunk).and_then(|it| Some((chunk.skip(it.offset)?, it.length))) {
             self.open = Some((rest.sequence, length));
             self.bytes.extend_from_slice(rest.captured);
         }
@@ -96,7 +99,7 @@ impl Reassembly {
     }
 
     /// The number of bytes that it takes.
-    pub(crate) fn memory(&self) -> usize {
+    pub(crate) fn memory_usage(&self) -> usize {
         self.bytes.capacity()
     }
 
@@ -108,7 +111,7 @@ impl Reassembly {
     }
 
     /// Frees nearly all of the memory. What is unfinished will be read as if a snap length had cut it.
-    pub(crate) fn make_room(&mut self) {
+    pub(crate) fn truncate(&mut self) {
         self.shrink();
         self.is_shortened |= self.bytes.len() > BEGINNING;
         self.bytes = self.bytes[..self.bytes.len().min(BEGINNING)].to_vec();
@@ -122,13 +125,13 @@ mod tests {
 
     /// Plays segments of words that begin with their length in two digits. A dot is a byte that was not captured.
     fn words(segments: &[(u32, &str)]) -> Vec<String> {
-        let (mut reassembly, mut words) = (Reassembly::default(), Vec::new());
-        let mut read = |chunk: Chunk| {
+        let (mut reassembly, mut words) = (Reassembler::default(), Vec::new());
+        let mut read = |chunk: StreamChunk| {
             let mut at = 0;
-            while let Some(rest) = chunk.behind(at) {
+            while let Some(rest) = chunk.skip(at) {
                 let length = rest.captured.get(..2).and_then(|digits| digits.escape_ascii().to_string().parse().ok());
                 let Some(whole) = length.filter(|length| *length <= rest.length) else {
-                    return Some(Unfinished { at, length });
+                    return Some(PartialPdu { offset: at, length });
                 };
                 words.push(rest.captured[..rest.captured.len().min(whole as usize)].escape_ascii().to_string());
                 at += whole;
@@ -137,8 +140,11 @@ mod tests {
         };
         for (sequence, text) in segments {
             let (captured, sighting) =
-                (text.trim_end_matches('.').as_bytes(), Sighting { frame: 1, time: Timestamp(0) });
-            reassembly.add(Chunk { sequence: *sequence, captured, length: text.len() as u32, sighting }, &mut read);
+                (text.trim_end_matches('.').as_bytes(), FrameRef { frame: 1, time: Timestamp(0) });
+            reassembly.add(
+                StreamChunk { sequence: *sequence, captured, length: text.len() as u32, frame_ref: sighting },
+                &mut read,
+            );
         }
         words
     }
@@ -161,11 +167,11 @@ mod tests {
 
     #[test]
     fn a_size_prefix_reserves_no_memory() {
-        let (mut reassembly, sighting) = (Reassembly::default(), Sighting { frame: 1, time: Timestamp(0) });
+        let (mut reassembly, sighting) = (Reassembler::default(), FrameRef { frame: 1, time: Timestamp(0) });
         for sequence in [0, 100] {
-            let chunk = Chunk { sequence, captured: &[0; 100], length: 100, sighting };
-            reassembly.add(chunk, &mut |_| Some(Unfinished { at: 0, length: Some(100 << 20) }));
+            let chunk = StreamChunk { sequence, captured: &[0; 100], length: 100, frame_ref: sighting };
+            reassembly.add(chunk, &mut |_| Some(PartialPdu { offset: 0, length: Some(100 << 20) }));
         }
-        assert!((200..=400).contains(&reassembly.memory()));
+        assert!((200..=400).contains(&reassembly.memory_usage()));
     }
 }

@@ -5,21 +5,21 @@ use std::net::IpAddr;
 
 use foldhash::{HashMap, HashSet};
 
-use super::feed::{Feed, Reads, Sink, Watcher, segment};
+use super::dissect::{DissectAs, PduObserver, PduSink, StreamDissector, segment};
 use super::link::TcpSegment;
-use super::order::{Chunk, Kept};
-use super::tcp::Counters;
+use super::reorder::{OwnedChunk, StreamChunk};
+use super::tcp::TcpTracker;
 use crate::analysis::Analysis;
-use crate::bytes::pdu::Sighting;
-use crate::bytes::time::{Span, Timestamp};
-use crate::net::framing::{ForeignProtocol, foreign};
+use crate::bytes::pdu::FrameRef;
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::net::framing::{ForeignProtocol, detect_foreign_protocol};
 use crate::net::recognize::Side;
 use crate::net::route::Route;
-use crate::net::tcp::{Fit, TcpFrame, TcpValues};
-use crate::net::tls::begins_record;
+use crate::net::tcp::{SeqAnalysis, TcpFrame, TcpValues};
+use crate::net::tls::starts_with_record;
 
 /// After this time without a segment, a connection is idle. Clients at work send something every few seconds.
-const IDLE: Span = Span::secs(60);
+const IDLE: TimeDelta = TimeDelta::from_secs(60);
 /// The memory for unfinished messages, apart from the largest one. A Fetch response has up to 55 MB by default.
 const MAX_BUFFERED: usize = 48 << 20;
 /// The part of it that connections may keep for their next message, which saves the time of getting it anew.
@@ -30,7 +30,7 @@ const MAX_EARLY: usize = 10;
 
 /// What is lost with a connection. Each kind has its own room, and the idlest ones leave first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Worth {
+enum EvictionClass {
     /// It is in use.
     Active,
     /// It is idle, and a request on it is a trouble if it is never answered.
@@ -42,24 +42,24 @@ enum Worth {
 }
 
 /// The size of each room, and whether the report says so if it is too small.
-const ROOMS: [(Worth, usize, bool); 4] = [
-    (Worth::Active, 100_000, true),
-    (Worth::Waiting, 10_000, true),
-    (Worth::Resting, 10_000, false),
-    (Worth::Foreign, 30_000, false),
+const ROOMS: [(EvictionClass, usize, bool); 4] = [
+    (EvictionClass::Active, 100_000, true),
+    (EvictionClass::Waiting, 10_000, true),
+    (EvictionClass::Resting, 10_000, false),
+    (EvictionClass::Foreign, 30_000, false),
 ];
 
 /// All connections that are not forgotten.
 #[derive(Debug, Default)]
-pub(crate) struct Streams {
-    all: HashMap<Key, Box<Stream>>,
+pub(crate) struct StreamTable {
+    all: HashMap<StreamKey, Box<TrackedStream>>,
     /// The number of the next new one.
     next: u32,
 }
 
 /// The ends of a connection, A and B.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Key {
+struct StreamKey {
     /// Addresses of version 4 are mapped to version 6.
     hosts: (u128, u128),
     ports: (u16, u16),
@@ -68,20 +68,20 @@ struct Key {
 }
 
 #[derive(Debug)]
-struct Stream {
+struct TrackedStream {
     /// Its number, as in `tcp.stream`.
     number: u32,
     /// Its last segment.
-    last: Sighting,
-    counters: Counters,
-    feed: Option<Box<Feed>>,
+    last: FrameRef,
+    counters: TcpTracker,
+    feed: Option<Box<StreamDissector>>,
     /// Until there is a feed: the segments that have come before the first one of their side.
-    early: Vec<(Side, Kept)>,
+    early: Vec<(Side, OwnedChunk)>,
 }
 
-impl Streams {
+impl StreamTable {
     /// Reads a segment, in the order of the plugin: first its data, then what it means for the connection.
-    pub(crate) fn read(&mut self, segment: &TcpSegment, sighting: Sighting, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn read(&mut self, segment: &TcpSegment, sighting: FrameRef, sink: &mut PduSink<impl PduObserver>) {
         let [from, to] = [segment.source, segment.destination].map(|end| match end.ip() {
             IpAddr::V4(host) => (end.port(), host.to_ipv6_mapped().to_bits()),
             IpAddr::V6(host) => (end.port(), host.to_bits()),
@@ -90,47 +90,47 @@ impl Streams {
             true => (Side::B, (to, from), [segment.destination, segment.source]),
             false => (Side::A, (from, to), [segment.source, segment.destination]),
         };
-        let key = Key { hosts: (a.1, b.1), ports: (a.0, b.0), replaced: None };
+        let key = StreamKey { hosts: (a.1, b.1), ports: (a.0, b.0), replaced: None };
         if segment.tcp.syn() && self.all.get(&key).is_some_and(|it| it.counters.is_reopened_by(segment, sender)) {
             let old = self.all.remove(&key);
-            self.all.extend(old.map(|old| (Key { replaced: Some(old.number), ..key }, old)));
+            self.all.extend(old.map(|old| (StreamKey { replaced: Some(old.number), ..key }, old)));
         }
         let stream = self.all.entry(key).or_insert_with(|| {
             self.next += 1;
-            Box::new(Stream {
+            Box::new(TrackedStream {
                 number: self.next - 1,
                 last: sighting,
-                counters: Counters::default(),
+                counters: TcpTracker::default(),
                 feed: None,
                 early: Vec::new(),
             })
         });
         let (hosts, ports) = (Some(ends.map(|end| end.ip())), ends.map(|end| end.port()));
         stream.last = sighting;
-        stream.read(segment, Route { hosts, ports, sender, opened_to: None }, sink);
+        stream.read(segment, Route { hosts, ports, sender, server_port: None }, sink);
     }
 
     /// Reads all that still waits behind holes.
-    pub(crate) fn flush(&mut self, sink: &mut Sink<impl Watcher>) {
+    pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
         self.feeds().into_iter().rev().for_each(|(_, feed)| feed.flush(sink));
     }
 
     /// Frees what is not needed any more, here and in the analysis.
-    pub(crate) fn forget_past<W: Watcher>(&mut self, now: Timestamp, sink: &mut Sink<W>) {
+    pub(crate) fn evict_old_state<W: PduObserver>(&mut self, now: Timestamp, sink: &mut PduSink<W>) {
         self.free_buffers(now, sink);
         if ROOMS.iter().any(|(_, most, _)| self.all.len() > *most) {
             self.make_room(now, sink);
         }
-        if !W::LOOKS_BACK {
+        if !W::NEEDS_HISTORY {
             let numbers: HashSet<u32> = self.all.values().map(|stream| stream.number).collect();
             let connections: HashSet<_> =
                 self.all.values().filter_map(|it| Some(it.feed.as_ref()?.connection)).collect();
-            sink.analysis.forget_past(|number| numbers.contains(&number), |id| connections.contains(&id));
+            sink.analysis.evict_history(|number| numbers.contains(&number), |id| connections.contains(&id));
         }
     }
 
     /// Forgets the idlest connections in each room that is too full.
-    fn make_room(&mut self, now: Timestamp, sink: &mut Sink<impl Watcher>) {
+    fn make_room(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
         let all: Vec<_> = self.all.values().map(|it| (it.worth(now, &sink.analysis), it.last.frame)).collect();
         // Each connection has another last frame.
         let mut leaving = HashSet::default();
@@ -138,7 +138,7 @@ impl Streams {
             let mut room: Vec<u32> = all.iter().filter(|(of, _)| *of == worth).map(|(_, frame)| *frame).collect();
             if let Some(surplus) = room.len().checked_sub(most) {
                 leaving.extend(room.select_nth_unstable(surplus).0.iter().copied());
-                sink.analysis.state.coverage.lost_connections += if is_loss { surplus as u64 } else { 0 };
+                sink.analysis.state.coverage.evicted_connections += if is_loss { surplus as u64 } else { 0 };
             }
         }
         self.all.retain(|_, stream| {
@@ -149,28 +149,28 @@ impl Streams {
     }
 
     /// The newest connections keep their buffers, as far as there is room.
-    fn free_buffers(&mut self, now: Timestamp, sink: &mut Sink<impl Watcher>) {
+    fn free_buffers(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
         let early = self.all.values().flat_map(|stream| &stream.early).map(|(_, kept)| kept.chunk().captured.len());
         if early.sum::<usize>() > MAX_SPARE {
             self.all.values_mut().for_each(|stream| stream.early = Vec::new());
         }
         let feeds = self.feeds();
-        let (largest, mut taken) = (feeds.iter().map(|(_, feed)| feed.memory()).max().unwrap_or(0), 0);
+        let (largest, mut taken) = (feeds.iter().map(|(_, feed)| feed.memory_usage()).max().unwrap_or(0), 0);
         for (last, feed) in feeds {
-            if taken + feed.memory() > MAX_SPARE {
+            if taken + feed.memory_usage() > MAX_SPARE {
                 feed.shrink();
             }
-            if taken + feed.memory() > MAX_BUFFERED + largest || (now - last.time > IDLE && taken > MAX_SPARE) {
-                feed.make_room(sink);
+            if taken + feed.memory_usage() > MAX_BUFFERED + largest || (now - last.time > IDLE && taken > MAX_SPARE) {
+                feed.evict_buffers(sink);
             }
-            taken += feed.memory();
+            taken += feed.memory_usage();
         }
     }
 
     /// The connections that have buffers, with their last segments, the newest first.
-    fn feeds(&mut self) -> Vec<(Sighting, &mut Feed)> {
+    fn feeds(&mut self) -> Vec<(FrameRef, &mut StreamDissector)> {
         let all = self.all.values_mut().filter_map(|stream| Some((stream.last, stream.feed.as_deref_mut()?)));
-        let mut all: Vec<_> = all.filter(|(_, feed)| feed.memory() > 0).collect();
+        let mut all: Vec<_> = all.filter(|(_, feed)| feed.memory_usage() > 0).collect();
         all.sort_unstable_by_key(|(last, _)| Reverse(last.frame));
         all
     }
@@ -181,19 +181,24 @@ impl Streams {
     }
 }
 
-impl Stream {
-    fn read(&mut self, segment: &TcpSegment, route: Route, sink: &mut Sink<impl Watcher>) {
+impl TrackedStream {
+    fn read(&mut self, segment: &TcpSegment, route: Route, sink: &mut PduSink<impl PduObserver>) {
         let (tcp, sighting) = (&segment.tcp, self.last);
-        let remarks = self.counters.count(segment, route.sender);
-        let route = Route { opened_to: self.counters.opened_to, ..route };
+        let remarks = self.counters.on_segment(segment, route.sender);
+        let route = Route { server_port: self.counters.server_port, ..route };
         // What a reset carries is no part of the stream.
         let (sequence, length) = (tcp.sequence_number().wrapping_add(tcp.syn().into()), segment.length);
-        let data = (length > 0 && !tcp.rst()).then(|| Chunk { sequence, captured: tcp.payload(), length, sighting });
+        let data = (length > 0 && !tcp.rst()).then(|| StreamChunk {
+            sequence,
+            captured: tcp.payload(),
+            length,
+            frame_ref: sighting,
+        });
         if let Some(chunk) = data.filter(|_| self.feed.is_none()) {
             self.feed = self.find(chunk, route, sink).map(Box::new);
         }
         if let Some(feed) = &self.feed {
-            sink.analysis.see_tick(feed.connection, &self.counters.tick(segment, route.sender, sighting.time));
+            sink.analysis.on_tcp_header(feed.connection, &self.counters.header(segment, route.sender, sighting.time));
         }
         match &mut self.feed {
             Some(feed) if tcp.rst() => feed.flush(sink),
@@ -206,18 +211,22 @@ impl Stream {
             _ => {}
         }
         data.into_iter().for_each(|chunk| self.read_data(chunk, route, sink));
-        let (stream, bits, analysis) = (self.number, self.counters.bits, &mut sink.analysis);
-        if analysis.state.streams.is_relevant(stream, bits) || remarks.repeats || remarks.fit != Fit::default() {
-            let is_tls = foreign(tcp.payload()) == Some(ForeignProtocol::Tls);
-            let (fit, sides) = (remarks.fit, self.counters.sequences());
-            let values = TcpValues { route, sighting, stream, bits, is_tls, fit, sides };
-            let frame = TcpFrame::of(&values, &analysis.state.ports);
-            frame.iter().for_each(|frame| analysis.see_tcp(frame, self.feed.as_ref().map(|feed| feed.connection)));
+        let (stream, bits, analysis) = (self.number, self.counters.completeness, &mut sink.analysis);
+        if analysis.state.streams.is_relevant(stream, bits)
+            || remarks.repeats_previous
+            || remarks.seq_analysis != SeqAnalysis::default()
+        {
+            let is_tls = detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls);
+            let (fit, sides) = (remarks.seq_analysis, self.counters.sequences());
+            let values =
+                TcpValues { route, frame_ref: sighting, stream, completeness: bits, is_tls, seq_analysis: fit, sides };
+            let frame = TcpFrame::new(&values, &analysis.state.ports);
+            frame.iter().for_each(|frame| analysis.on_tcp_frame(frame, self.feed.as_ref().map(|feed| feed.connection)));
         }
     }
 
-    fn read_data(&mut self, chunk: Chunk, route: Route, sink: &mut Sink<impl Watcher>) {
-        let acknowledged = |side: Side| self.counters.sides[side.other() as usize].acknowledges;
+    fn read_data(&mut self, chunk: StreamChunk, route: Route, sink: &mut PduSink<impl PduObserver>) {
+        let acknowledged = |side: Side| self.counters.sides[side.other() as usize].last_ack;
         let Some(feed) = &mut self.feed else { return self.pass_over(chunk, route.sender) };
         for (sender, early) in std::mem::take(&mut self.early) {
             feed.add(early.chunk(), sender, acknowledged(sender), sink);
@@ -226,36 +235,46 @@ impl Stream {
     }
 
     /// A segment is not read. If it has overtaken the first one, that one may still show that the connection is Kafka's.
-    fn pass_over(&mut self, chunk: Chunk, sender: Side) {
+    fn pass_over(&mut self, chunk: StreamChunk, sender: Side) {
         if self.counters.first_byte(sender).is_some_and(|first| first != chunk.sequence) && self.early.len() < MAX_EARLY
         {
-            self.early.push((sender, Kept::of(chunk)));
+            self.early.push((sender, OwnedChunk::new(chunk)));
         } else {
             self.early.retain(|(of, _)| *of != sender);
-            self.counters.pass_over(sender);
+            self.counters.skip_data(sender);
         }
     }
 
     /// Finds out whether the data is read from this segment on: by a port, as Wireshark tries them, or else by its content.
-    fn find(&self, chunk: Chunk, route: Route, Sink { analysis, tape, .. }: &mut Sink<impl Watcher>) -> Option<Feed> {
-        let port = route.opened_to.into_iter().chain(route.ports).find(|port| analysis.state.ports.has_servers(*port));
+    fn find(
+        &self,
+        chunk: StreamChunk,
+        route: Route,
+        PduSink { analysis, tape, .. }: &mut PduSink<impl PduObserver>,
+    ) -> Option<StreamDissector> {
+        let port =
+            route.server_port.into_iter().chain(route.ports).find(|port| analysis.state.ports.is_server_port(*port));
         let first_bytes = [Side::A, Side::B].map(|side| self.counters.first_byte(side));
         if let Some(port) = port {
-            return Some(Feed::new(route, Reads::ByPort(port), first_bytes, analysis));
+            return Some(StreamDissector::new(route, DissectAs::KafkaByPort(port), first_bytes, analysis));
         }
-        if route.ports.iter().any(|port| analysis.state.ports.has_tls(*port)) && begins_record(chunk.captured) {
-            return Some(Feed::new(route, Reads::Tls, first_bytes, analysis));
+        if route.ports.iter().any(|port| analysis.state.ports.is_tls_only_port(*port))
+            && starts_with_record(chunk.captured)
+        {
+            return Some(StreamDissector::new(route, DissectAs::Tls, first_bytes, analysis));
         }
-        analysis.opens(&route, &segment(chunk), tape).then(|| Feed::new(route, Reads::Kafka, first_bytes, analysis))
+        analysis
+            .starts_kafka(&route, &segment(chunk), tape)
+            .then(|| StreamDissector::new(route, DissectAs::Kafka, first_bytes, analysis))
     }
 
-    fn worth(&self, now: Timestamp, analysis: &Analysis) -> Worth {
+    fn worth(&self, now: Timestamp, analysis: &Analysis) -> EvictionClass {
         match self.feed.as_ref().map(|feed| feed.connection) {
-            None => Worth::Foreign,
-            Some(id) if analysis.state.connection(id).is_closed() => Worth::Resting,
-            Some(_) if now - self.last.time <= IDLE => Worth::Active,
-            Some(id) if analysis.has_stake_in(id) => Worth::Waiting,
-            Some(_) => Worth::Resting,
+            None => EvictionClass::Foreign,
+            Some(id) if analysis.state.connection(id).is_closed() => EvictionClass::Resting,
+            Some(_) if now - self.last.time <= IDLE => EvictionClass::Active,
+            Some(id) if analysis.has_overdue_request(id) => EvictionClass::Waiting,
+            Some(_) => EvictionClass::Resting,
         }
     }
 }

@@ -7,20 +7,20 @@ use foldhash::HashSet;
 
 use super::rows::{Cell, Cells};
 use crate::bytes::expert::Severity;
-use crate::bytes::name::{Dictionary, Prose};
+use crate::bytes::name::{NameTable, RedactableText};
 use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
-use crate::findings::sentence::{Certainty, Value, say};
+use crate::facts::errors::TopicPartition;
+use crate::findings::problem::{Explanation, Problem};
+use crate::findings::sentence::{Argument, Certainty, say};
 use crate::findings::subject::Who;
-use crate::findings::trouble::{Explanation, Trouble};
 
 /// The number of parties that a text names, and of frames that a filter does.
 const MOST_NAMED: usize = 3;
 const MOST_FRAMES: usize = 20;
 
 /// The number of entries of a list that a person is shown.
-pub(crate) const MOST_SHOWN: usize = 50;
+pub(crate) const MAX_ENTRIES_SHOWN: usize = 50;
 
 /// A trouble or a note.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -32,11 +32,11 @@ pub struct Entry {
     /// How sure it is of the cause.
     pub certainty: Certainty,
     /// Who, what and why.
-    pub text: Prose,
+    pub text: RedactableText,
     /// What to do. It may be empty.
-    pub remedy: Prose,
+    pub remedy: RedactableText,
     /// All who have it.
-    pub who: Vec<Prose>,
+    pub who: Vec<RedactableText>,
     /// The values in the text and in the remedy.
     pub values: Cells,
     /// How often it has happened.
@@ -53,47 +53,47 @@ pub struct Entry {
     pub filter: String,
     /// The few messages that show it, in order. Only the first 50 entries of a list have them.
     #[serde(default)]
-    pub proof: Vec<Exhibit>,
+    pub proof: Vec<EvidenceItem>,
 }
 
 /// A message, or an event of a connection, that shows a trouble.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct Exhibit {
+pub struct EvidenceItem {
     /// Its time.
     pub time: Timestamp,
     /// Its frame.
     pub frame: u32,
     /// The client of its connection.
-    pub client: Prose,
+    pub client: RedactableText,
     /// The server.
-    pub server: Prose,
+    pub server: RedactableText,
     /// Whether the client sends it or the server, if that is known.
     pub is_of_client: Option<bool>,
     /// Whether it has an error, or is a connection that fails.
     pub is_error: bool,
     /// What it is.
-    pub text: Prose,
+    pub text: RedactableText,
 }
 
 /// A trouble with the most serious thing that was said of it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Explained<'a> {
+pub(crate) struct ExplainedProblem<'a> {
     /// The trouble.
-    pub(crate) trouble: &'a Trouble,
+    pub(crate) problem: &'a Problem,
     /// What was said.
-    pub(crate) said: &'a Explanation,
+    pub(crate) explanation: &'a Explanation,
     /// Whether it was found at the end, so that no packet has an expert item for it.
-    pub(crate) is_of_end: bool,
+    pub(crate) found_at_end: bool,
 }
 
 impl Entry {
     /// The entry for troubles with the same cause. The first one has the words. If other entries share its rule, the filter names frames.
-    pub(crate) fn of(all: &[Explained], shares_rule: bool, names: &Dictionary) -> Option<Entry> {
-        let Explained { trouble, said, is_of_end } = *all.first()?;
+    pub(crate) fn from_problems(all: &[ExplainedProblem], shares_rule: bool, names: &NameTable) -> Option<Entry> {
+        let ExplainedProblem { problem: trouble, explanation: said, found_at_end: is_of_end } = *all.first()?;
         let mut parties = HashSet::default();
         let who: Vec<Who> =
-            all.iter().flat_map(|it| it.trouble.who()).filter(|who| parties.insert(who.party())).collect();
-        let (mut text, mut remedy) = (Prose::default(), Prose::default());
+            all.iter().flat_map(|it| it.problem.who()).filter(|who| parties.insert(who.party())).collect();
+        let (mut text, mut remedy) = (RedactableText::default(), RedactableText::default());
         if who.len() == 1 {
             write_label(trouble.subject.who, said, &mut text);
         }
@@ -102,11 +102,14 @@ impl Entry {
         write_targets(all, names, &mut text);
         said.remedy.write(names, &mut remedy);
         // A request and its refusal may have the same cause. It has happened once.
-        let of_rule = || all.iter().filter(|it| it.said.rule == said.rule);
-        let first = of_rule().map(|it| it.trouble.streak.first).min_by_key(|at| at.frame)?;
-        let last = of_rule().map(|it| it.trouble.streak.last).max_by_key(|at| at.frame)?;
-        let mut frames: Vec<u32> =
-            of_rule().take(MOST_FRAMES).map(|it| it.said.at.frame).chain(is_of_end.then_some(first.frame)).collect();
+        let of_rule = || all.iter().filter(|it| it.explanation.rule == said.rule);
+        let first = of_rule().map(|it| it.problem.occurrences.first).min_by_key(|at| at.frame)?;
+        let last = of_rule().map(|it| it.problem.occurrences.last).max_by_key(|at| at.frame)?;
+        let mut frames: Vec<u32> = of_rule()
+            .take(MOST_FRAMES)
+            .map(|it| it.explanation.at.frame)
+            .chain(is_of_end.then_some(first.frame))
+            .collect();
         frames.sort_unstable();
         frames.dedup();
         // The first failures of connections are counted, but not worth a word yet.
@@ -119,11 +122,11 @@ impl Entry {
             rule: said.rule.name.to_owned(),
             severity: said.rule.severity,
             certainty: said.certainty(),
-            text: text.tight(),
-            remedy: remedy.tight(),
-            who: who.iter().map(|who| prose(|out| write_who(*who, names, out))).collect(),
+            text: text.compact(),
+            remedy: remedy.compact(),
+            who: who.iter().map(|who| build_text(|out| write_who(*who, names, out))).collect(),
             values: values.into_iter().map(|(name, value)| (name.to_owned(), cell(value, names))).collect(),
-            count: of_rule().map(|it| u64::from(it.trouble.streak.count)).sum(),
+            count: of_rule().map(|it| u64::from(it.problem.occurrences.count)).sum(),
             first_frame: first.frame,
             last_frame: last.frame,
             first_time: first.time,
@@ -139,29 +142,29 @@ impl Entry {
 }
 
 /// What a function writes.
-pub(crate) fn prose(write: impl FnOnce(&mut Prose)) -> Prose {
-    let mut prose = Prose::default();
+pub(crate) fn build_text(write: impl FnOnce(&mut RedactableText)) -> RedactableText {
+    let mut prose = RedactableText::default();
     write(&mut prose);
     prose
 }
 
-fn cell(value: &Value, names: &Dictionary) -> Cell {
+fn cell(value: &Argument, names: &NameTable) -> Cell {
     match *value {
-        Value::Node(id) => Cell::Number(id.into()),
-        Value::Number(number)
-        | Value::Measure(number)
-        | Value::Error(number)
-        | Value::Level(number)
-        | Value::Size(number) => Cell::Number(number),
-        Value::Seconds(span) | Value::Time(span) => Cell::Seconds(span.seconds()),
-        _ => prose(|out| value.write(names, out)).into(),
+        Argument::Node(id) => Cell::Number(id.into()),
+        Argument::Number(number)
+        | Argument::Measure(number)
+        | Argument::Error(number)
+        | Argument::Level(number)
+        | Argument::Size(number) => Cell::Number(number),
+        Argument::Seconds(span) | Argument::Time(span) => Cell::Seconds(span.as_secs_f64()),
+        _ => build_text(|out| value.write(names, out)).into(),
     }
 }
 
 /// Writes `Broker 3: `, unless the cause names it.
-pub(crate) fn write_label(who: Who, said: &Explanation, out: &mut Prose) {
+pub(crate) fn write_label(who: Who, said: &Explanation, out: &mut RedactableText) {
     let label = match who {
-        _ if said.rule.is_of_log || who.id().is_some_and(|id| said.cause.names_node(id)) => None,
+        _ if said.rule.is_about_log || who.id().is_some_and(|id| said.cause.names_node(id)) => None,
         Who::Broker(_, id) => Some(("Broker", id)),
         Who::Node(_, id) => Some(("Node", id)),
         Who::Quorum(_) | Who::Client(_) => None,
@@ -172,7 +175,7 @@ pub(crate) fn write_label(who: Who, said: &Explanation, out: &mut Prose) {
 }
 
 /// Writes `broker 1`, or `shop (10.0.0.7)`.
-pub(crate) fn write_who(who: Who, names: &Dictionary, out: &mut Prose) {
+pub(crate) fn write_who(who: Who, names: &NameTable, out: &mut RedactableText) {
     match who {
         Who::Broker(_, id) => _ = write!(out.text, "broker {id}"),
         Who::Node(_, id) => _ = write!(out.text, "node {id}"),
@@ -183,7 +186,7 @@ pub(crate) fn write_who(who: Who, names: &Dictionary, out: &mut Prose) {
 }
 
 /// Writes whom a cause hits, if they are several.
-fn write_parties(all: &[Who], names: &Dictionary, out: &mut Prose) {
+fn write_parties(all: &[Who], names: &NameTable, out: &mut RedactableText) {
     if all.len() > 1 {
         say!("It affects ").write_next(names, out);
         write_some(all, out, |who, out| write_who(*who, names, out));
@@ -191,18 +194,18 @@ fn write_parties(all: &[Who], names: &Dictionary, out: &mut Prose) {
 }
 
 /// Writes which topics or partitions a cause hits beside the one that it names.
-fn write_targets(all: &[Explained], names: &Dictionary, out: &mut Prose) {
+fn write_targets(all: &[ExplainedProblem], names: &NameTable, out: &mut RedactableText) {
     let mut known = HashSet::default();
-    let others: Vec<Target> =
-        all.iter().filter_map(|it| it.said.cause.target()).filter(|it| known.insert(*it)).skip(1).collect();
+    let others: Vec<TopicPartition> =
+        all.iter().filter_map(|it| it.explanation.cause.target()).filter(|it| known.insert(*it)).skip(1).collect();
     if !others.is_empty() {
         say!("The same goes for ").write_next(names, out);
-        write_some(&others, out, |target, out| Value::Target(*target).write(names, out));
+        write_some(&others, out, |target, out| Argument::Target(*target).write(names, out));
     }
 }
 
 /// Writes `a, b and c`, or `a, b, c and 7 more`.
-fn write_some<T>(all: &[T], out: &mut Prose, write: impl Fn(&T, &mut Prose)) {
+fn write_some<T>(all: &[T], out: &mut RedactableText, write: impl Fn(&T, &mut RedactableText)) {
     for (place, it) in all.iter().enumerate().take(MOST_NAMED) {
         out.text.push_str(match place {
             0 => "",
@@ -216,8 +219,8 @@ fn write_some<T>(all: &[T], out: &mut Prose, write: impl Fn(&T, &mut Prose)) {
     }
 }
 
-/// A text without the label that [`write_label`] has given it, and without the word of [`introduce`].
-pub fn bare(text: &str) -> &str {
+/// A text without the label that [`write_label`] has given it, and without the word of [`with_severity_prefix`].
+pub fn strip_prefixes(text: &str) -> &str {
     let introduced = |word| text.strip_prefix(word)?.strip_prefix([':', ','])?.strip_prefix(' ');
     without_label(["Warning", "Error"].into_iter().find_map(introduced).unwrap_or(text))
 }
@@ -228,14 +231,14 @@ fn without_label(text: &str) -> &str {
 }
 
 /// Puts `Warning: ` or `Error: ` before a text. A label goes on in lower case: `Warning, broker 3: `.
-pub(crate) fn introduce(severity: Severity, text: &Prose) -> Prose {
+pub(crate) fn with_severity_prefix(severity: Severity, text: &RedactableText) -> RedactableText {
     let word = match severity {
         Severity::Chat | Severity::Note => return text.clone(),
         Severity::Warn => "Warning",
         Severity::Error => "Error",
     };
     let is_labelled = without_label(text).len() < text.len();
-    let mut out = Prose { text: format!("{word}{} ", if is_labelled { ',' } else { ':' }), names: Vec::new() };
+    let mut out = RedactableText { text: format!("{word}{} ", if is_labelled { ',' } else { ':' }), names: Vec::new() };
     let start = out.text.len();
     out.push(text);
     if is_labelled {

@@ -5,7 +5,7 @@ use foldhash::HashMap;
 use super::Report;
 use super::entry::Entry;
 use super::rows::{Cell, Cells};
-use crate::bytes::name::{NameKind, Prose};
+use crate::bytes::name::{NameKind, RedactableText};
 
 /// What stands for the words of a server. They may contain any name.
 const LEFT_OUT: &str = "(left out)";
@@ -23,13 +23,13 @@ const OF_FRAMES: &str = "frame.number ";
 
 /// The number that each name has got.
 #[derive(Debug, Default)]
-pub(crate) struct Mask {
+pub(crate) struct NameMasker {
     numbers: HashMap<&'static str, HashMap<String, usize>>,
 }
 
-impl Mask {
+impl NameMasker {
     /// Masks a report. What the story has comes first, so that its names have the same numbers with and without the rest.
-    pub(crate) fn report(&mut self, report: &mut Report) {
+    pub(crate) fn mask_report(&mut self, report: &mut Report) {
         // A new field must be added here, or this does not compile.
         let Report {
             format: _,
@@ -47,7 +47,7 @@ impl Mask {
         } = report;
         *masked = true;
         let mut entries: Vec<&mut Entry> = troubles.iter_mut().chain(earlier).chain(notes).collect();
-        entries.iter_mut().for_each(|entry| self.entry(entry));
+        entries.iter_mut().for_each(|entry| self.mask_entry(entry));
         not_read.iter_mut().for_each(|it| self.prose(&mut it.text));
         events.iter_mut().for_each(|it| self.prose(&mut it.text));
         for exhibit in entries.into_iter().flat_map(|entry| &mut entry.proof) {
@@ -59,7 +59,7 @@ impl Mask {
     }
 
     /// Masks an entry, but not its proof.
-    pub(crate) fn entry(&mut self, entry: &mut Entry) {
+    pub(crate) fn mask_entry(&mut self, entry: &mut Entry) {
         [&mut entry.text, &mut entry.remedy].into_iter().chain(&mut entry.who).for_each(|it| self.prose(it));
         self.cells(&mut entry.values);
         if !entry.filter.starts_with(OF_FRAMES) {
@@ -80,7 +80,7 @@ impl Mask {
         }
     }
 
-    fn prose(&mut self, prose: &mut Prose) {
+    fn prose(&mut self, prose: &mut RedactableText) {
         let (mut masked, mut end) = (String::new(), 0);
         for (bytes, kind) in &prose.names {
             masked += &prose.text[end..bytes.start];
@@ -93,9 +93,9 @@ impl Mask {
     fn name(&mut self, name: &str, kind: NameKind) -> String {
         let prefix = match kind {
             _ if name.is_empty() => return String::new(),
-            NameKind::Words => return LEFT_OUT.to_owned(),
+            NameKind::ServerMessage => return LEFT_OUT.to_owned(),
             NameKind::Topic if OWN_TOPICS.contains(&name) => return name.to_owned(),
-            NameKind::Term if name.split([' ', ',']).all(is_common) => return name.to_owned(),
+            NameKind::Keyword if name.split([' ', ',']).all(is_common) => return name.to_owned(),
             NameKind::Host => "host",
             NameKind::User => "user",
             NameKind::Client => "client",
@@ -103,7 +103,7 @@ impl Mask {
             NameKind::Topic => "topic",
             NameKind::Cluster => "cluster",
             NameKind::Id => "id",
-            NameKind::Term => "name",
+            NameKind::Keyword => "name",
             NameKind::File => "file",
         };
         let numbers = self.numbers.entry(prefix).or_default();
@@ -125,8 +125,8 @@ mod tests {
     #[test]
     fn a_term_stays_only_if_all_sites_have_it() {
         let terms = ["apache-kafka-java 4.1.0", "range, sticky", "range, acme", "librdkafka 10.0.0.7", "range, acme"];
-        let mut mask = Mask::default();
-        let masked = terms.map(|term| mask.name(term, NameKind::Term));
+        let mut mask = NameMasker::default();
+        let masked = terms.map(|term| mask.name(term, NameKind::Keyword));
         assert_eq!(masked, ["apache-kafka-java 4.1.0", "range, sticky", "name-1", "name-2", "name-1"]);
     }
 }

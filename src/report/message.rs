@@ -9,18 +9,18 @@ use super::value::Value;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::expert::ExpertInfo;
 use crate::bytes::fault;
-use crate::bytes::name::Machine;
-use crate::bytes::pdu::Sighting;
-use crate::bytes::tape::{self, Event, FieldId, Tape, hides, payload};
+use crate::bytes::name::Endpoint;
+use crate::bytes::pdu::FrameRef;
+use crate::bytes::tape::{self, FieldId, Tape, TapeEvent, contains_hidden, payload};
 use crate::bytes::text;
 use crate::bytes::time::Timestamp;
 use crate::decode::sasl;
 use crate::facts::fetch::HIGH_WATERMARK;
-use crate::findings::trouble::Finding;
+use crate::findings::problem::Finding;
 use crate::rules;
-use crate::schema::subject::{self, ErrorCodes, Subject, subject};
-use crate::schema::values::Names;
-use crate::schema::{self, APIS, Direction, FILTER_NAMES, Field, Kind, generated, header};
+use crate::schema::subject::{self, ErrorCodeSet, FieldSubject, subject_of};
+use crate::schema::values::ValueNames;
+use crate::schema::{self, APIS, Direction, FILTER_NAMES, FieldSpec, FieldType, generated, header};
 
 /// A request or a response, with its fields by filter name.
 ///
@@ -50,7 +50,7 @@ use crate::schema::{self, APIS, Direction, FILTER_NAMES, Field, Kind, generated,
 /// Each method that takes a name panics if no message can have this name. Otherwise, a test with a misspelt name could never fail.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    sighting: Sighting,
+    frame_ref: FrameRef,
     source: SocketAddr,
     destination: SocketAddr,
     direction: Direction,
@@ -62,8 +62,8 @@ pub struct Message {
 impl Message {
     /// The message that [`Analysis::dissect`] has just read. It has the records that were [wanted](Pdu::records).
     #[doc(hidden)]
-    pub fn of(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
-        let mut collector = Collector { summary, pdu, tape, analysis, fields: Vec::new() };
+    pub fn from_pdu(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
+        let mut collector = FieldCollector { summary, pdu, tape, analysis, fields: Vec::new() };
         collector.bytes();
         collector.subjects();
         collector.conversation();
@@ -71,20 +71,20 @@ impl Message {
         findings.iter().for_each(|finding| collector.finding(finding));
         let mut info = String::new();
         summary.write_line(pdu.captured, tape, analysis, &mut info);
-        let ends = analysis.state.connection(pdu.connection).ends;
+        let ends = analysis.state.connection(pdu.connection).endpoints;
         let [source, destination] = [pdu.sender, pdu.sender.other()].map(|side| address(ends[side as usize], analysis));
         let Summary { direction, api, .. } = *summary;
-        Message { sighting: pdu.sighting, source, destination, direction, api, info, fields: collector.fields }
+        Message { frame_ref: pdu.frame, source, destination, direction, api, info, fields: collector.fields }
     }
 
     /// The number of the frame that completes it. The first frame is 1.
     pub fn frame(&self) -> u32 {
-        self.sighting.frame
+        self.frame_ref.frame
     }
 
     /// The time of that frame.
     pub fn time(&self) -> Timestamp {
-        self.sighting.time
+        self.frame_ref.time
     }
 
     /// Who sends it. If the capture has more hosts than are kept, which the report says, the IP address of the others is `0.0.0.0`.
@@ -221,7 +221,7 @@ const LATER: [&str; 3] = [generated::RESPONSE_IN, generated::OCCURRENCES, genera
 #[track_caller]
 fn check(name: &str) {
     let expert = name.strip_prefix(generated::EXPERT);
-    let mut of_messages = rules::of_messages().map(|rule| &rule.info).chain(&fault::RULES);
+    let mut of_messages = rules::message_rules().map(|rule| &rule.info).chain(&fault::FAULT_EXPERT_INFOS);
     let is_known = match expert {
         Some(expert) => of_messages.any(|rule| rule.name == expert),
         None => GENERATED.contains(&name) || FILTER_NAMES.contains(&name),
@@ -236,13 +236,13 @@ fn check(name: &str) {
 }
 
 /// The address of an end of a connection.
-pub fn address(Machine { host, port }: Machine, analysis: &Analysis) -> SocketAddr {
+pub fn address(Endpoint { host, port }: Endpoint, analysis: &Analysis) -> SocketAddr {
     let ip = String::from_utf8_lossy(&analysis.state.names.bytes(host)).parse();
     SocketAddr::new(ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), port)
 }
 
 /// Collects the fields of a message.
-struct Collector<'a> {
+struct FieldCollector<'a> {
     summary: &'a Summary,
     pdu: &'a Pdu<'a>,
     tape: &'a Tape,
@@ -250,14 +250,14 @@ struct Collector<'a> {
     fields: Vec<(Cow<'static, str>, Value)>,
 }
 
-impl Collector<'_> {
+impl FieldCollector<'_> {
     /// Adds a value, if it is known.
     fn add(&mut self, name: &'static str, value: impl Into<Option<Value>>) {
         self.fields.extend(value.into().map(|value| (name.into(), value)));
     }
 
     /// Adds a value under the name of a field. A message itself has no name.
-    fn add_as(&mut self, id: FieldId, value: impl FnOnce(&Field) -> Value) {
+    fn add_as(&mut self, id: FieldId, value: impl FnOnce(&FieldSpec) -> Value) {
         if let Some((field, name)) = schema::field(id).and_then(|field| Some((field, field.filter_name()?))) {
             self.add(name, value(field));
         }
@@ -274,79 +274,79 @@ impl Collector<'_> {
         let events = self.tape.events();
         for (i, event) in events.iter().enumerate() {
             match *event {
-                Event::Open { field, at, len, prefix, count, .. } => {
+                TapeEvent::Open { field, at, len, prefix, count, .. } => {
                     outside.push(bytes);
                     self.add_as(field, |field| match field.kind {
-                        Kind::Struct(_) => Value::Struct,
-                        Kind::Bytes | Kind::Records if hides(&events[i..]) => Value::Hidden,
-                        Kind::Bytes | Kind::Records => Value::Bytes(payload(bytes, at, len, prefix).to_vec()),
+                        FieldType::Struct(_) => Value::Struct,
+                        FieldType::Bytes | FieldType::Records if contains_hidden(&events[i..]) => Value::Hidden,
+                        FieldType::Bytes | FieldType::Records => Value::Bytes(payload(bytes, at, len, prefix).to_vec()),
                         _ => int(count),
                     });
                 }
-                Event::Leaf { field, at, len, value } => {
+                TapeEvent::Leaf { field, at, len, value } => {
                     self.leaf(field, value, payload(bytes, at, len, value.prefix()));
                     if field == HIGH_WATERMARK {
                         let lag = self.summary.id.and_then(|response| self.analysis.state.lags.get(response, at));
                         self.add(generated::LAG, lag.map(int));
                     }
                 }
-                Event::Note { field, fault, .. } => {
-                    let title = schema::field(field).map_or("", Field::title);
-                    self.add_expert(fault.rule(), format!("{title}: {fault}"));
+                TapeEvent::Fault { field, fault, .. } => {
+                    let title = schema::field(field).map_or("", FieldSpec::title);
+                    self.add_expert(fault.expert_info(), format!("{title}: {fault}"));
                 }
-                Event::Buffer { number, .. } => bytes = self.tape.buffer(number),
-                Event::Close => bytes = outside.pop().expect("a tape is balanced"),
+                TapeEvent::Buffer { number, .. } => bytes = self.tape.buffer(number),
+                TapeEvent::Close => bytes = outside.pop().expect("a tape is balanced"),
             }
         }
     }
 
     /// Adds a value, and the generated fields that explain it.
-    fn leaf(&mut self, id: FieldId, value: tape::Value, bytes: &[u8]) {
+    fn leaf(&mut self, id: FieldId, value: tape::FieldValue, bytes: &[u8]) {
         let Some((field, name)) = schema::field(id).and_then(|field| Some((field, field.filter_name()?))) else {
             return;
         };
         match value {
-            tape::Value::Int(bits) if matches!(field.kind, Kind::Float64) => {
+            tape::FieldValue::Int(bits) if matches!(field.kind, FieldType::Float64) => {
                 self.add(name, Value::Float(f64::from_bits(bits as u64)));
             }
-            tape::Value::Int(number) => self.add(name, named(number, field.names)),
-            tape::Value::Bool(byte) => self.add(name, Value::Bool(byte != 0)),
-            tape::Value::Uuid => self.uuid(name, field, uuid(bytes)),
-            tape::Value::Text { .. } => self.add(name, lossy(bytes)),
-            tape::Value::Bytes { .. } => self.add(name, Value::Bytes(bytes.to_vec())),
+            tape::FieldValue::Int(number) => self.add(name, named(number, field.names)),
+            tape::FieldValue::Bool(byte) => self.add(name, Value::Bool(byte != 0)),
+            tape::FieldValue::Uuid => self.uuid(name, field, uuid(bytes)),
+            tape::FieldValue::Text { .. } => self.add(name, lossy(bytes)),
+            tape::FieldValue::Bytes { .. } => self.add(name, Value::Bytes(bytes.to_vec())),
             _ if generated::is_secret_text(field, value) => self.add(generated::SECRET, Value::Hidden),
-            tape::Value::Hidden { .. } => self.add(name, Value::Hidden),
-            tape::Value::Null => self.add(generated::NULL, Value::Null),
+            tape::FieldValue::Hidden { .. } => self.add(name, Value::Hidden),
+            tape::FieldValue::Null => self.add(generated::NULL, Value::Null),
         }
-        if self.summary.token() == Some(id) {
-            if let Some((id, said)) = sasl::token_claims(bytes).map(sasl::TokenClaims::field) {
+        if self.summary.sasl_token_field() == Some(id) {
+            if let Some((id, said)) = sasl::token_info(bytes).map(sasl::TokenInfo::field) {
                 self.add_as(id, |_| lossy(said));
             }
         }
     }
 
-    fn uuid(&mut self, name: &'static str, field: &Field, id: [u8; 16]) {
+    fn uuid(&mut self, name: &'static str, field: &FieldSpec, id: [u8; 16]) {
         self.add(name, Value::Uuid(id));
         self.add(generated::UUID, Value::Text(text::kafka_uuid(id).to_string()));
-        if field.names == Names::TopicIds {
-            self.add(Subject::TOPIC_NAME, self.analysis.read_topic_name(id, lossy));
+        if field.names == ValueNames::TopicIds {
+            self.add(FieldSubject::TOPIC_NAME, self.analysis.read_topic_name(id, lossy));
             self.add(generated::EVIDENCE, self.analysis.frame_of_topic_name(id).map(int));
         }
     }
 
     /// Adds what the message is about, under the names that are the same in all messages.
     fn subjects(&mut self) {
-        let mut errors = ErrorCodes::default();
+        let mut errors = ErrorCodeSet::default();
         for (id, at, len, value) in subject::values_outside_records(self.tape.events()) {
-            let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject(field)?))) else {
+            let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject_of(field)?))) else {
                 continue;
             };
             let Some(name) = subject.filter_name().filter(|name| field.filter_name() != Some(name)) else { continue };
             match value {
-                tape::Value::Int(number) if subject != Subject::Error || errors.adds(number) => {
+                tape::FieldValue::Int(number) if subject != FieldSubject::Error || errors.insert(number) => {
                     self.add(name, named(number, field.names));
                 }
-                tape::Value::Text { prefix } => self.add(name, lossy(payload(self.pdu.captured, at, len, prefix))),
+                tape::FieldValue::Text { prefix } => self.add(name, lossy(payload(self.pdu.captured, at, len, prefix))),
                 _ => {}
             }
         }
@@ -366,18 +366,18 @@ impl Collector<'_> {
         }
         let request = summary.partner.filter(|_| summary.direction == Direction::Response);
         self.add(generated::RESPONSE_TO, request.map(|request| int(request.frame)));
-        self.add(generated::TIME, summary.time.map(|time| Value::Float(time.seconds())));
-        self.add(generated::TIME_MS, summary.time.map(|time| int(time.whole_millis())));
+        self.add(generated::TIME, summary.response_time.map(|time| Value::Float(time.as_secs_f64())));
+        self.add(generated::TIME_MS, summary.response_time.map(|time| int(time.rounded_millis())));
         let inside = analysis.timing_of(summary).and_then(|timing| timing.queue_and_service);
-        self.add(generated::QUEUE_TIME, inside.map(|(queue, _)| Value::Float(queue.seconds())));
-        self.add(generated::SERVICE_TIME, inside.map(|(_, service)| Value::Float(service.seconds())));
+        self.add(generated::QUEUE_TIME, inside.map(|(queue, _)| Value::Float(queue.as_secs_f64())));
+        self.add(generated::SERVICE_TIME, inside.map(|(_, service)| Value::Float(service.as_secs_f64())));
     }
 
     fn finding(&mut self, finding: &Finding) {
         let mut text = String::new();
-        self.analysis.write(finding, &mut text);
+        self.analysis.write_finding(finding, &mut text);
         self.add_expert(finding.rule, text);
-        self.add(finding.rule.evidence.filter_name(), self.analysis.evidence(finding).map(int));
+        self.add(finding.rule.evidence.filter_name(), self.analysis.evidence_frame(finding).map(int));
     }
 }
 
@@ -385,8 +385,8 @@ fn int(number: impl Into<i64>) -> Value {
     Value::Int { number: number.into(), name: None }
 }
 
-fn named(number: i64, names: Names) -> Value {
-    Value::Int { number, name: names.of(number) }
+fn named(number: i64, names: ValueNames) -> Value {
+    Value::Int { number, name: names.name_of(number) }
 }
 
 fn lossy(bytes: &[u8]) -> Value {

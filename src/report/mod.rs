@@ -1,39 +1,39 @@
 //! The report: one value that tells what is wrong in a capture. Text, JSON, the page and Wireshark's windows only print it.
 
 mod changes;
+pub mod diagnosis_table;
 mod encrypted;
 pub mod entry;
 pub(crate) mod events;
+mod evidence;
 mod gaps;
 mod html;
-pub mod listeners;
 pub(crate) mod mask;
 pub mod message;
-pub(crate) mod news;
-mod proof;
 pub mod rows;
 pub mod selection;
 pub mod statistics;
-pub mod story;
 pub(crate) mod tables;
+pub mod taps;
 pub mod text;
 pub mod timeline;
+pub(crate) mod updates;
 pub mod value;
 mod verdict;
 
 use std::collections::BTreeMap;
 use std::io;
 
-use self::entry::{Entry, MOST_SHOWN, prose};
+use self::entry::{Entry, MAX_ENTRIES_SHOWN, build_text};
 use self::events::Event;
-use self::proof::Outlines;
-use self::rows::{Cells, Section};
+use self::evidence::EvidenceLog;
+use self::rows::{Cells, TableSection};
 use self::selection::Selection;
 use self::tables::table::Table;
-use self::timeline::{Chronicle, Timeline};
+use self::timeline::{Timeline, TimelineBuilder};
 
 use crate::analysis::Analysis;
-use crate::bytes::name::Prose;
+use crate::bytes::name::RedactableText;
 use crate::bytes::time::Timestamp;
 use crate::findings::sentence::{Sentence, say};
 use crate::state::State;
@@ -51,11 +51,11 @@ pub struct Report {
     pub version: String,
     /// The answer in one word.
     pub verdict: Verdict,
-    /// Whether its names are masked. See [`Reader::mask`](crate::Reader::mask).
+    /// Whether its names are masked. See [`ByteReader::mask`](crate::Reader::mask).
     #[serde(default)]
     pub masked: bool,
     /// What was looked at.
-    pub capture: Capture,
+    pub capture: CaptureSummary,
     /// What is wrong at the end, the worst first.
     pub troubles: Vec<Entry>,
     /// Troubles that are over, because the same party has reached its purpose.
@@ -89,7 +89,7 @@ pub enum Verdict {
 
 /// What was looked at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Capture {
+pub struct CaptureSummary {
     /// The time of the first frame in the file, if there is one.
     pub start: Option<Timestamp>,
     /// The time of the last one.
@@ -116,9 +116,9 @@ pub struct Capture {
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct NotRead {
     /// Why not.
-    pub reason: Reason,
+    pub reason: NotReadReason,
     /// What it is.
-    pub text: Prose,
+    pub text: RedactableText,
     /// How to read it.
     pub remedy: String,
     /// How many there are of it.
@@ -127,9 +127,9 @@ pub struct NotRead {
 
 /// What is counted for the pictures of a report.
 #[derive(Debug, Default)]
-pub(crate) struct Pictures {
-    outlines: Outlines,
-    chronicle: Chronicle,
+pub(crate) struct DetailCollectors {
+    evidence: EvidenceLog,
+    timeline: TimelineBuilder,
 }
 
 impl Report {
@@ -139,19 +139,19 @@ impl Report {
         selection: &Selection,
         (events, left_out): (Vec<Event>, u64),
         tables: &mut [Box<dyn Table>],
-        pictures: Option<&Pictures>,
+        pictures: Option<&DetailCollectors>,
     ) -> Report {
         let ([troubles, earlier, notes], timeline) = judged(analysis, selection, pictures);
         let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
-        let tables: BTreeMap<&str, Section> = sections.map(|section| (section.name, section)).collect();
+        let tables: BTreeMap<&str, TableSection> = sections.map(|section| (section.name, section)).collect();
         let of_report =
-            [("lines of the story", left_out), ("rows of tables", tables.values().map(|it| it.left_out).sum())];
+            [("lines of the story", left_out), ("rows of tables", tables.values().map(|it| it.omitted_rows).sum())];
         let verdict = match (troubles.is_empty(), selection.messages) {
             (false, _) => Verdict::Trouble,
             (true, 0) => Verdict::NoKafka,
             (true, _) => Verdict::Healthy,
         };
-        let (version, capture) = (env!("CARGO_PKG_VERSION").to_owned(), Capture::of(&analysis.state, selection));
+        let (version, capture) = (env!("CARGO_PKG_VERSION").to_owned(), CaptureSummary::of(&analysis.state, selection));
         let tables = tables.into_iter().map(|(name, section)| (name.to_owned(), section.into_rows())).collect();
         let mut report = Report {
             format: FORMAT,
@@ -188,10 +188,10 @@ impl Report {
     /// Reads what [`write_json`](Report::write_json) or `tshark -z kraft,json` has written.
     pub fn from_json(json: &[u8]) -> io::Result<Report> {
         #[derive(serde::Deserialize)]
-        struct Layout {
+        struct FormatProbe {
             format: u32,
         }
-        let Layout { format } = serde_json::from_slice(json)?;
+        let FormatProbe { format } = serde_json::from_slice(json)?;
         if format != FORMAT {
             let problem = format!("The report has format {format}, but this version reads format {FORMAT}");
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
@@ -201,26 +201,32 @@ impl Report {
 }
 
 /// The troubles, the earlier ones and the notes. If pictures were counted, they have their proofs, and there is a timeline.
-fn judged(analysis: &Analysis, selection: &Selection, pictures: Option<&Pictures>) -> ([Vec<Entry>; 3], Timeline) {
+fn judged(
+    analysis: &Analysis,
+    selection: &Selection,
+    pictures: Option<&DetailCollectors>,
+) -> ([Vec<Entry>; 3], Timeline) {
     let concluded = verdict::concluded(analysis, selection);
     let causes = verdict::causes(analysis, selection, &concluded);
     let mut entries = verdict::entries(&causes, &analysis.state);
-    let Some(Pictures { outlines, chronicle }) = pictures else { return (entries, Timeline::default()) };
-    let shown = entries.iter_mut().zip(&causes).flat_map(|(all, of)| all.iter_mut().zip(of).take(MOST_SHOWN));
-    shown.for_each(|(entry, cause)| entry.proof = outlines.proof(&cause[0], &analysis.state));
-    (entries, chronicle.timeline(&causes, &analysis.state))
+    let Some(DetailCollectors { evidence: outlines, timeline: chronicle }) = pictures else {
+        return (entries, Timeline::default());
+    };
+    let shown = entries.iter_mut().zip(&causes).flat_map(|(all, of)| all.iter_mut().zip(of).take(MAX_ENTRIES_SHOWN));
+    shown.for_each(|(entry, cause)| entry.proof = outlines.evidence_for(&cause[0], &analysis.state));
+    (entries, chronicle.build(&causes, &analysis.state))
 }
 
-impl Capture {
-    fn of(state: &State, selection: &Selection) -> Capture {
+impl CaptureSummary {
+    fn of(state: &State, selection: &Selection) -> CaptureSummary {
         let Coverage { start, frames, .. } = state.coverage;
-        Capture {
+        CaptureSummary {
             start: (frames > 0).then_some(start),
             end: (frames > 0).then_some(state.now),
             frames,
             messages: selection.messages,
-            records_written: selection.records_written,
-            records_read: selection.records_read,
+            records_written: selection.records_produced,
+            records_read: selection.records_consumed,
             controllers: state.quorums.clusters().map(|(_, quorum)| quorum.voters().0.len()).sum(),
             brokers: state.processes.count_brokers(),
             clients: state.clients.all.len(),
@@ -232,15 +238,20 @@ impl Capture {
 fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static str, u64); 2]) -> Vec<NotRead> {
     let entry = |reason, text: Sentence, remedy: &str, count| NotRead {
         reason,
-        text: prose(|out| text.write(&state.names, out)),
+        text: build_text(|out| text.write(&state.names, out)),
         remedy: remedy.to_owned(),
         count,
     };
-    let forgotten = state.forgotten().into_iter().chain(journal.forgotten()).chain(of_report);
+    let forgotten = state.evictions().into_iter().chain(journal.evicted()).chain(of_report);
     let limits = forgotten.filter(|(_, count)| *count > 0).map(|(what, count)| {
         let text =
             say!("The capture has more {what} than can be kept: {count} had no room", what, count = count as i64);
-        entry(Reason::Limit, text, "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)", count)
+        entry(
+            NotReadReason::Limit,
+            text,
+            "Split the capture with editcap, or keep only some hosts (tshark -Y ... -w)",
+            count,
+        )
     });
     let lacking = encrypted::of(state)
         .chain(gaps::of(state))
@@ -251,7 +262,7 @@ fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static st
 /// Why something was not read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Reason {
+pub enum NotReadReason {
     /// Connections use TLS, and their secrets are missing.
     Encrypted,
     /// Connections were decrypted, but only up to a packet that is missing or out of order.

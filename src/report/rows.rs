@@ -11,9 +11,9 @@ use serde::ser::{Serialize, Serializer};
 
 use crate::analysis::Analysis;
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Name, Page, Prose};
-use crate::bytes::pdu::Sighting;
-use crate::bytes::time::{Span, Timestamp};
+use crate::bytes::name::{Name, RedactableText, TextSink};
+use crate::bytes::pdu::FrameRef;
+use crate::bytes::time::{TimeDelta, Timestamp};
 
 /// The maximum number of rows in a section.
 pub(crate) const MAX_ROWS: usize = 11_000;
@@ -40,15 +40,15 @@ pub enum Cell {
     /// Nothing is known.
     Unknown,
     /// A text.
-    Text(Box<Prose>),
+    Text(Box<RedactableText>),
     /// A whole number.
     Number(i64),
     /// A number of seconds.
     Seconds(f64),
 }
 
-impl From<Prose> for Cell {
-    fn from(prose: Prose) -> Cell {
+impl From<RedactableText> for Cell {
+    fn from(prose: RedactableText) -> Cell {
         if prose.text.is_empty() { Cell::Unknown } else { Cell::Text(Box::new(prose)) }
     }
 }
@@ -81,80 +81,80 @@ impl Display for Cell {
 #[derive(Debug)]
 pub(crate) struct Column<R> {
     name: &'static str,
-    content: Content<R>,
+    content: CellSource<R>,
 }
 
 /// The function that makes the cells of a column.
 #[derive(Debug)]
-enum Content<R> {
-    Text(fn(&R, &Analysis, &mut Prose)),
+enum CellSource<R> {
+    Text(fn(&R, &Analysis, &mut RedactableText)),
     Number(fn(&R, &Analysis) -> Option<i32>),
     Count(fn(&R) -> u32),
     Total(fn(&R, &Analysis) -> Option<i64>),
-    Seconds(fn(&R) -> Span),
-    Measured(fn(&R) -> Option<Span>),
+    Seconds(fn(&R) -> TimeDelta),
+    Measured(fn(&R) -> Option<TimeDelta>),
     Moment(fn(&R) -> Timestamp),
 }
 
 /// A column with text.
-pub(crate) const fn text<R>(name: &'static str, of: fn(&R, &Analysis, &mut Prose)) -> Column<R> {
-    Column { name, content: Content::Text(of) }
+pub(crate) const fn text<R>(name: &'static str, of: fn(&R, &Analysis, &mut RedactableText)) -> Column<R> {
+    Column { name, content: CellSource::Text(of) }
 }
 
 /// A column with ids or small numbers.
 pub(crate) const fn number<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i32>) -> Column<R> {
-    Column { name, content: Content::Number(of) }
+    Column { name, content: CellSource::Number(of) }
 }
 
 /// A column with counts of frames or messages.
 pub(crate) const fn count<R>(name: &'static str, of: fn(&R) -> u32) -> Column<R> {
-    Column { name, content: Content::Count(of) }
+    Column { name, content: CellSource::Count(of) }
 }
 
 /// A column with counts of bytes or records, or with offsets.
 pub(crate) const fn total<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
-    Column { name, content: Content::Total(of) }
+    Column { name, content: CellSource::Total(of) }
 }
 
 /// A column with spans of time.
-pub(crate) const fn seconds<R>(name: &'static str, of: fn(&R) -> Span) -> Column<R> {
-    Column { name, content: Content::Seconds(of) }
+pub(crate) const fn seconds<R>(name: &'static str, of: fn(&R) -> TimeDelta) -> Column<R> {
+    Column { name, content: CellSource::Seconds(of) }
 }
 
 /// The same for spans that may be unknown.
-pub(crate) const fn measured<R>(name: &'static str, of: fn(&R) -> Option<Span>) -> Column<R> {
-    Column { name, content: Content::Measured(of) }
+pub(crate) const fn optional_seconds<R>(name: &'static str, of: fn(&R) -> Option<TimeDelta>) -> Column<R> {
+    Column { name, content: CellSource::Measured(of) }
 }
 
 /// A column with moments, in seconds since the first frame.
-pub(crate) const fn moment<R>(name: &'static str, of: fn(&R) -> Timestamp) -> Column<R> {
-    Column { name, content: Content::Moment(of) }
+pub(crate) const fn timestamp<R>(name: &'static str, of: fn(&R) -> Timestamp) -> Column<R> {
+    Column { name, content: CellSource::Moment(of) }
 }
 
 impl<R> Column<R> {
     const fn kind(&self) -> ColumnType {
         match self.content {
-            Content::Text(_) => ColumnType::Text,
-            Content::Number(_) => ColumnType::Number,
-            Content::Count(_) => ColumnType::Count,
-            Content::Total(_) => ColumnType::Total,
-            Content::Seconds(_) | Content::Measured(_) | Content::Moment(_) => ColumnType::Seconds,
+            CellSource::Text(_) => ColumnType::Text,
+            CellSource::Number(_) => ColumnType::Number,
+            CellSource::Count(_) => ColumnType::Count,
+            CellSource::Total(_) => ColumnType::Total,
+            CellSource::Seconds(_) | CellSource::Measured(_) | CellSource::Moment(_) => ColumnType::Seconds,
         }
     }
 
     fn cell(&self, row: &R, analysis: &Analysis) -> Cell {
         match self.content {
-            Content::Text(write) => {
-                let mut prose = Prose::default();
+            CellSource::Text(write) => {
+                let mut prose = RedactableText::default();
                 write(row, analysis, &mut prose);
                 prose.into()
             }
-            Content::Number(of) => of(row, analysis).map_or(Cell::Unknown, |number| Cell::Number(number.into())),
-            Content::Count(of) => Cell::Number(of(row).into()),
-            Content::Total(of) => of(row, analysis).map_or(Cell::Unknown, Cell::Number),
-            Content::Seconds(of) => Cell::Seconds(of(row).seconds()),
-            Content::Measured(of) => of(row).map_or(Cell::Unknown, |span| Cell::Seconds(span.seconds())),
-            Content::Moment(of) => Cell::Seconds((of(row) - analysis.state.coverage.start).seconds()),
+            CellSource::Number(of) => of(row, analysis).map_or(Cell::Unknown, |number| Cell::Number(number.into())),
+            CellSource::Count(of) => Cell::Number(of(row).into()),
+            CellSource::Total(of) => of(row, analysis).map_or(Cell::Unknown, Cell::Number),
+            CellSource::Seconds(of) => Cell::Seconds(of(row).as_secs_f64()),
+            CellSource::Measured(of) => of(row).map_or(Cell::Unknown, |span| Cell::Seconds(span.as_secs_f64())),
+            CellSource::Moment(of) => Cell::Seconds((of(row) - analysis.state.coverage.start).as_secs_f64()),
         }
     }
 }
@@ -182,9 +182,9 @@ impl<K: Eq + Hash, R, const MOST: usize> Default for Rows<K, R, MOST> {
 
 impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
     /// The row with this key, to change it. `new` makes it if there is none.
-    pub(crate) fn of(&mut self, key: K, new: impl FnOnce() -> R) -> &mut R {
+    pub(crate) fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> R) -> &mut R {
         self.added += 1;
-        &mut self.rows.get_or(key, || (self.added, new())).1
+        &mut self.rows.get_or_insert_with(key, || (self.added, new())).1
     }
 
     /// The row with this key, to change it, if there is one.
@@ -193,7 +193,7 @@ impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
     }
 
     /// Whether there is a row with this key.
-    pub(crate) fn has(&self, key: &K) -> bool {
+    pub(crate) fn contains(&self, key: &K) -> bool {
         self.rows.get(key).is_some()
     }
 
@@ -210,22 +210,22 @@ impl<K: Copy + Eq + Hash, R, const MOST: usize> Rows<K, R, MOST> {
     }
 
     /// The number of rows that had to make room.
-    pub(crate) fn forgotten(&self) -> u64 {
-        self.rows.forgotten()
+    pub(crate) fn evicted(&self) -> u64 {
+        self.rows.evictions()
     }
 
     /// The cells of all rows.
-    pub(crate) fn section(&self, analysis: &Analysis) -> Section
+    pub(crate) fn section(&self, analysis: &Analysis) -> TableSection
     where
         R: Row,
     {
-        Section::of::<R>(self.in_order(), self.forgotten(), analysis)
+        TableSection::from_rows::<R>(self.in_order(), self.evicted(), analysis)
     }
 }
 
 /// A section of a table, as it is shown.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Section {
+pub struct TableSection {
     /// Its name in JSON.
     pub(crate) name: &'static str,
     /// Its title.
@@ -235,23 +235,23 @@ pub struct Section {
     /// Its cells, row by row.
     pub rows: Vec<Vec<Cell>>,
     /// The number of rows for which there was no room.
-    pub(crate) left_out: u64,
+    pub(crate) omitted_rows: u64,
 }
 
-impl Section {
+impl TableSection {
     /// The cells of these rows. `left_out` is the number of others.
-    pub(crate) fn of<R: Row>(
+    pub(crate) fn from_rows<R: Row>(
         rows: impl Iterator<Item = impl Borrow<R>>,
         left_out: u64,
         analysis: &Analysis,
-    ) -> Section {
+    ) -> TableSection {
         let cells = |row: &R| R::COLUMNS.iter().map(|column| column.cell(row, analysis)).collect();
-        Section {
+        TableSection {
             name: R::SECTION.0,
             title: R::SECTION.1,
             columns: R::COLUMNS.iter().map(|column| (column.name, column.kind())).collect(),
             rows: rows.map(|row| cells(row.borrow())).collect(),
-            left_out,
+            omitted_rows: left_out,
         }
     }
 
@@ -325,24 +325,28 @@ impl Serialize for Cells {
 }
 
 /// Writes `0.123 s, frame 12`.
-pub(crate) fn write_at(at: Sighting, analysis: &Analysis, out: &mut Prose) {
-    let _ = write!(out.text, "{:.3} s, frame {}", (at.time - analysis.state.coverage.start).seconds(), at.frame);
+pub(crate) fn write_time_and_frame(at: FrameRef, analysis: &Analysis, out: &mut RedactableText) {
+    let _ = write!(out.text, "{:.3} s, frame {}", (at.time - analysis.state.coverage.start).as_secs_f64(), at.frame);
 }
 
 /// Writes the display filter for a name: `kraft.group_id == "billing"`. A name that is long or has special characters has none.
-pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut Prose) {
+pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &mut RedactableText) {
     const LONGEST: usize = 255;
     let bytes = analysis.state.names.bytes(name);
     let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
     if name.is_known() && bytes.len() <= LONGEST && bytes.iter().all(is_plain) {
         let _ = write!(out.text, "{field} == \"");
-        out.name(name.kind(), |text| text.extend(bytes.iter().map(|byte| char::from(*byte))));
+        out.write_name(name.kind(), |text| text.extend(bytes.iter().map(|byte| char::from(*byte))));
         out.text.push('"');
     }
 }
 
 /// Writes the first items of a list.
-pub(crate) fn write_list<T>(items: impl Iterator<Item = T>, out: &mut Prose, mut write: impl FnMut(T, &mut Prose)) {
+pub(crate) fn write_list<T>(
+    items: impl Iterator<Item = T>,
+    out: &mut RedactableText,
+    mut write: impl FnMut(T, &mut RedactableText),
+) {
     const MOST_LISTED: usize = 5;
     for (place, item) in items.enumerate().take(MOST_LISTED + 1) {
         out.text.push_str(if place > 0 { ", " } else { "" });
@@ -354,7 +358,7 @@ pub(crate) fn write_list<T>(items: impl Iterator<Item = T>, out: &mut Prose, mut
 }
 
 /// Writes a cluster id, if it is known and the capture has several.
-pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mut Prose) {
+pub(crate) fn write_cluster(cluster: Option<Name>, analysis: &Analysis, out: &mut RedactableText) {
     if let Some(cluster) = cluster.filter(|_| analysis.state.has_several_clusters()) {
         analysis.state.names.write(cluster, out);
     }

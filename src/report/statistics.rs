@@ -10,14 +10,14 @@ use crate::analysis::{Analysis, Summary};
 use crate::bytes::expert::{ExpertInfo, Severity};
 use crate::bytes::fault;
 use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::bytes::tape::{Event, Tape, View};
-use crate::bytes::time::{Span, Timestamp};
+use crate::bytes::tape::{StructView, Tape, TapeEvent};
+use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::net::pdus::{NamedBroker, PduKind};
-use crate::net::recognize::is_one_way;
+use crate::net::recognize::expects_no_response;
 use crate::schema::error_codes;
 use crate::schema::errors::error_codes;
-use crate::schema::values::Names;
-use crate::schema::{self, Direction, Message};
+use crate::schema::values::ValueNames;
+use crate::schema::{self, Direction, MessageSpec};
 
 /// The name of a row in the tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -62,7 +62,7 @@ impl fmt::Display for RowLabel {
         match *self {
             Text(text) => f.write_str(text),
             RowLabel::Version(version) => write!(f, "v{version}"),
-            RowLabel::Error(code) => match Names::ErrorCodes.of(code.into()) {
+            RowLabel::Error(code) => match ValueNames::ErrorCodes.name_of(code.into()) {
                 Some(name) => write!(f, "{name} ({code})"),
                 None => write!(f, "error {code}"),
             },
@@ -79,7 +79,7 @@ impl RowLabel {
 
     /// A version of an API. Unknown versions are counted together.
     fn version(key: i16, version: i16) -> RowLabel {
-        let known = schema::api(key).is_some_and(|api| api.versions().has(version));
+        let known = schema::api(key).is_some_and(|api| api.versions().contains(version));
         if known { RowLabel::Version(version) } else { Text("unknown version") }
     }
 
@@ -99,7 +99,7 @@ impl RowLabel {
 
 /// What the statistics need to know about a PDU. It is copied to packet memory, so it must not own anything.
 #[derive(Clone, Copy, Debug)]
-pub struct Tally {
+pub struct PduStats {
     id: Option<PduId>,
     connection: ConnectionId,
     direction: Direction,
@@ -110,9 +110,9 @@ pub struct Tally {
     /// The request of a response, and the time of its first byte.
     answers: Option<(PduId, Timestamp)>,
     /// The time from then to the end of the response. In files with reordered frames, it may be negative.
-    time: Option<Span>,
+    time: Option<TimeDelta>,
     /// How much of it the server has waited for new records.
-    waited: Span,
+    waited: TimeDelta,
     /// Whether the request gets no response.
     is_one_way: bool,
     /// The top-level error code of a response; 0 if there is no error.
@@ -121,20 +121,19 @@ pub struct Tally {
     errors: [i16; MAX_ERRORS],
     /// Whether a response says that the broker is fenced.
     is_fenced: bool,
-    /// The number of faults, in the order of [`fault::RULES`].
-    faults: [u16; fault::RULES.len()],
+    /// The number of faults, in the order of [`fault::FAULT_EXPERT_INFOS`].
+    faults: [u16; fault::FAULT_EXPERT_INFOS.len()],
 }
 
 /// The maximum number of different errors per response that are counted. Real responses have two or three.
 const MAX_ERRORS: usize = 8;
 
 /// The different error codes in a response and in the response inside it, in order. Those that belong to the normal course do not count.
-fn distinct_errors<'a>(responses: impl Iterator<Item = (&'static Message, View<'a>)>) -> [i16; MAX_ERRORS] {
+fn distinct_errors<'a>(responses: impl Iterator<Item = (&'static MessageSpec, StructView<'a>)>) -> [i16; MAX_ERRORS] {
     let mut errors = [0; MAX_ERRORS];
     for (message, view) in responses {
         let codes = error_codes(message, &view).filter_map(|error| i16::try_from(error.code).ok());
-        for code in codes.filter(|code| *code != 0 && !crate::schema::errors::is_ordinary(message.key, (*code).into()))
-        {
+        for code in codes.filter(|code| *code != 0 && !crate::schema::errors::is_routine(message.key, (*code).into())) {
             let place = errors.iter().position(|known| [0, code].contains(known));
             if let Some(place) = place {
                 errors[place] = code;
@@ -145,16 +144,16 @@ fn distinct_errors<'a>(responses: impl Iterator<Item = (&'static Message, View<'
 }
 
 /// Counts the faults in a PDU, except those in records, because records are not always decoded.
-fn faults(tape: &Tape) -> [u16; fault::RULES.len()] {
-    let mut faults = [0_u16; fault::RULES.len()];
+fn faults(tape: &Tape) -> [u16; fault::FAULT_EXPERT_INFOS.len()] {
+    let mut faults = [0_u16; fault::FAULT_EXPERT_INFOS.len()];
     let mut in_records = 0;
     for event in tape.events() {
         match event {
-            Event::Open { field, .. } => {
+            TapeEvent::Open { field, .. } => {
                 in_records += u32::from(in_records > 0 || schema::holds_records(*field));
             }
-            Event::Close if in_records > 0 => in_records -= 1,
-            Event::Note { fault, .. } if in_records == 0 => {
+            TapeEvent::Close if in_records > 0 => in_records -= 1,
+            TapeEvent::Fault { fault, .. } if in_records == 0 => {
                 let count = &mut faults[fault.index()];
                 *count = count.saturating_add(1);
             }
@@ -166,18 +165,24 @@ fn faults(tape: &Tape) -> [u16; fault::RULES.len()] {
 
 const REQUEST_TIMED_OUT: i16 = error_codes::code("REQUEST_TIMED_OUT") as i16;
 
-impl Tally {
+impl PduStats {
     /// The data of a PDU that was just dissected.
-    pub fn of(summary: &Summary, connection: ConnectionId, captured: &[u8], tape: &Tape, analysis: &Analysis) -> Tally {
-        let Summary { id, direction, nature, api, request, partner, .. } = *summary;
+    pub fn new(
+        summary: &Summary,
+        connection: ConnectionId,
+        captured: &[u8],
+        tape: &Tape,
+        analysis: &Analysis,
+    ) -> PduStats {
+        let Summary { id, direction, kind: nature, api, request, partner, .. } = *summary;
         let response = summary.body.filter(|_| direction == Direction::Response);
-        let view = |message: &Message| View::new(tape.body(), captured, message.id);
-        let error = response.and_then(|message| view(message).int(schema::error_code(message)?)?.try_into().ok());
+        let view = |message: &MessageSpec| StructView::new(tape.body(), captured, message.id);
+        let error = response.and_then(|message| view(message).int(schema::error_code_ord(message)?)?.try_into().ok());
         let is_fenced = response.and_then(|message| view(message).boolean(message.top_level("IsFenced")?));
         let timing = analysis.timing_of(summary).unwrap_or_default();
         let inner = response.and(summary.inner).map(|inner| inner.message);
-        let inner = inner.and_then(|message| Some((message, View::inside(tape.events(), captured, message.id)?)));
-        Tally {
+        let inner = inner.and_then(|message| Some((message, StructView::nested(tape.events(), captured, message.id)?)));
+        PduStats {
             id,
             connection,
             direction,
@@ -185,9 +190,9 @@ impl Tally {
             api,
             broker: id.and_then(|id| analysis.state.pdus.named_broker(id)),
             answers: request.zip(partner.map(|partner| partner.time - timing.sending)),
-            time: summary.time.map(|time| time + timing.sending),
-            waited: timing.asked,
-            is_one_way: summary.body.is_some_and(|message| is_one_way(message, || view(message))),
+            time: summary.response_time.map(|time| time + timing.sending),
+            waited: timing.long_poll,
+            is_one_way: summary.body.is_some_and(|message| expects_no_response(message, || view(message))),
             error,
             errors: distinct_errors(response.map(|message| (message, view(message))).into_iter().chain(inner)),
             is_fenced: is_fenced.unwrap_or(false),
@@ -197,18 +202,18 @@ impl Tally {
 
     /// The API key of a response, and the time of its request. `None` if the request is later.
     pub(crate) fn response_to(&self) -> Option<(i16, Timestamp)> {
-        let (_, asked_at) = self.answers.filter(|_| self.time >= Some(Span::ZERO))?;
+        let (_, asked_at) = self.answers.filter(|_| self.time >= Some(TimeDelta::ZERO))?;
         Some((self.api?.0, asked_at))
     }
 
     /// The time from the request to the response, or 0.
-    pub(crate) fn time(&self) -> Span {
+    pub(crate) fn response_time(&self) -> TimeDelta {
         self.time.unwrap_or_default()
     }
 
     /// How long the server waited for new records because the client had asked for it. The rest of the response time
     /// is that of the network, the queue and the server.
-    pub(crate) fn waited(&self) -> Span {
+    pub(crate) fn long_poll_time(&self) -> TimeDelta {
         self.waited
     }
 
@@ -267,7 +272,7 @@ impl Tally {
 
     /// Calls `each` for each rule with findings, and their number.
     fn findings(&self, analysis: &Analysis, each: &mut dyn FnMut(&ExpertInfo, u16)) {
-        let faults = fault::RULES.iter().zip(self.faults).filter(|(_, times)| *times > 0);
+        let faults = fault::FAULT_EXPERT_INFOS.iter().zip(self.faults).filter(|(_, times)| *times > 0);
         faults.for_each(|(rule, times)| each(rule, times));
         let found = self.id.map(|id| analysis.journal.findings_of(id)).unwrap_or_default();
         found.iter().for_each(|finding| each(finding.rule, 1));
@@ -310,7 +315,7 @@ impl RowPath {
 /// In a single pass, the response to a request is still unknown when the request is counted, and the filter may exclude the
 /// response. Therefore, a request is first counted as unanswered, and subtracted when its response arrives.
 #[derive(Debug, Default)]
-pub(crate) struct Unanswered {
+pub(crate) struct UnansweredRequests {
     requests: HashSet<PduId>,
     /// Those on connections without any captured data from the server.
     one_sided: HashMap<ConnectionId, Vec<CountedRequest>>,
@@ -326,7 +331,7 @@ struct CountedRequest {
 
 impl CountedRequest {
     /// The same data for a request and its response.
-    fn of(tally: &Tally) -> Option<CountedRequest> {
+    fn of(tally: &PduStats) -> Option<CountedRequest> {
         Some(CountedRequest { key: tally.api?.0, broker: tally.broker })
     }
 
@@ -342,9 +347,9 @@ impl CountedRequest {
     }
 }
 
-impl Unanswered {
+impl UnansweredRequests {
     /// Counts a request. Calls `show` for each changed row with its new value.
-    pub(crate) fn ask(&mut self, tally: &Tally, analysis: &Analysis, show: &mut dyn FnMut(&[RowLabel], u32)) {
+    pub(crate) fn on_request(&mut self, tally: &PduStats, analysis: &Analysis, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let is_request = tally.direction == Direction::Request && tally.nature == PduKind::Message && !tally.is_one_way;
         let Some((id, asked)) = tally.id.filter(|_| is_request).zip(CountedRequest::of(tally)) else { return };
         let is_one_sided = analysis.state.connection(tally.connection).is_one_sided();
@@ -364,7 +369,7 @@ impl Unanswered {
     }
 
     /// Processes any response, even if it is not counted itself. Calls `show` as [`ask`](Unanswered::ask) does.
-    pub(crate) fn answer(&mut self, tally: &Tally, show: &mut dyn FnMut(&[RowLabel], u32)) {
+    pub(crate) fn on_response(&mut self, tally: &PduStats, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let Some(((request, _), asked)) = tally.answers.zip(CountedRequest::of(tally)) else { return };
         self.hear(tally.connection, show);
         if self.requests.remove(&request) {
@@ -395,65 +400,71 @@ mod tests {
 
     use super::*;
     use crate::analysis::{Pass, Pdu};
-    use crate::bytes::pdu::Sighting;
+    use crate::bytes::pdu::FrameRef;
     use crate::net::recognize::Side;
 
     /// A connection and its statistics tree.
-    struct CountedTalk {
+    struct TestConnection {
         analysis: Analysis,
         connection: ConnectionId,
         frame: u32,
         tree: BTreeMap<String, u32>,
-        unanswered: Unanswered,
+        unanswered: UnansweredRequests,
     }
 
-    impl CountedTalk {
-        fn new() -> CountedTalk {
+    impl TestConnection {
+        fn new() -> TestConnection {
             let mut analysis = Analysis::new();
-            let connection = analysis.state.connect(None);
-            CountedTalk { analysis, connection, frame: 0, tree: BTreeMap::new(), unanswered: Unanswered::default() }
+            let connection = analysis.state.add_connection(None);
+            TestConnection {
+                analysis,
+                connection,
+                frame: 0,
+                tree: BTreeMap::new(),
+                unanswered: UnansweredRequests::default(),
+            }
         }
 
         /// Dissects a message, to which the size prefix is added. A response also updates the unanswered requests.
-        fn say(&mut self, sender: Side, message: &[&[u8]]) -> Tally {
+        fn say(&mut self, sender: Side, message: &[&[u8]]) -> PduStats {
             self.frame += 1;
             let message = message.concat();
             let bytes = [&(message.len() as u32).to_be_bytes(), &message[..]].concat();
             let pdu = Pdu {
                 captured: &bytes,
                 length: bytes.len() as u32,
-                sighting: Sighting { frame: self.frame, time: Timestamp(i64::from(self.frame) * 1000) },
+                frame: FrameRef { frame: self.frame, time: Timestamp(i64::from(self.frame) * 1000) },
                 connection: self.connection,
                 sender,
                 server: Some(Side::B),
-                stray: false,
-                records: || crate::decode::message::Wanted::All,
+                is_stray: false,
+                wanted_records: || crate::decode::message::RecordsWanted::All,
             };
             let mut tape = Tape::new();
             let summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
-            let tally = Tally::of(&summary, self.connection, &bytes, &tape, &self.analysis);
-            let CountedTalk { tree, unanswered, .. } = self;
-            unanswered.answer(&tally, &mut |path, count| _ = tree.insert(written(path), count));
+            let tally = PduStats::new(&summary, self.connection, &bytes, &tape, &self.analysis);
+            let TestConnection { tree, unanswered, .. } = self;
+            unanswered.on_response(&tally, &mut |path, count| _ = tree.insert(written(path), count));
             tally
         }
 
-        fn heartbeat(&mut self, id: u8, broker: u8) -> Tally {
+        fn heartbeat(&mut self, id: u8, broker: u8) -> PduStats {
             let header = [0, 63, 0, 1, 0, 0, 0, id, 0, 1, b'c', 0];
             self.say(Side::A, &[&header, &[0, 0, 0, broker], &[0; 16], &[0, 0], &[0]])
         }
 
-        fn beaten(&mut self, id: u8, error: u8, is_fenced: bool) -> Tally {
+        fn beaten(&mut self, id: u8, error: u8, is_fenced: bool) -> PduStats {
             self.say(Side::B, &[&[0, 0, 0, id, 0], &[0; 4], &[0, error], &[0, is_fenced.into(), 0], &[0]])
         }
 
-        fn count(&mut self, tally: &Tally) {
-            let CountedTalk { analysis, tree, unanswered, .. } = self;
+        fn count(&mut self, tally: &PduStats) {
+            let TestConnection { analysis, tree, unanswered, .. } = self;
             tally.count(analysis, &mut |path, raised| {
                 for depth in path.len() - raised..path.len() {
                     *tree.entry(written(&path[..=depth])).or_default() += 1;
                 }
             });
-            unanswered.ask(tally, analysis, &mut |path, count| _ = tree.insert(written(path), count));
+            unanswered.on_request(tally, analysis, &mut |path, count| _ = tree.insert(written(path), count));
         }
 
         /// The rows of a root, including itself.
@@ -469,7 +480,7 @@ mod tests {
 
     #[test]
     fn a_request_and_its_answer_count_by_api_and_by_broker() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         let said = [talk.heartbeat(1, 3), talk.beaten(1, 0, true), talk.heartbeat(2, 3), talk.beaten(2, 77, false)];
         said.iter().for_each(|tally| talk.count(tally));
         assert_eq!(said[1].response_to(), Some((63, Timestamp(1000))));
@@ -505,7 +516,7 @@ mod tests {
 
     #[test]
     fn each_error_counts_once_per_response() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         // DeleteTopics v0 with three topics. Two have the same error.
         talk.say(Side::A, &[&[0, 20, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0; 8]]);
         let refused = |topic: u8, error: u8| [0, 1, topic, 0, error];
@@ -520,7 +531,7 @@ mod tests {
 
     #[test]
     fn a_producer_that_wants_no_response_does_not_wait_for_one() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         // Produce v3 without topics, from client c.
         let produce =
             |id: u8, acks: [u8; 2]| [&[0, 0, 0, 3, 0, 0, 0, id, 0, 1, b'c', 0xff, 0xff][..], &acks, &[0; 8]].concat();
@@ -528,18 +539,21 @@ mod tests {
         let unwanted = talk.say(Side::A, &[&produce(2, [0, 0])]);
         [wanted, unwanted].iter().for_each(|tally| talk.count(tally));
         assert_eq!(talk.rows(UNANSWERED), ["Requests without response 1", "Requests without response/Produce 1"]);
-        assert_eq!([1, 2].map(|id| talk.analysis.state.connection(talk.connection).calls.awaits(id)), [true, false]);
+        assert_eq!(
+            [1, 2].map(|id| talk.analysis.state.connection(talk.connection).exchanges.contains(id)),
+            [true, false]
+        );
     }
 
     #[test]
     fn a_long_poll_is_told_apart_from_the_time_of_the_server() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         // Fetch v0 that lets the server wait for a millisecond, which is a thousand frames here. The answer takes one.
         talk.say(Side::A, &[&[0, 1, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0xff; 4], &[0, 0, 0, 1], &[0; 8]]);
         let answer = talk.say(Side::B, &[&[0, 0, 0, 1], &[0; 4]]);
-        assert_eq!([answer.time().0, answer.waited().0], [1000, 1000]);
+        assert_eq!([answer.response_time().0, answer.long_poll_time().0], [1000, 1000]);
         let heartbeat = [talk.heartbeat(2, 3), talk.beaten(2, 0, false)][1];
-        assert_eq!([heartbeat.time().0, heartbeat.waited().0], [1000, 0]);
+        assert_eq!([heartbeat.response_time().0, heartbeat.long_poll_time().0], [1000, 0]);
     }
 
     const NO_BEAT_WAITS: [&str; 2] = ["Requests without response 0", "Requests without response/BrokerHeartbeat 0"];
@@ -547,7 +561,7 @@ mod tests {
 
     #[test]
     fn a_filtered_response_still_answers_its_request() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         let asked = talk.heartbeat(1, 3);
         talk.count(&asked);
         assert_eq!(talk.rows(UNANSWERED), A_BEAT_WAITS);
@@ -560,14 +574,14 @@ mod tests {
 
     #[test]
     fn requests_without_captured_server_are_counted_separately() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         talk.analysis.state.connection_mut(talk.connection).gaps.has_frames = true;
         let asked = talk.heartbeat(1, 3);
         talk.count(&asked);
         let one_sided =
             |count| ["", "/BrokerHeartbeat"].map(|api| format!("Requests, server side not captured{api} {count}"));
         assert_eq!((talk.rows(UNANSWERED), talk.rows(ONE_SIDED)), (vec![], one_sided(1).to_vec()));
-        talk.analysis.state.connection_mut(talk.connection).gaps.heard[Side::B as usize] = true;
+        talk.analysis.state.connection_mut(talk.connection).gaps.captured_sides[Side::B as usize] = true;
         let asked = talk.heartbeat(2, 3);
         talk.count(&asked);
         let two_wait = A_BEAT_WAITS.map(|row| row.replace(" 1", " 2"));
@@ -576,7 +590,7 @@ mod tests {
 
     #[test]
     fn a_response_without_counted_request_changes_nothing() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         let counted = talk.heartbeat(1, 3);
         talk.count(&counted);
         talk.heartbeat(2, 3);
@@ -587,7 +601,7 @@ mod tests {
 
     #[test]
     fn a_waiting_request_can_be_counted_twice() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         let asked = talk.heartbeat(1, 3);
         (0..2).for_each(|_| talk.count(&asked));
         assert_eq!(talk.rows(UNANSWERED), A_BEAT_WAITS);
@@ -595,7 +609,7 @@ mod tests {
 
     #[test]
     fn a_response_without_request_has_no_api() {
-        let mut talk = CountedTalk::new();
+        let mut talk = TestConnection::new();
         let stray = talk.beaten(9, 0, false);
         talk.count(&stray);
         assert_eq!(talk.rows(MESSAGES), ["Messages 1", "Messages/Responses without request 1"]);
@@ -612,7 +626,7 @@ mod tests {
 
     #[test]
     fn no_row_has_the_name_of_a_root() {
-        let rules = crate::rules::rules().map(|rule| &rule.info).chain(&fault::RULES);
+        let rules = crate::rules::rules().map(|rule| &rule.info).chain(&fault::FAULT_EXPERT_INFOS);
         let names: HashSet<String> =
             rules.map(|rule| rule.name.to_owned()).chain(schema::APIS.iter().map(|api| api.name.to_owned())).collect();
         assert!(ROOTS.iter().all(|root| !names.contains(&root.to_string())));

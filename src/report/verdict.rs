@@ -4,24 +4,24 @@ use std::cmp::Reverse;
 
 use foldhash::{HashMap, HashSet};
 
-use super::entry::{Entry, Explained};
+use super::entry::{Entry, ExplainedProblem};
 use super::selection::Selection;
 use crate::analysis::Analysis;
-use crate::bytes::expert::Group;
+use crate::bytes::expert::ExpertGroup;
 use crate::bytes::name::Name;
 use crate::facts::client::ClientKey;
+use crate::findings::problem::{Explanation, Problem};
 use crate::findings::rule::{Depth, Tier};
 use crate::findings::sentence::Certainty;
 use crate::findings::subject::{Subject, Who};
-use crate::findings::trouble::{Explanation, Trouble};
-use crate::rules::AT_THE_END;
+use crate::rules::END_RULES;
 use crate::state::State;
 
 /// The troubles, the earlier ones and the notes. Each list has the troubles with the same cause together.
-pub(crate) type Causes<'a> = [Vec<Vec<Explained<'a>>>; 3];
+pub(crate) type Causes<'a> = [Vec<Vec<ExplainedProblem<'a>>>; 3];
 
 /// Sorts what was found, and what was [`concluded`] at the end.
-pub(crate) fn causes<'a>(analysis: &'a Analysis, selection: &Selection, concluded: &'a [Trouble]) -> Causes<'a> {
+pub(crate) fn causes<'a>(analysis: &'a Analysis, selection: &Selection, concluded: &'a [Problem]) -> Causes<'a> {
     let [mut open, over, mut notes] = sorted(analysis, selection, concluded);
     keep_what_tells_most(&mut open, &mut notes, &analysis.state);
     let mut told = HashSet::default();
@@ -31,17 +31,21 @@ pub(crate) fn causes<'a>(analysis: &'a Analysis, selection: &Selection, conclude
 /// One entry for each cause, however many it hits.
 pub(crate) fn entries(causes: &Causes, state: &State) -> [Vec<Entry>; 3] {
     let mut uses: HashMap<&str, usize> = HashMap::default();
-    causes.iter().flatten().for_each(|cause| *uses.entry(cause[0].said.rule.name).or_default() += 1);
+    causes.iter().flatten().for_each(|cause| *uses.entry(cause[0].explanation.rule.name).or_default() += 1);
     causes.each_ref().map(|section| {
-        section.iter().filter_map(|all| Entry::of(all, uses[all[0].said.rule.name] > 1, &state.names)).collect()
+        section
+            .iter()
+            .filter_map(|all| Entry::from_problems(all, uses[all[0].explanation.rule.name] > 1, &state.names))
+            .collect()
     })
 }
 
 /// What the rules for the end find now.
-pub(crate) fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &Selection) -> Vec<Trouble> {
-    let all = AT_THE_END.iter().flat_map(|check| check.troubles(state, journal)).filter(|(pdu, _)| selection.has(*pdu));
-    let mut all: Vec<Trouble> = all.map(|(_, trouble)| trouble).collect();
-    all.sort_by_key(|trouble| trouble.streak.first.frame);
+pub(crate) fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &Selection) -> Vec<Problem> {
+    let all =
+        END_RULES.iter().flat_map(|check| check.problems(state, journal)).filter(|(pdu, _)| selection.contains(*pdu));
+    let mut all: Vec<Problem> = all.map(|(_, trouble)| trouble).collect();
+    all.sort_by_key(|trouble| trouble.occurrences.first.frame);
     all
 }
 
@@ -49,63 +53,65 @@ pub(crate) fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &
 pub(crate) fn sorted<'a>(
     analysis: &'a Analysis,
     selection: &Selection,
-    concluded: &'a [Trouble],
-) -> [Vec<Explained<'a>>; 3] {
+    concluded: &'a [Problem],
+) -> [Vec<ExplainedProblem<'a>>; 3] {
     let Analysis { state, journal, .. } = analysis;
-    let found = selection.troubles(journal).into_iter().map(|trouble| (trouble, false));
-    let is_one_way = state.lacking().is_one_way();
+    let found = selection.problems(journal).into_iter().map(|trouble| (trouble, false));
+    let is_one_way = state.capture_defects().is_one_way();
     let [mut open, mut over, mut notes] = [const { Vec::new() }; 3];
     for (trouble, is_of_end) in found.chain(concluded.iter().map(|trouble| (trouble, true))) {
-        let is_seen =
-            |said: &&Explanation| !(is_one_way && said.rule.outcome.is_some() && said.rule.group == Group::Sequence);
+        let is_seen = |said: &&Explanation| {
+            !(is_one_way && said.rule.outcome.is_some() && said.rule.group == ExpertGroup::Sequence)
+        };
         let Some(said) = trouble.explanation().filter(is_seen) else { continue };
         let section = match said.rule.tier {
             Tier::Detail | Tier::Event => continue,
             tier => {
                 let is_trouble = match tier {
-                    Tier::TroubleIf(holds) | Tier::FailureIf(holds) => holds(&trouble.subject, &trouble.streak, state),
-                    _ => matches!(tier, Tier::Trouble),
+                    Tier::ProblemIf(holds) | Tier::FailureIf(holds) => {
+                        holds(&trouble.subject, &trouble.occurrences, state)
+                    }
+                    _ => matches!(tier, Tier::Problem),
                 };
-                match (is_trouble && !trouble.is_harmless, trouble.is_over(state)) {
+                match (is_trouble && !trouble.is_harmless, trouble.is_resolved(state)) {
                     (true, false) => &mut open,
-                    (true, true) if !matches!(tier, Tier::TroubleIf(_)) => &mut over,
+                    (true, true) if !matches!(tier, Tier::ProblemIf(_)) => &mut over,
                     (false, false) => &mut notes,
                     (_, true) => continue,
                 }
             }
         };
-        section.push(Explained { trouble, said, is_of_end });
+        section.push(ExplainedProblem { problem: trouble, explanation: said, found_at_end: is_of_end });
     }
     // A cause comes before a symptom. A refusal is what people have read in a log. What came first has likely led to the rest.
-    open.sort_by_key(|Explained { said, is_of_end, .. }| {
-        (Reverse(said.rule.severity), *is_of_end, said.certainty(), said.rule.group != Group::Response)
+    open.sort_by_key(|ExplainedProblem { explanation: said, found_at_end: is_of_end, .. }| {
+        (Reverse(said.rule.severity), *is_of_end, said.certainty(), said.rule.group != ExpertGroup::Response)
     });
     [open, over, notes]
 }
 
 /// Leaves out what likely follows from other troubles.
-pub(crate) fn keep_what_tells_most(open: &mut Vec<Explained>, notes: &mut Vec<Explained>, state: &State) {
+pub(crate) fn keep_what_tells_most(open: &mut Vec<ExplainedProblem>, notes: &mut Vec<ExplainedProblem>, state: &State) {
     keep_worst_of_nodes(open, state);
     let deepest = Deepest::of(open.iter());
     // Of two symptoms in one partition, one is enough.
     let mut symptoms = HashMap::default();
     open.retain(|it| {
-        let Subject { who, target, .. } = it.trouble.subject;
-        let is_first = it.said.rule.depth > Depth::Partition
+        let Subject { who, target, .. } = it.problem.subject;
+        let is_first = it.explanation.rule.depth > Depth::Partition
             || target.is_none()
-            || *symptoms.entry((who, target, it.said.rule.depth)).or_insert(it.said.rule.name) == it.said.rule.name;
-        is_first && deepest.beside(&it.trouble.subject) <= Some(it.said.rule.depth)
+            || *symptoms.entry((who, target, it.explanation.rule.depth)).or_insert(it.explanation.rule.name)
+                == it.explanation.rule.name;
+        is_first && deepest.beside(&it.problem.subject) <= Some(it.explanation.rule.depth)
     });
-    let is_cause = |it: &Explained| it.said.certainty() != Certainty::Symptom;
-    let of_topics = Deepest::of(
-        notes
-            .iter()
-            .filter(|it| is_cause(it) && it.said.rule.group == Group::Response && it.trouble.subject.target.is_some()),
-    );
+    let is_cause = |it: &ExplainedProblem| it.explanation.certainty() != Certainty::Symptom;
+    let of_topics = Deepest::of(notes.iter().filter(|it| {
+        is_cause(it) && it.explanation.rule.group == ExpertGroup::Response && it.problem.subject.target.is_some()
+    }));
     notes.retain(|it| {
-        is_cause(it) || it.trouble.subject.target.is_none() || of_topics.beside(&it.trouble.subject).is_none()
+        is_cause(it) || it.problem.subject.target.is_none() || of_topics.beside(&it.problem.subject).is_none()
     });
-    notes.retain(|it| is_cause(it) || deepest.beside(&it.trouble.subject) < Some(it.said.rule.depth));
+    notes.retain(|it| is_cause(it) || deepest.beside(&it.problem.subject) < Some(it.explanation.rule.depth));
 }
 
 /// For each client, how much its troubles tell at most: those about each topic, those about no topic, and all.
@@ -116,9 +122,9 @@ struct Deepest {
 }
 
 impl Deepest {
-    fn of<'a>(open: impl Iterator<Item = &'a Explained<'a>>) -> Deepest {
+    fn of<'a>(open: impl Iterator<Item = &'a ExplainedProblem<'a>>) -> Deepest {
         let mut deepest = Deepest::default();
-        for Explained { trouble, said, .. } in open {
+        for ExplainedProblem { problem: trouble, explanation: said, .. } in open {
             let (topic, depth) = (trouble.subject.target.map(|target| target.topic), said.rule.depth);
             for client in trouble.who().filter_map(Who::client) {
                 for known in [
@@ -147,9 +153,9 @@ impl Deepest {
 }
 
 /// The troubles of a broker or node follow from each other. So it is only named with its worst rule, and with those that stand alone.
-fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
+fn keep_worst_of_nodes(open: &mut Vec<ExplainedProblem>, state: &State) {
     let (mut worst, has_several_clusters) = (HashMap::default(), state.has_several_clusters());
-    open.retain(|Explained { trouble, said, .. }| {
+    open.retain(|ExplainedProblem { problem: trouble, explanation: said, .. }| {
         let Some(id) = trouble.subject.who.id().filter(|_| !said.rule.stands_alone) else { return true };
         let kind = (said.rule.name, said.certainty());
         *worst.entry((trouble.subject.scope.filter(|_| has_several_clusters), id)).or_insert(kind) == kind
@@ -157,10 +163,13 @@ fn keep_worst_of_nodes(open: &mut Vec<Explained>, state: &State) {
 }
 
 /// Puts troubles with the same cause together, and keeps their order. A cause that was `told` in another section is left out.
-pub(crate) fn by_cause<'a>(section: Vec<Explained<'a>>, told: &mut HashSet<u64>) -> Vec<Vec<Explained<'a>>> {
-    let (mut causes, mut places) = (Vec::<Vec<Explained>>::new(), HashMap::default());
+pub(crate) fn by_cause<'a>(
+    section: Vec<ExplainedProblem<'a>>,
+    told: &mut HashSet<u64>,
+) -> Vec<Vec<ExplainedProblem<'a>>> {
+    let (mut causes, mut places) = (Vec::<Vec<ExplainedProblem>>::new(), HashMap::default());
     for it in section {
-        let key = it.said.cause_key();
+        let key = it.explanation.cause_key();
         if told.insert(key) {
             places.insert(key, causes.len());
             causes.push(Vec::new());

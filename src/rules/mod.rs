@@ -28,8 +28,8 @@ pub static RULES: &[&Rules] = &[
     &broker::heartbeat::ASKED,
     &broker::heartbeat::ANSWERED,
     &quorum::fetch::ANSWERED,
-    &quorum::voter_refusals::CHANGED,
-    &quorum::voter_refusals::REGISTERED,
+    &quorum::voter_errors::CHANGED,
+    &quorum::voter_errors::REGISTERED,
     &security::sasl::MECHANISM_ANSWERED,
     &security::sasl::LOGIN_ASKED,
     &security::sasl::LOGIN_ANSWERED,
@@ -54,16 +54,16 @@ pub static RULES: &[&Rules] = &[
     &broker::migration::WAITS,
     &client::advertised::TOLD,
     &client::reading::OLD_MEMBERS,
-    &client::refused::REFUSED,
+    &client::errors::REFUSED,
     &group::leaving::ASKED,
     &group::leaving::ANSWERED,
     &group::joining::ANSWERED,
     &group::lag::READ,
-    &symptoms::refusals::REFUSED,
+    &symptoms::errors::REFUSED,
 ];
 
 /// The rules for events of connections. The first one that counts an event has it, so those that know more come first.
-pub static OF_EVENTS: &[&EventCheck] = &[
+pub static EVENT_RULES: &[&EventCheck] = &[
     &network::protocol::FOREIGN,
     &security::tls::FAILS,
     &security::tls::HIDES,
@@ -95,10 +95,10 @@ pub static OF_EVENTS: &[&EventCheck] = &[
 ];
 
 /// The rules for the end.
-pub static AT_THE_END: &[&EndCheck] = &[
+pub static END_RULES: &[&EndCheck] = &[
     &symptoms::brokers::CANNOT_REGISTER,
     &symptoms::brokers::SILENT,
-    &symptoms::calls::NEVER_ANSWERED,
+    &symptoms::requests::NEVER_ANSWERED,
     &symptoms::brokers::NOT_ACCEPTED,
     &symptoms::brokers::SHUT_DOWN,
     &symptoms::replicas::OUT_OF_SYNC,
@@ -129,37 +129,37 @@ pub static AT_THE_END: &[&EndCheck] = &[
     &slow::link::UNREAD,
     &slow::link::WINDOW,
     &slow::link::NAGLE,
-    &slow::writes::FOLLOWER,
-    &slow::writes::QUEUE,
-    &slow::writes::BROKER,
-    &slow::habits::EACH_RECORD,
-    &slow::habits::EACH_TRANSACTION,
-    &slow::habits::LINGERS,
-    &slow::habits::EACH_COMMIT,
-    &slow::habits::LOOKUPS,
-    &slow::reads::BEHIND_FETCH,
-    &slow::reads::MIN_BYTES,
-    &slow::reads::SMALL,
-    &slow::reads::HOT_PARTITION,
-    &slow::reads::SLOW_CONSUMER,
+    &slow::produce::FOLLOWER,
+    &slow::produce::QUEUE,
+    &slow::produce::BROKER,
+    &slow::patterns::EACH_RECORD,
+    &slow::patterns::EACH_TRANSACTION,
+    &slow::patterns::LINGERS,
+    &slow::patterns::EACH_COMMIT,
+    &slow::patterns::LOOKUPS,
+    &slow::fetch::BEHIND_FETCH,
+    &slow::fetch::MIN_BYTES,
+    &slow::fetch::SMALL,
+    &slow::fetch::HOT_PARTITION,
+    &slow::fetch::SLOW_CONSUMER,
     &slow::symptoms::BACKLOG,
     &slow::symptoms::SLOW_CALLS,
 ];
 
 /// All rules whose findings are expert items.
 pub fn rules() -> impl Iterator<Item = &'static Rule> {
-    let of_events = OF_EVENTS.iter().flat_map(|check| check.rules.iter().copied());
+    let of_events = EVENT_RULES.iter().flat_map(|check| check.rules.iter().copied());
     RULES.iter().flat_map(|rules| rules.checks).flat_map(Check::rules).chain(of_events)
 }
 
 /// Those of them that can be shown at a message. An answer in another protocol is in the place of one.
-pub(crate) fn of_messages() -> impl Iterator<Item = &'static Rule> {
+pub(crate) fn message_rules() -> impl Iterator<Item = &'static Rule> {
     let checks = RULES.iter().flat_map(|rules| rules.checks);
     checks.flat_map(Check::rules).chain(network::protocol::FOREIGN.rules.iter().copied())
 }
 
 /// The rules for a message. Those for responses that refuse something are the last ones.
-pub(crate) fn of(message: u16) -> &'static [&'static Rules] {
+pub(crate) fn rules_for(message: u16) -> &'static [&'static Rules] {
     let (place, (sorted, starts)) = (usize::from(message), &BY_MESSAGE);
     match starts.get(place..=place + 1) {
         Some(&[start, end]) => &sorted[start..end],
@@ -168,13 +168,13 @@ pub(crate) fn of(message: u16) -> &'static [&'static Rules] {
 }
 
 /// Whether there are rules for a message, apart from those for responses that refuse something.
-pub(crate) fn is_about(message: u16) -> bool {
-    of(message).first().is_some_and(|rules| !rules.of_refusals)
+pub(crate) fn has_rules(message: u16) -> bool {
+    rules_for(message).first().is_some_and(|rules| !rules.only_on_errors)
 }
 
 /// Whether there are rules for what a message refuses to a client.
-pub(crate) fn may_refuse(message: u16) -> bool {
-    of(message).last().is_some_and(|rules| rules.of_refusals)
+pub(crate) fn has_error_rules(message: u16) -> bool {
+    rules_for(message).last().is_some_and(|rules| rules.only_on_errors)
 }
 
 /// The number of entries in [`BY_MESSAGE`].
@@ -196,7 +196,7 @@ static BY_MESSAGE: ([&Rules; ENTRIES], [usize; MESSAGES.len() + 1]) = {
         let mut i = 0;
         while i < 2 * RULES.len() {
             let (rules, of_refusals) = (RULES[i % RULES.len()], i >= RULES.len());
-            if rules.of_refusals == of_refusals && contains(rules.messages, message as u16) {
+            if rules.only_on_errors == of_refusals && contains(rules.messages, message as u16) {
                 sorted[next] = rules;
                 next += 1;
             }

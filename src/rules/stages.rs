@@ -1,10 +1,10 @@
 //! What rules for failures that may pass have in common. Short interruptions are part of every restart. So a cause is reported once as a
 //! note, and once more as a warning if it goes on.
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Note;
-use crate::bytes::time::Span;
-use crate::findings::check::{Case, EventCase};
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::{EventContext, RuleContext};
 use crate::findings::rule::{Rule, Tier};
 use crate::findings::streak::Streak;
 use crate::schema::messages::{
@@ -12,28 +12,28 @@ use crate::schema::messages::{
 };
 
 /// After a longer pause, failures are counted anew.
-pub(crate) const PAUSE: Span = Span::secs(60);
+pub(crate) const PAUSE: TimeDelta = TimeDelta::from_secs(60);
 /// What passes by itself does so within this time. The first start of a cluster on a busy machine was refused for 22 s.
-pub(crate) const LASTING: Span = Span::secs(30);
+pub(crate) const LASTING: TimeDelta = TimeDelta::from_secs(30);
 /// What has gone on for this time when the capture ends is worth a note.
-pub(crate) const NOTABLE: Span = Span::secs(10);
+pub(crate) const NOTABLE: TimeDelta = TimeDelta::from_secs(10);
 /// The number of failures that are no accident.
 pub(crate) const SEVERAL: u32 = 3;
 
 /// The note about a connection that fails. If no server answers at all, it is a trouble. Otherwise it may only come too early or too late.
 pub(crate) const fn first_sign(name: &'static str, summary: &'static str) -> Rule {
     Rule::new(name, Note, Sequence, summary)
-        .tier(Tier::TroubleIf(|_, _, state| !state.servers.is_any_served && state.encrypted.servers.is_empty()))
+        .tier(Tier::ProblemIf(|_, _, state| !state.servers.is_any_served && state.encrypted.servers.is_empty()))
 }
 
 /// Tells whether an event belongs to the failures before it.
-pub(crate) fn goes_on(case: &EventCase) -> impl Fn(&Streak) -> bool + use<> {
+pub(crate) fn goes_on(case: &EventContext) -> impl Fn(&Streak) -> bool + use<> {
     let now = case.at.time;
     move |streak| now - streak.last.time <= PAUSE
 }
 
 /// Tells whether an error belongs to the errors before it.
-pub(crate) fn still_refused(case: &Case) -> impl Fn(&Streak) -> bool + use<> {
+pub(crate) fn still_refused(case: &RuleContext) -> impl Fn(&Streak) -> bool + use<> {
     let now = case.now;
     move |streak| now - streak.last.time <= PAUSE
 }
@@ -44,12 +44,12 @@ pub(crate) fn has_lasted(streak: &Streak) -> bool {
 }
 
 /// Whether a message is not one between a node and a controller. The rules for those have words for each error.
-pub(crate) fn is_of_clients(case: &Case) -> bool {
+pub(crate) fn is_of_clients(case: &RuleContext) -> bool {
     const OF_TOOLS: [u16; 4] = [
         DESCRIBE_QUORUM_RESPONSE.id,
         ADD_RAFT_VOTER_RESPONSE.id,
         REMOVE_RAFT_VOTER_RESPONSE.id,
         UPDATE_RAFT_VOTER_RESPONSE.id,
     ];
-    OF_TOOLS.contains(&case.kind.id) || (case.quorum_message.is_none() && !case.asked.is_of_node())
+    OF_TOOLS.contains(&case.kind.id) || (case.quorum_message.is_none() && !case.request_info.is_controller_request())
 }

@@ -2,15 +2,15 @@
 
 use crate::bytes::name::{Name, NameKind};
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Refusal;
-use crate::findings::check::Case;
+use crate::facts::errors::ResponseError;
+use crate::findings::check::RuleContext;
 use crate::findings::sentence::{Sentence, say};
 use crate::schema;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_REQUEST};
 
 /// The SASL user, or else the client: `User alice`.
-pub(crate) fn user_or_client(case: &Case) -> Sentence {
+pub(crate) fn user_or_client(case: &RuleContext) -> Sentence {
     match (case.user, case.client) {
         (Some(user), _) => say!("User {user}", user),
         (None, client) => the_client(client),
@@ -31,7 +31,7 @@ pub(crate) fn topic(topic: Option<Name>) -> Sentence {
 ///
 /// Of a config that it does not accept, it repeats the value. That may be a password, so only the end is shown:
 /// `segment.bytes: Not a number of type INT`.
-pub(crate) fn error_message<'a>(key: i16, refusal: &Refusal<'a>) -> Option<&'a [u8]> {
+pub(crate) fn error_message<'a>(key: i16, refusal: &ResponseError<'a>) -> Option<&'a [u8]> {
     const CHANGE_CONFIGS: [i16; 2] = [ALTER_CONFIGS_REQUEST.key, INCREMENTAL_ALTER_CONFIGS_REQUEST.key];
     const BEHIND_VALUE: &str = " for configuration ";
     let said = std::str::from_utf8(refusal.message?).ok()?;
@@ -43,8 +43,8 @@ pub(crate) fn error_message<'a>(key: i16, refusal: &Refusal<'a>) -> Option<&'a [
 }
 
 /// What a server says in its own words, all of it.
-pub(crate) fn said(case: &Case, words: &[u8]) -> Name {
-    case.name(NameKind::Words, words)
+pub(crate) fn said(case: &RuleContext, words: &[u8]) -> Name {
+    case.name(NameKind::ServerMessage, words)
 }
 
 /// `Consumer worker-2`.

@@ -1,7 +1,7 @@
 //! The filter names that no definition of a message has. Wireshark shows them as generated fields.
 
-use super::model::{Field, Kind, Style};
-use crate::bytes::tape::Value;
+use super::model::{FieldSpec, FieldStyle, FieldType};
+use crate::bytes::tape::FieldValue;
 
 /// In the place of a value that is null.
 pub(crate) const NULL: &str = "kraft.null";
@@ -40,6 +40,8 @@ pub(crate) const EXPERT: &str = "kraft.expert.";
 
 /// Whether a value is shown as [`SECRET`], not under the name of its field. For filters and exports, an empty text would be a value.
 #[inline]
-pub(crate) fn is_secret_text(field: &Field, value: Value) -> bool {
-    matches!(value, Value::Hidden { .. }) && matches!(field.kind, Kind::String) && field.style != Style::Secret
+pub(crate) fn is_secret_text(field: &FieldSpec, value: FieldValue) -> bool {
+    matches!(value, FieldValue::Hidden { .. })
+        && matches!(field.kind, FieldType::String)
+        && field.style != FieldStyle::Secret
 }

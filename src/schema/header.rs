@@ -29,19 +29,19 @@ pub(crate) const API_VERSION: FieldId = REQUEST_HEADER.id_of("RequestApiVersion"
 pub(crate) const CLIENT_ID: FieldId = REQUEST_HEADER.id_of("ClientId");
 
 /// Whether a message is one of the surrounding structures. They have the lowest ids.
-pub const fn is_around(message: u16) -> bool {
+pub const fn is_framing(message: u16) -> bool {
     message <= RESPONSE_HEADER.id
 }
 
 /// Whether a message is one of the structures for records.
-pub const fn is_of_records(message: u16) -> bool {
+pub const fn is_record_structure(message: u16) -> bool {
     BATCHES.id <= message && message <= CONTROL_RECORDS.id
 }
 
 /// The header version of a request. For an unknown API key it is 1, because all later headers start with the same fields.
 pub fn request_version(key: i16, version: i16) -> i16 {
     match super::api(key) {
-        Some(api) if api.exceptions.bare_request_header.has(version) => 0,
+        Some(api) if api.quirks.header_without_client_id.contains(version) => 0,
         Some(api) if is_flexible(api, version) => 2,
         _ => 1,
     }
@@ -50,7 +50,7 @@ pub fn request_version(key: i16, version: i16) -> i16 {
 /// The header version of a response.
 pub fn response_version(key: i16, version: i16) -> i16 {
     match super::api(key) {
-        Some(api) if !api.exceptions.plain_response_header && is_flexible(api, version) => 1,
+        Some(api) if !api.quirks.always_response_header_v0 && is_flexible(api, version) => 1,
         _ => 0,
     }
 }
@@ -58,7 +58,7 @@ pub fn response_version(key: i16, version: i16) -> i16 {
 /// Whether a version is flexible. If all known versions of an API are flexible, so are unknown ones, even -1.
 fn is_flexible(api: &Api, version: i16) -> bool {
     let flexible = api.request.flexible;
-    flexible.has(version) || flexible == Versions::ALL
+    flexible.contains(version) || flexible == Versions::ALL
 }
 
 #[cfg(test)]

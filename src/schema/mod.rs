@@ -13,7 +13,7 @@ pub mod model;
 pub(crate) mod subject;
 pub mod values;
 
-pub use model::{Api, Class, Direction, Field, Holds, Kind, Message, Style, Versions};
+pub use model::{Api, Direction, FieldContent, FieldSpec, FieldStyle, FieldType, FilterType, MessageSpec, Versions};
 
 use crate::bytes::tape::FieldId;
 
@@ -23,7 +23,7 @@ pub use tables::{APIS, FIELDS, FILTERS, MESSAGES, METADATA_RECORDS, messages};
 #[allow(clippy::unreadable_literal, clippy::large_const_arrays)]
 mod tables {
     use super::model::*;
-    use super::values::{self, Names};
+    use super::values::{self, ValueNames};
 
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
 }
@@ -44,19 +44,19 @@ const fn top_level(name: &str) -> [Option<u16>; MESSAGES.len()] {
 
 /// The `ord` of the top-level field `BrokerId`, if the message has one.
 #[inline]
-pub(crate) fn broker_id(message: &Message) -> Option<u16> {
+pub(crate) fn broker_id_ord(message: &MessageSpec) -> Option<u16> {
     BROKER_IDS[usize::from(message.id)]
 }
 
 /// The `ord` of the top-level field `ErrorCode`, if the message has one.
 #[inline]
-pub(crate) fn error_code(message: &Message) -> Option<u16> {
+pub(crate) fn error_code_ord(message: &MessageSpec) -> Option<u16> {
     ERROR_CODES[usize::from(message.id)]
 }
 
 /// The `ord` of the top-level field `ThrottleTimeMs`, if the message has one.
 #[inline]
-pub(crate) fn throttle_time(message: &Message) -> Option<u16> {
+pub(crate) fn throttle_time_ord(message: &MessageSpec) -> Option<u16> {
     THROTTLE_TIMES[usize::from(message.id)]
 }
 
@@ -84,19 +84,19 @@ pub fn api(key: i16) -> Option<&'static Api> {
 }
 
 /// The metadata record with this number.
-pub fn metadata_record(number: i16) -> Option<&'static Message> {
+pub fn metadata_record(number: i16) -> Option<&'static MessageSpec> {
     *METADATA_RECORDS.get(usize::try_from(number).ok()?)?
 }
 
 /// The message with this id.
 #[inline]
-pub fn message(id: u16) -> Option<&'static Message> {
+pub fn message(id: u16) -> Option<&'static MessageSpec> {
     MESSAGES.get(usize::from(id)).copied()
 }
 
 /// The field with this id.
 #[inline]
-pub fn field(id: FieldId) -> Option<&'static Field> {
+pub fn field(id: FieldId) -> Option<&'static FieldSpec> {
     let message = message(id.message)?;
     (id.ord < message.root.span).then(|| FIELDS[usize::from(message.first + id.ord)])
 }
@@ -104,17 +104,17 @@ pub fn field(id: FieldId) -> Option<&'static Field> {
 /// Whether a field contains batches of records.
 #[inline]
 pub(crate) fn holds_records(id: FieldId) -> bool {
-    field(id).is_some_and(|field| matches!(field.kind, Kind::Records))
+    field(id).is_some_and(|field| matches!(field.kind, FieldType::Records))
 }
 
 /// The index of a field in [`FIELDS`].
 #[inline]
-pub(crate) const fn place_of(id: FieldId) -> usize {
+pub(crate) const fn field_index(id: FieldId) -> usize {
     (MESSAGES[id.message as usize].first + id.ord) as usize
 }
 
 /// The ids of the responses of all APIs.
-pub(crate) const RESPONSES: [u16; APIS.len()] = {
+pub(crate) const RESPONSE_IDS: [u16; APIS.len()] = {
     let (mut all, mut i) = ([0; APIS.len()], 0);
     while i < all.len() {
         all[i] = APIS[i].response.id;

@@ -7,10 +7,10 @@
 
 use std::ffi::CStr;
 
-use super::values::Names;
+use super::values::ValueNames;
 pub use crate::bytes::pdu::Direction;
 use crate::bytes::tape::FieldId;
-use crate::bytes::text::same;
+use crate::bytes::text::bytes_equal;
 
 /// A range of versions, including both ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,14 +34,14 @@ impl Versions {
 
     /// Whether `version` is in the range.
     #[inline]
-    pub const fn has(self, version: i16) -> bool {
+    pub const fn contains(self, version: i16) -> bool {
         self.first <= version && version <= self.last
     }
 }
 
 /// How a field is encoded.
 #[derive(Clone, Copy, Debug)]
-pub enum Kind {
+pub enum FieldType {
     /// One byte, 0 or 1.
     Bool,
     /// Signed 8 bits.
@@ -78,16 +78,16 @@ pub enum Kind {
     Rest,
     /// Fields in order, followed by a tagged field section in flexible versions. If the struct is nullable, it starts with an
     /// extra byte: 1, or -1 for null.
-    Struct(&'static [Field]),
+    Struct(&'static [FieldSpec]),
     /// A count and that many elements. The count is an int32, or in flexible versions an unsigned varint of count + 1.
-    Array(&'static Field),
+    Array(&'static FieldSpec),
     /// A tagged field section.
     Tags,
 }
 
 /// The meaning of a value, in addition to its type and names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Style {
+pub enum FieldStyle {
     /// No special meaning.
     Plain,
     /// A password, key or token. It is never shown or exported; Wireshark shows only its length.
@@ -106,7 +106,7 @@ pub enum Style {
 
 /// What the bytes of a field contain, or what its text says about other fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Holds {
+pub enum FieldContent {
     /// Nothing special.
     Nothing,
     /// A request with its header (API Envelope).
@@ -114,9 +114,9 @@ pub enum Holds {
     /// A response with its header (API Envelope).
     Response,
     /// An int16 version and a structure of that version.
-    Versioned(&'static Message),
+    Versioned(&'static MessageSpec),
     /// The same, unless the message names another protocol type than `consumer`.
-    OfConsumer(&'static Message),
+    OfConsumer(&'static MessageSpec),
     /// The protocol type itself.
     ProtocolType,
     /// The name of the topic that the following batches belong to.
@@ -127,11 +127,11 @@ pub enum Holds {
 
 /// One field of a message.
 #[derive(Clone, Copy, Debug)]
-pub struct Field {
+pub struct FieldSpec {
     /// Kafka's name in CamelCase. For an array element, the singular.
     pub name: &'static str,
     /// The encoding.
-    pub kind: Kind,
+    pub kind: FieldType,
     /// The versions of the message that contain the field.
     pub versions: Versions,
     /// The versions in which the field is nullable.
@@ -139,11 +139,11 @@ pub struct Field {
     /// The tag, if the field is in the tagged field section.
     pub tag: Option<u32>,
     /// The names of its values.
-    pub names: Names,
+    pub names: ValueNames,
     /// The meaning of its values.
-    pub style: Style,
+    pub style: FieldStyle,
     /// What its bytes contain.
-    pub holds: Holds,
+    pub content: FieldContent,
     /// True for strings that keep their int16 length in flexible versions.
     pub classic: bool,
     /// The index of its filter in [`super::FILTERS`]; `None` for the message itself.
@@ -152,19 +152,19 @@ pub struct Field {
     pub(crate) span: u16,
 }
 
-impl Field {
+impl FieldSpec {
     /// The direct children: the fields of a struct, or the element of an array.
-    pub const fn below(&self) -> &'static [Field] {
+    pub const fn children(&self) -> &'static [FieldSpec] {
         match self.kind {
-            Kind::Struct(fields) => fields,
-            Kind::Array(element) => std::slice::from_ref(element),
+            FieldType::Struct(fields) => fields,
+            FieldType::Array(element) => std::slice::from_ref(element),
             _ => &[],
         }
     }
 
     /// Its filter.
     #[inline]
-    pub fn filter(&self) -> Option<&'static Filter> {
+    pub fn filter(&self) -> Option<&'static FilterSpec> {
         super::FILTERS.get(usize::from(self.filter?))
     }
 
@@ -181,24 +181,24 @@ impl Field {
 
 /// A filter name. All fields with the same name and type share it.
 #[derive(Debug)]
-pub struct Filter {
+pub struct FilterSpec {
     /// For example `kraft.broker_id`.
     pub name: &'static CStr,
     /// For example `Broker ID`.
     pub(crate) title: &'static CStr,
     /// What it means, for the status bar. Empty if the title says enough.
-    pub(crate) about: &'static CStr,
+    pub(crate) description: &'static CStr,
     /// Its type.
-    pub class: Class,
+    pub filter_type: FilterType,
     /// Names of its values.
-    pub names: Names,
+    pub names: ValueNames,
     /// Singular and plural of what an array counts, if its name does not say so.
     pub(crate) unit: Option<(&'static CStr, &'static CStr)>,
 }
 
 /// The type of a filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Class {
+pub enum FilterType {
     /// No value: structs and secrets.
     None,
     /// A boolean.
@@ -229,7 +229,7 @@ pub enum Class {
 
 /// A message, or a structure that surrounds messages ([`super::messages::FRAME`] and similar).
 #[derive(Debug)]
-pub struct Message {
+pub struct MessageSpec {
     /// Its number in [`FieldId::message`], and its index in [`super::MESSAGES`].
     pub id: u16,
     /// The API key of a request or response, or the number of a metadata record; otherwise -1.
@@ -239,7 +239,7 @@ pub struct Message {
     /// The flexible versions, with compact lengths and tagged field sections.
     pub flexible: Versions,
     /// The message itself, as a struct with its name and fields.
-    pub root: Field,
+    pub root: FieldSpec,
     /// The index of `root` in [`super::FIELDS`].
     pub(crate) first: u16,
     /// Whether the message may contain secrets. If so, bytes that cannot be decoded are not shown.
@@ -248,15 +248,15 @@ pub struct Message {
     pub(crate) configs: bool,
 }
 
-impl PartialEq for Message {
-    fn eq(&self, other: &Message) -> bool {
+impl PartialEq for MessageSpec {
+    fn eq(&self, other: &MessageSpec) -> bool {
         self.id == other.id
     }
 }
 
-impl Eq for Message {}
+impl Eq for MessageSpec {}
 
-impl Message {
+impl MessageSpec {
     /// The `ord` of the field at `path` (`"Listeners.Listener.Port"`), at compile time. The build fails if the path does not
     /// exist.
     ///
@@ -270,9 +270,9 @@ impl Message {
 
     /// The `ord` of the top-level field with this name, if there is one.
     pub const fn top_level(&self, name: &str) -> Option<u16> {
-        let (fields, mut next, mut i) = (self.root.below(), 1, 0);
+        let (fields, mut next, mut i) = (self.root.children(), 1, 0);
         while i < fields.len() {
-            if same(fields[i].name.as_bytes(), name.as_bytes()) {
+            if bytes_equal(fields[i].name.as_bytes(), name.as_bytes()) {
                 return Some(next);
             }
             next += fields[i].span;
@@ -298,43 +298,43 @@ impl Message {
     }
 
     /// All fields in the order of their `ord`, starting with the message itself.
-    pub fn fields(&self) -> &'static [&'static Field] {
+    pub fn fields(&self) -> &'static [&'static FieldSpec] {
         let first = usize::from(self.first);
         &super::FIELDS[first..first + usize::from(self.root.span)]
     }
 
     /// Visits all fields depth first, starting with the message itself. Each call gets the `ord` and the parent fields,
     /// outermost first.
-    pub fn walk(&'static self, visit: &mut dyn FnMut(u16, &[&'static Field], &'static Field)) {
+    pub fn walk(&'static self, visit: &mut dyn FnMut(u16, &[&'static FieldSpec], &'static FieldSpec)) {
         walk(&self.root, 0, &mut Vec::new(), visit);
     }
 }
 
 fn walk(
-    field: &'static Field,
+    field: &'static FieldSpec,
     ord: u16,
-    above: &mut Vec<&'static Field>,
-    visit: &mut dyn FnMut(u16, &[&'static Field], &'static Field),
+    above: &mut Vec<&'static FieldSpec>,
+    visit: &mut dyn FnMut(u16, &[&'static FieldSpec], &'static FieldSpec),
 ) {
     visit(ord, above, field);
     above.push(field);
     let mut next = ord + 1;
-    for child in field.below() {
+    for child in field.children() {
         walk(child, next, above, visit);
         next += child.span;
     }
     above.pop();
 }
 
-const fn find(parent: &Field, path: &[u8], ord: u16) -> u16 {
+const fn find(parent: &FieldSpec, path: &[u8], ord: u16) -> u16 {
     let mut end = 0;
     while end < path.len() && path[end] != b'.' {
         end += 1;
     }
     let (head, rest) = path.split_at(end);
-    let (below, mut next, mut i) = (parent.below(), ord + 1, 0);
+    let (below, mut next, mut i) = (parent.children(), ord + 1, 0);
     while i < below.len() {
-        if same(below[i].name.as_bytes(), head) {
+        if bytes_equal(below[i].name.as_bytes(), head) {
             return match rest.split_first() {
                 None => next,
                 Some((_, rest)) => find(&below[i], rest, next),
@@ -352,34 +352,34 @@ pub struct Api {
     /// Kafka's name (`ApiKeys.name`).
     pub name: &'static str,
     /// The request.
-    pub request: &'static Message,
+    pub request: &'static MessageSpec,
     /// The response.
-    pub response: &'static Message,
+    pub response: &'static MessageSpec,
     /// Whether controllers support it. If so, a connection to a controller may start with it.
     pub(crate) on_controllers: bool,
     /// Differences from other APIs.
-    pub(crate) exceptions: Exceptions,
+    pub(crate) quirks: ApiQuirks,
 }
 
 /// Differences from other APIs on the wire.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Exceptions {
+pub(crate) struct ApiQuirks {
     /// Responses always have header v0 (ApiVersions, because the client may not know the version yet; KIP-511).
-    pub(crate) plain_response_header: bool,
+    pub(crate) always_response_header_v0: bool,
     /// If the server does not know the version of the request, it responds in the oldest version with error 35 (ApiVersions).
-    pub(crate) refuses_in_oldest: bool,
+    pub(crate) error_response_in_v0: bool,
     /// Versions whose request header has no client id (ControlledShutdown v0).
-    pub(crate) bare_request_header: Versions,
+    pub(crate) header_without_client_id: Versions,
     /// After a successful response in these versions, raw SASL tokens without a Kafka header follow (SaslHandshake v0, KIP-43).
     pub(crate) raw_tokens_follow: Versions,
 }
 
-impl Exceptions {
+impl ApiQuirks {
     /// No differences, as in most APIs.
-    pub(crate) const NONE: Exceptions = Exceptions {
-        plain_response_header: false,
-        refuses_in_oldest: false,
-        bare_request_header: Versions::NONE,
+    pub(crate) const NONE: ApiQuirks = ApiQuirks {
+        always_response_header_v0: false,
+        error_response_in_v0: false,
+        header_without_client_id: Versions::NONE,
         raw_tokens_follow: Versions::NONE,
     };
 }
@@ -387,7 +387,7 @@ impl Exceptions {
 impl Api {
     /// The message for one direction.
     #[inline]
-    pub const fn message(&self, direction: Direction) -> &'static Message {
+    pub const fn message(&self, direction: Direction) -> &'static MessageSpec {
         match direction {
             Direction::Request => self.request,
             Direction::Response => self.response,

@@ -4,16 +4,16 @@
 //! The comment of each table names the Kafka class that it comes from.
 
 use super::error_codes::ErrorCode;
-use crate::bytes::text::same;
+use crate::bytes::text::bytes_equal;
 
 /// The table with the names for the values of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Names {
+pub enum ValueNames {
     /// The values have no names.
     None,
     /// API keys (`ApiKeys`).
     ApiKeys,
-    /// [`error_code`].
+    /// [`error_name`].
     ErrorCodes,
     /// [`reserved_directory`].
     DirectoryIds,
@@ -167,10 +167,10 @@ pub(crate) static STREAMS_STATUS: &Enumeration = &[
     (6, "MISSING_CLIENT_TAGS"),
 ];
 /// The status of a streams group with this name, at compile time.
-pub(crate) const fn status(name: &str) -> i64 {
+pub(crate) const fn streams_status(name: &str) -> i64 {
     let mut i = 0;
     while i < STREAMS_STATUS.len() {
-        if same(STREAMS_STATUS[i].1.as_bytes(), name.as_bytes()) {
+        if bytes_equal(STREAMS_STATUS[i].1.as_bytes(), name.as_bytes()) {
             return STREAMS_STATUS[i].0;
         }
         i += 1;
@@ -199,33 +199,33 @@ pub(crate) static CHECKSUMS: &Enumeration = &[(0, "Bad"), (1, "Good"), (2, "Unve
 /// Kafka's `TimestampType`.
 pub(crate) static TIMESTAMP_TYPES: &Enumeration = &[(0, "CREATE_TIME"), (1, "LOG_APPEND_TIME")];
 
-impl Names {
+impl ValueNames {
     /// The name of a value.
-    pub fn of(self, value: i64) -> Option<&'static str> {
+    pub fn name_of(self, value: i64) -> Option<&'static str> {
         match self {
-            Names::ApiKeys => super::api(value.try_into().ok()?).map(|api| api.name),
-            Names::ErrorCodes => error_code(value.try_into().ok()?),
-            Names::MetadataRecords => super::metadata_record(value.try_into().ok()?).map(|record| record.name()),
-            Names::Enumeration(names) | Names::Special(names) => {
+            ValueNames::ApiKeys => super::api(value.try_into().ok()?).map(|api| api.name),
+            ValueNames::ErrorCodes => error_name(value.try_into().ok()?),
+            ValueNames::MetadataRecords => super::metadata_record(value.try_into().ok()?).map(|record| record.name()),
+            ValueNames::Enumeration(names) | ValueNames::Special(names) => {
                 names.iter().find(|(of, _)| *of == value).map(|(_, name)| *name)
             }
-            Names::None | Names::DirectoryIds | Names::TopicIds => None,
+            ValueNames::None | ValueNames::DirectoryIds | ValueNames::TopicIds => None,
         }
     }
 
     /// All values with a name, in ascending order.
     pub fn all(self) -> impl Iterator<Item = (i64, &'static str)> {
         let (listed, numbered) = match self {
-            Names::Enumeration(names) | Names::Special(names) => (names, 0..0),
+            ValueNames::Enumeration(names) | ValueNames::Special(names) => (names, 0..0),
             _ => (&[][..], -8..256),
         };
-        listed.iter().copied().chain(numbered.filter_map(move |value| Some((value, self.of(value)?))))
+        listed.iter().copied().chain(numbered.filter_map(move |value| Some((value, self.name_of(value)?))))
     }
 }
 
 /// The name of an error code (Kafka's `Errors`, -1 to 136).
-pub(crate) fn error_code(code: i16) -> Option<&'static str> {
-    ErrorCode::of(code.into()).map(|error| error.name)
+pub(crate) fn error_name(code: i16) -> Option<&'static str> {
+    ErrorCode::from_code(code.into()).map(|error| error.name)
 }
 
 /// Kafka's name for a reserved directory id (`DirectoryId`).
@@ -269,7 +269,7 @@ pub(crate) fn is_password(name: &[u8]) -> bool {
 }
 
 /// The operations in a set (`authorizedOperations`). Bit n stands for the operation with number n.
-pub(crate) fn operations(set: i64) -> impl Iterator<Item = &'static str> {
+pub(crate) fn acl_operations(set: i64) -> impl Iterator<Item = &'static str> {
     ACL_OPERATIONS.iter().filter(move |(bit, _)| set >> bit & 1 == 1).map(|(_, name)| *name)
 }
 
@@ -279,18 +279,18 @@ mod tests {
 
     #[test]
     fn names_stand_at_their_numbers() {
-        assert_eq!(Names::ErrorCodes.of(-1), Some("UNKNOWN_SERVER_ERROR"));
-        assert_eq!(Names::ErrorCodes.of(101), Some("DUPLICATE_BROKER_REGISTRATION"));
-        assert_eq!(Names::ErrorCodes.of(137), None);
-        assert_eq!(Names::ErrorCodes.of(-2), None);
-        assert_eq!(Names::ErrorCodes.of(i64::MAX), None);
-        assert_eq!(Names::ApiKeys.of(62), Some("BrokerRegistration"));
-        assert_eq!(Names::MetadataRecords.of(0), Some("RegisterBrokerRecord"));
-        assert_eq!(Names::Enumeration(SECURITY_PROTOCOLS).of(3), Some("SASL_SSL"));
+        assert_eq!(ValueNames::ErrorCodes.name_of(-1), Some("UNKNOWN_SERVER_ERROR"));
+        assert_eq!(ValueNames::ErrorCodes.name_of(101), Some("DUPLICATE_BROKER_REGISTRATION"));
+        assert_eq!(ValueNames::ErrorCodes.name_of(137), None);
+        assert_eq!(ValueNames::ErrorCodes.name_of(-2), None);
+        assert_eq!(ValueNames::ErrorCodes.name_of(i64::MAX), None);
+        assert_eq!(ValueNames::ApiKeys.name_of(62), Some("BrokerRegistration"));
+        assert_eq!(ValueNames::MetadataRecords.name_of(0), Some("RegisterBrokerRecord"));
+        assert_eq!(ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(3), Some("SASL_SSL"));
         assert_eq!(metadata_version(17), Some("3.7-IV2"));
         assert_eq!(metadata_version(i64::MIN), None);
-        assert_eq!(Names::ErrorCodes.all().count(), crate::schema::error_codes::ERROR_CODES.len());
-        assert_eq!(Names::ApiKeys.all().count(), super::super::APIS.len());
+        assert_eq!(ValueNames::ErrorCodes.all().count(), crate::schema::error_codes::ERROR_CODES.len());
+        assert_eq!(ValueNames::ApiKeys.all().count(), super::super::APIS.len());
     }
 
     #[test]
@@ -334,7 +334,7 @@ mod tests {
             (CONTROL_RECORDS, 6, "KRAFT_VOTERS"),
             (TIMESTAMP_TYPES, 1, "LOG_APPEND_TIME"),
         ] {
-            assert_eq!(Names::Enumeration(names).of(value), Some(name));
+            assert_eq!(ValueNames::Enumeration(names).name_of(value), Some(name));
             assert!(names.is_sorted(), "{name}");
         }
     }
@@ -342,9 +342,9 @@ mod tests {
     #[test]
     fn numbers_of_64_bits_have_only_special_names() {
         // epan has another kind of table for 64-bit values.
-        let wide = crate::schema::FIELDS.iter().filter(|field| matches!(field.kind, crate::schema::Kind::Int64));
+        let wide = crate::schema::FIELDS.iter().filter(|field| matches!(field.kind, crate::schema::FieldType::Int64));
         for field in wide {
-            assert!(matches!(field.names, Names::None | Names::Special(_)), "{}", field.name);
+            assert!(matches!(field.names, ValueNames::None | ValueNames::Special(_)), "{}", field.name);
         }
     }
 
@@ -370,15 +370,18 @@ mod tests {
             (PARTITION_CHANGE_RECORD.id_of("Leader"), -2, "no change"),
         ] {
             let field = crate::schema::field(id).expect("a field of the schema");
-            assert_eq!(field.names.of(value), Some(name), "{}", field.name);
+            assert_eq!(field.names.name_of(value), Some(name), "{}", field.name);
         }
     }
 
     #[test]
     fn timestamps_are_times_and_durations_are_not() {
-        use crate::schema::Style;
-        let mut times: Vec<&str> =
-            crate::schema::FIELDS.iter().filter(|field| field.style == Style::Time).map(|field| field.name).collect();
+        use crate::schema::FieldStyle;
+        let mut times: Vec<&str> = crate::schema::FIELDS
+            .iter()
+            .filter(|field| field.style == FieldStyle::Time)
+            .map(|field| field.name)
+            .collect();
         times.sort_unstable();
         times.dedup();
         assert_eq!(
@@ -431,7 +434,7 @@ mod tests {
 
     #[test]
     fn sets_of_operations_are_read_bit_by_bit() {
-        assert_eq!(operations(0b1_0000_1000).collect::<Vec<_>>(), ["READ", "DESCRIBE"]);
-        assert_eq!(operations(i64::from(i32::MIN)).count(), 0);
+        assert_eq!(acl_operations(0b1_0000_1000).collect::<Vec<_>>(), ["READ", "DESCRIBE"]);
+        assert_eq!(acl_operations(i64::from(i32::MIN)).count(), 0);
     }
 }

@@ -5,16 +5,16 @@ use std::hash::BuildHasher;
 use foldhash::quality::FixedState;
 
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Dictionary, Machine, Name, NameKind, is_loopback};
+use crate::bytes::name::{Endpoint, Name, NameKind, NameTable, is_loopback};
 
 /// The maximum number of addresses.
 const MAX_ADDRESSES: usize = 10_000;
 
 /// The advertised addresses of all brokers.
 #[derive(Debug, Default)]
-pub struct Advertised {
+pub struct AdvertisedListeners {
     /// The broker at each host and port.
-    brokers: BoundedMap<Machine, i32, MAX_ADDRESSES>,
+    brokers: BoundedMap<Endpoint, i32, MAX_ADDRESSES>,
     /// For each port that is advertised with a host name instead of an IP address, that name; `None` if there are several.
     named: BoundedMap<u16, Option<Name>, { 1 << 16 }>,
     /// All ports.
@@ -22,21 +22,21 @@ pub struct Advertised {
     /// For a hash of each host name, whether a name server has said that it does not exist.
     unknown: BoundedMap<u64, bool, MAX_ADDRESSES>,
     /// Whether a connection to any of them has failed.
-    pub(crate) is_refused: bool,
+    pub(crate) has_failed_connection: bool,
 }
 
 /// The broker that advertises the address of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Advertiser {
+pub(crate) struct AdvertisedBroker {
     /// The address, as it is advertised if that is known.
-    pub(crate) address: Machine,
+    pub(crate) address: Endpoint,
     /// The broker, unless it may be one of several.
     pub(crate) broker: Option<i32>,
     /// Whether it is known to be this address. A host name may stand for any.
     pub(crate) is_certain: bool,
 }
 
-impl Advertised {
+impl AdvertisedListeners {
     /// Whether no address is known.
     pub(crate) fn is_empty(&self) -> bool {
         self.brokers.is_empty()
@@ -48,49 +48,49 @@ impl Advertised {
     }
 
     /// The number of addresses that had to make room.
-    pub(crate) fn forgotten(&self) -> u64 {
-        self.brokers.forgotten()
+    pub(crate) fn evicted(&self) -> u64 {
+        self.brokers.evictions()
     }
 
     /// Records that a name server does not know a name. Only those of brokers matter.
-    pub fn record_unknown(&mut self, name: &[u8]) {
+    pub fn record_nxdomain(&mut self, name: &[u8]) {
         if let Some(is_unknown) = self.unknown.get_mut(&hash(name)) {
             *is_unknown = true;
         }
     }
 
     /// Whether a name server has said that a host does not exist.
-    pub(crate) fn is_unknown(&self, name: &[u8]) -> bool {
+    pub(crate) fn is_nxdomain(&self, name: &[u8]) -> bool {
         self.unknown.get(&hash(name)) == Some(&true)
     }
 
     /// Records the address of a broker. If several have the same one, the first counts.
-    pub(crate) fn learn(&mut self, broker: i32, name: &[u8], port: u16, names: &Dictionary) {
+    pub(crate) fn record(&mut self, broker: i32, name: &[u8], port: u16, names: &NameTable) {
         let address = std::str::from_utf8(name).ok().and_then(|name| name.parse().ok());
-        let host = address.map_or_else(|| names.of(NameKind::Host, name), |address| names.host(address));
-        if !host.is_known() || self.brokers.get_mut(&Machine { host, port }).is_some() {
+        let host = address.map_or_else(|| names.intern(NameKind::Host, name), |address| names.host(address));
+        if !host.is_known() || self.brokers.get_mut(&Endpoint { host, port }).is_some() {
             return;
         }
-        self.brokers.insert(Machine { host, port }, broker);
+        self.brokers.insert(Endpoint { host, port }, broker);
         self.ports.insert(port, ());
         if address.is_none() {
             self.unknown.entry(hash(name));
-            let only = self.named.get_or(port, || Some(host));
+            let only = self.named.get_or_insert_with(port, || Some(host));
             *only = only.filter(|only| *only == host);
         }
     }
 
     /// The broker that advertises the address of a server, if one does or may do.
-    pub(crate) fn find(&self, server: Machine, names: &Dictionary) -> Option<Advertiser> {
+    pub(crate) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
         if let Some(broker) = self.brokers.get(&server) {
-            return Some(Advertiser { address: server, broker: Some(*broker), is_certain: true });
+            return Some(AdvertisedBroker { address: server, broker: Some(*broker), is_certain: true });
         }
         let Some(host) = *self.named.get(&server.port)? else {
-            return Some(Advertiser { address: server, broker: None, is_certain: false });
+            return Some(AdvertisedBroker { address: server, broker: None, is_certain: false });
         };
-        let (address, is_certain) = (Machine { host, ..server }, is_loopback(&names.bytes(host)));
+        let (address, is_certain) = (Endpoint { host, ..server }, is_loopback(&names.bytes(host)));
         let is_possible = !is_certain || is_loopback(&names.bytes(server.host));
-        is_possible.then(|| Advertiser { address, broker: self.brokers.get(&address).copied(), is_certain })
+        is_possible.then(|| AdvertisedBroker { address, broker: self.brokers.get(&address).copied(), is_certain })
     }
 }
 
@@ -105,9 +105,9 @@ mod tests {
 
     /// Who advertises a server if brokers 1, 2 and so on advertise these hosts with port 9092, and whether that is certain.
     fn found(hosts: &[&str], server: &str) -> Option<(Option<i32>, bool)> {
-        let (names, mut advertised) = (Dictionary::default(), Advertised::default());
-        (1..).zip(hosts).for_each(|(id, host)| advertised.learn(id, host.as_bytes(), 9092, &names));
-        advertised.find(names.machine(server.parse().unwrap()), &names).map(|it| (it.broker, it.is_certain))
+        let (names, mut advertised) = (NameTable::default(), AdvertisedListeners::default());
+        (1..).zip(hosts).for_each(|(id, host)| advertised.record(id, host.as_bytes(), 9092, &names));
+        advertised.find(names.endpoint(server.parse().unwrap()), &names).map(|it| (it.broker, it.is_certain))
     }
 
     #[test]

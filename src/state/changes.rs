@@ -3,9 +3,9 @@
 //! The first pass writes it, when a message updates the state. A change that a rule reports is only in here if a lane of the timeline
 //! needs it, because the finding says more. Of a repetition, only its PDU is stored, so that a filter can count it.
 
-use super::process::ProcessNumber;
+use super::process::ProcessId;
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::cursor::Cursor;
+use crate::bytes::cursor::SearchCursor;
 use crate::bytes::name::Name;
 use crate::bytes::pdu::PduId;
 use crate::facts::client::ClientKey;
@@ -16,7 +16,7 @@ const MAX_CHANGES: usize = 100_000;
 
 /// One round of requests for votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Round {
+pub struct ElectionRound {
     /// The candidate.
     pub(crate) candidate: i32,
     /// The epoch.
@@ -25,9 +25,9 @@ pub struct Round {
     pub(crate) pre_vote: bool,
 }
 
-impl From<Vote> for Round {
-    fn from(Vote { candidate, epoch, pre_vote, .. }: Vote) -> Round {
-        Round { candidate, epoch, pre_vote }
+impl From<Vote> for ElectionRound {
+    fn from(Vote { candidate, epoch, pre_vote, .. }: Vote) -> ElectionRound {
+        ElectionRound { candidate, epoch, pre_vote }
     }
 }
 
@@ -35,41 +35,41 @@ impl From<Vote> for Round {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum BrokerChange {
     /// It is fenced and catching up with the metadata log.
-    CatchesUp,
+    CatchingUp,
     /// It has caught up but is still fenced.
-    StaysFenced,
+    StillFenced,
     /// It was running and is fenced now.
     Fenced,
     /// It is unfenced.
     Unfenced,
     /// It sends heartbeats, but its registration was not captured.
-    Beats {
+    FirstHeartbeat {
         /// Its broker epoch.
         epoch: i64,
     },
     /// It requests a controlled shutdown.
-    AsksToShutDown,
+    ShutdownRequested,
     /// The controller allows it to shut down.
-    ShutsDown,
+    ShutdownGranted,
     /// A record in the metadata log registers it.
-    LogRegisters {
+    RegisteredInLog {
         /// The offset of the record.
         offset: i64,
     },
     /// A record in the metadata log fences or unfences it.
-    LogFences {
+    FencingInLog {
         /// The offset of the record.
         offset: i64,
         /// Whether it was fenced.
         is_fenced: bool,
     },
     /// A record in the metadata log says that it shuts down.
-    LogShutsDown {
+    ShutdownInLog {
         /// The offset of the record.
         offset: i64,
     },
     /// A record in the metadata log unregisters it.
-    LogUnregisters {
+    UnregisteredInLog {
         /// The offset of the record.
         offset: i64,
     },
@@ -90,13 +90,13 @@ pub enum GroupChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Change {
     /// A process of a broker requests registration.
-    Registers(ProcessNumber),
+    RegistrationRequested(ProcessId),
     /// Its registration was accepted.
-    Accepted(ProcessNumber),
+    RegistrationAccepted(ProcessId),
     /// Its registration was refused.
-    Refused {
+    RegistrationRejected {
         /// The process.
-        process: ProcessNumber,
+        process: ProcessId,
         /// The error code.
         error: i64,
     },
@@ -106,18 +106,18 @@ pub enum Change {
     Group(Name, GroupChange),
 
     /// A node requests votes.
-    Canvasses(Round),
+    VoteRequested(ElectionRound),
     /// A vote was granted or refused.
-    Votes {
+    VoteCast {
         /// The round.
-        vote: Round,
+        vote: ElectionRound,
         /// The voter, if known.
         voter: Option<i32>,
         /// Whether the vote was granted.
         granted: bool,
     },
     /// There is a new leader.
-    Leads {
+    LeaderElected {
         /// The node.
         node: i32,
         /// The epoch.
@@ -126,31 +126,31 @@ pub enum Change {
         before: Option<i32>,
     },
     /// The leader has resigned. A rule tells it, but not each time, and a lane needs it.
-    Resigns {
+    LeaderResigned {
         /// The node.
         node: i32,
     },
     /// A node starts to read the metadata log.
-    Fetches {
+    FetchStarted {
         /// The node.
         node: i32,
         /// The first offset that it requests.
         offset: i64,
     },
     /// A second process with the same `node.id` reads the metadata log.
-    SecondFetches {
+    DuplicateFetchStarted {
         /// The `node.id`.
         node: i32,
     },
     /// A node fetches a snapshot.
-    Loads {
+    SnapshotRequested {
         /// The node.
         node: i32,
         /// The end offset of the snapshot.
         end: i64,
     },
     /// A change of the voters was requested.
-    Voters {
+    VoterChangeRequested {
         /// The voter.
         node: i32,
         /// The type of change.
@@ -164,7 +164,7 @@ pub enum Change {
         change: VoterChange,
     },
     /// A change of the voters failed.
-    VotersRefused {
+    VoterChangeRejected {
         /// The voter.
         node: i32,
         /// The type of change.
@@ -177,11 +177,11 @@ pub enum Change {
 impl Change {
     /// The broker that has changed, if a record of the metadata log says so.
     pub(crate) const fn logged_broker(self) -> Option<i32> {
-        use BrokerChange::{LogFences, LogRegisters, LogShutsDown, LogUnregisters};
+        use BrokerChange::{FencingInLog, RegisteredInLog, ShutdownInLog, UnregisteredInLog};
         match self {
             Change::Broker(
                 id,
-                LogRegisters { .. } | LogFences { .. } | LogShutsDown { .. } | LogUnregisters { .. },
+                RegisteredInLog { .. } | FencingInLog { .. } | ShutdownInLog { .. } | UnregisteredInLog { .. },
             ) => Some(id),
             _ => None,
         }
@@ -195,51 +195,51 @@ impl Change {
 
 /// The number of a change. Its repetitions have the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct ChangeNumber(u32);
+pub(crate) struct ChangeId(u32);
 
 /// All changes of a capture.
 #[derive(Debug, Default)]
 pub struct Changes {
-    changes: BoundedMap<ChangeNumber, Change, MAX_CHANGES>,
-    numbers: BoundedMap<Change, ChangeNumber, MAX_CHANGES>,
+    changes: BoundedMap<ChangeId, Change, MAX_CHANGES>,
+    numbers: BoundedMap<Change, ChangeId, MAX_CHANGES>,
     /// The number of the next new one.
     next: u32,
     /// In the order of the capture.
-    entries: Vec<(PduId, ChangeNumber)>,
+    entries: Vec<(PduId, ChangeId)>,
     /// Where the last search in `entries` ended.
-    place: Cursor,
+    place: SearchCursor,
 }
 
 impl Changes {
     /// Adds what the newest PDU has changed, if anything.
-    pub fn note(&mut self, pdu: PduId, change: Option<Change>) {
+    pub fn record(&mut self, pdu: PduId, change: Option<Change>) {
         let Some(change) = change else { return };
         if self.entries.len() == self.entries.capacity() {
             // Of a broker that tries again for days, nearly every message is here. Twice the memory at a time would be too much.
             self.entries.reserve_exact(self.entries.len() / 8 + 64);
         }
-        let new = ChangeNumber(self.next);
-        let number = if change.recurs() { new } else { *self.numbers.get_or(change, || new) };
+        let new = ChangeId(self.next);
+        let number = if change.recurs() { new } else { *self.numbers.get_or_insert_with(change, || new) };
         self.next += u32::from(number == new);
-        self.changes.get_or(number, || change);
+        self.changes.get_or_insert_with(number, || change);
         self.entries.push((pdu, number));
     }
 
     /// What a PDU has changed.
-    pub(crate) fn of(&self, pdu: PduId) -> impl Iterator<Item = (ChangeNumber, Change)> {
+    pub(crate) fn caused_by(&self, pdu: PduId) -> impl Iterator<Item = (ChangeId, Change)> {
         let start = self.place.partition_point(&self.entries, |(of, _)| *of < pdu);
         let entries = self.entries[start..].iter().take_while(move |(of, _)| *of == pdu);
         entries.filter_map(|(_, number)| Some((*number, *self.changes.get(number)?)))
     }
 
     /// Forgets which PDUs have made the changes.
-    pub(crate) fn forget_pdus(&mut self) {
+    pub(crate) fn evict_pdus(&mut self) {
         self.entries.clear();
     }
 
     /// The number of changes that had to make room.
-    pub fn forgotten(&self) -> u64 {
-        self.changes.forgotten()
+    pub fn evicted(&self) -> u64 {
+        self.changes.evictions()
     }
 }
 
@@ -249,10 +249,12 @@ mod tests {
 
     #[test]
     fn only_a_change_of_a_broker_is_new_each_time() {
-        let (mut changes, fetches) = (Changes::default(), Change::Fetches { node: 1, offset: 0 });
+        let (mut changes, fetches) = (Changes::default(), Change::FetchStarted { node: 1, offset: 0 });
         let fenced = Change::Broker(1, BrokerChange::Fenced);
-        (0..).zip([fetches, fenced, fetches, fenced]).for_each(|(pdu, change)| changes.note(PduId(pdu), Some(change)));
-        let numbers = (0..5).flat_map(|pdu| changes.of(PduId(pdu))).map(|(number, _)| number.0);
+        (0..)
+            .zip([fetches, fenced, fetches, fenced])
+            .for_each(|(pdu, change)| changes.record(PduId(pdu), Some(change)));
+        let numbers = (0..5).flat_map(|pdu| changes.caused_by(PduId(pdu))).map(|(number, _)| number.0);
         assert_eq!(numbers.collect::<Vec<_>>(), [0, 1, 0, 2]);
     }
 }

@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::Machine;
+use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::PduId;
 
 /// The maximum number of log directories of a cluster.
@@ -25,14 +25,14 @@ pub(crate) struct Cluster {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Controllers {
     /// The address of each, and whether it has answered NOT_CONTROLLER since any controller last answered something else.
-    nodes: SmallVec<[(Machine, bool); 4]>,
+    nodes: SmallVec<[(Endpoint, bool); 4]>,
     /// The first such error.
     since: Option<PduId>,
 }
 
 impl Controllers {
     /// Records the response of a controller: NOT_CONTROLLER or anything else.
-    pub(crate) fn answered(&mut self, server: Machine, response: PduId, leads: bool) {
+    pub(crate) fn record_response(&mut self, server: Endpoint, response: PduId, leads: bool) {
         if !self.nodes.iter().any(|(known, _)| *known == server) && self.nodes.len() < MAX_CONTROLLERS {
             self.nodes.push((server, false));
         }
@@ -44,7 +44,7 @@ impl Controllers {
 
     /// Checks whether all of them answer NOT_CONTROLLER, including this one. Returns their number and the first such response. A single
     /// controller is not enough.
-    pub(crate) fn nobody_leads(&self, server: Machine) -> Option<(usize, PduId)> {
+    pub(crate) fn all_not_controller(&self, server: Endpoint) -> Option<(usize, PduId)> {
         let all_refused = self.nodes.len() > 1 && self.nodes.iter().all(|(_, has_refused)| *has_refused);
         let again = all_refused && self.nodes.iter().any(|(known, _)| *known == server);
         Some((self.nodes.len(), self.since.filter(|_| again)?))

@@ -5,25 +5,25 @@
 
 use smallvec::SmallVec;
 
-use super::member::MemberNumber;
-use super::process::ProcessNumber;
-use super::time::clock::Clock;
+use super::latency::tracker::LatencyTracker;
+use super::process::ProcessId;
+use super::quorum_node::QuorumNodeId;
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Machine, Name};
-use crate::bytes::numbered::Numbered;
+use crate::bytes::name::{Endpoint, Name};
+use crate::bytes::numbered::NumberedList;
 use crate::bytes::pdu::PduId;
-use crate::bytes::time::{Span, Timestamp};
-use crate::facts::client::{ClientKey, Forwarded};
-use crate::facts::fetch::{Fetching, PartitionKey, PartitionOffset};
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::facts::client::{ClientKey, ForwardedClient};
+use crate::facts::fetch::{FetchConfig, FetchPartition, PartitionKey};
 
-use crate::facts::message::Asked;
-use crate::facts::versions::{Release, SupportedApis};
-use crate::net::call::Calls;
-use crate::net::exchange::{Decryption, Exchange};
-use crate::net::framing::{Flow, Segment};
-use crate::net::gaps::Gaps;
+use crate::facts::message::RequestInfo;
+use crate::facts::versions::{ApiVersions, Release};
+use crate::net::correlation::InFlightRequests;
+use crate::net::framing::{Framer, Segment};
+use crate::net::gaps::CaptureGaps;
 use crate::net::recognize::Side;
 use crate::net::tls::TlsReader;
+use crate::net::tls_session::{DecryptionStatus, TlsSession};
 use crate::schema::Direction;
 use crate::schema::messages::{
     API_VERSIONS_REQUEST, FETCH_REQUEST, SASL_AUTHENTICATE_REQUEST, SASL_HANDSHAKE_REQUEST, SHARE_FETCH_REQUEST,
@@ -40,18 +40,18 @@ const SEARCHES: u128 = 1 << 3 | 1 << 10 | 1 << 17 | 1 << 18 | 1 << 22 | 1 << 36 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Requester {
     /// A broker that registers or sends heartbeats.
-    Broker(ProcessNumber),
+    Broker(ProcessId),
     /// A node that reads the metadata log or takes part in elections. For an administrator: the voter that is added or removed.
-    Node(MemberNumber),
+    Node(QuorumNodeId),
 }
 
 /// A value that seldom changes.
 #[derive(Clone, Debug)]
-pub(crate) struct History<T>(SmallVec<[(PduId, T); 1]>);
+pub(crate) struct ValueHistory<T>(SmallVec<[(PduId, T); 1]>);
 
-impl<T: Copy + PartialEq> History<T> {
-    fn new() -> History<T> {
-        History(SmallVec::new())
+impl<T: Copy + PartialEq> ValueHistory<T> {
+    fn new() -> ValueHistory<T> {
+        ValueHistory(SmallVec::new())
     }
 
     /// Sets the value from the newest PDU on. Returns whether it has changed.
@@ -81,7 +81,7 @@ impl<T: Copy + PartialEq> History<T> {
 
 /// Who has to send the next message of a SASL login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NextInLogin {
+pub enum SaslTurn {
     /// The server. The client has sent a request.
     Server,
     /// The client. The server has answered and expects another request.
@@ -98,11 +98,11 @@ pub struct Session {
     /// The node that reads the metadata log on the connection.
     pub(crate) replica: Option<i32>,
     /// The finalized features from the controller, and the response with them.
-    pub(crate) finalized: Option<(PduId, Vec<(Name, i16)>)>,
+    pub(crate) finalized_features: Option<(PduId, Vec<(Name, i16)>)>,
     /// Whether the client has asked which APIs the server supports. Old clients do not.
-    pub(crate) has_greeted: bool,
+    pub(crate) has_sent_api_versions: bool,
     /// The answer to that.
-    pub(crate) offer: Option<SupportedApis>,
+    pub(crate) api_versions: Option<ApiVersions>,
     /// The release of the client, if it is Kafka's own.
     pub(crate) release: Option<Release>,
     /// The software of the client and its version, if it says so: `librdkafka 2.6.0`.
@@ -113,54 +113,54 @@ pub struct Session {
     /// The SASL user, if the mechanism reveals it.
     pub(crate) user: Option<Name>,
     /// Who has to send the next message, if a SASL login has not ended.
-    pub login: Option<NextInLogin>,
+    pub sasl_turn: Option<SaslTurn>,
     /// Whether the client has repeated its SCRAM nonce in this login.
     pub(crate) repeats_nonce: bool,
     /// For how long the token of this login had been expired.
-    pub(crate) token_late: Option<Span>,
+    pub(crate) token_expired_for: Option<TimeDelta>,
     /// When the SASL session expires, and the response that says so.
     pub(crate) expires: Option<(Timestamp, PduId)>,
 }
 
 /// What a client does on a connection, apart from finding the brokers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Work {
+pub(crate) struct Activity {
     /// The number of requests, up to 255.
     pub(crate) requests: u8,
     /// API key and version of the last one.
     pub(crate) api: (i16, i16),
     /// When that was sent.
-    pub(crate) asked_at: Timestamp,
+    pub(crate) last_request_at: Timestamp,
 }
 
 /// What is kept of a request until its response.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pending {
+pub(crate) struct PendingRequest {
     /// What it asks for.
-    pub(crate) asked: Asked,
+    pub(crate) info: RequestInfo,
     /// Whose request it is, if a broker only forwards it.
-    pub(crate) forwarded: Option<Forwarded>,
+    pub(crate) forwarded: Option<ForwardedClient>,
     /// Whether it was decoded to its end. If not, it may be one that gets no response.
-    pub(crate) is_whole: bool,
+    pub(crate) is_complete: bool,
     /// The time of its first byte.
-    pub(crate) began: Timestamp,
+    pub(crate) first_byte_at: Timestamp,
     /// Whether it has shared a segment with the request before.
-    pub(crate) is_packed: bool,
+    pub(crate) shares_segment: bool,
 }
 
 /// A connection on which Kafka's messages, or TLS records, were seen.
 #[derive(Debug)]
 pub struct Connection {
     /// The addresses of both sides.
-    pub ends: [Machine; 2],
+    pub endpoints: [Endpoint; 2],
     /// Whether both are on the same machine.
     pub(crate) is_local: bool,
     /// The side that has sent a request.
     pub client: Option<Side>,
     /// The side that must be the client, according to the TCP handshake or the ports.
-    pub expected: Option<Side>,
+    pub expected_client: Option<Side>,
     /// The framing of each direction, by sender.
-    pub(crate) flows: [Flow; 2],
+    pub(crate) flows: [Framer; 2],
     /// Whether the sides exchange raw SASL tokens.
     pub(crate) sasl_tokens: bool,
     /// What its TLS records reveal.
@@ -168,83 +168,83 @@ pub struct Connection {
     /// Whether its messages were decrypted from TLS.
     inside_tls: bool,
     /// Whether that goes on, by sender.
-    pub(crate) decryption: [Decryption; 2],
+    pub(crate) decryption: [DecryptionStatus; 2],
     /// The frame from which on the connection belongs to another protocol.
     released: Option<u32>,
     /// What the capture lacks of it.
-    pub(crate) gaps: Gaps,
+    pub(crate) gaps: CaptureGaps,
     /// When the client has last repeated data that the server does not acknowledge.
-    pub(crate) repeated_at: Option<Timestamp>,
+    pub(crate) retransmitted_at: Option<Timestamp>,
     /// The side that closed the connection first, if known.
     closed_by: Option<Side>,
     /// The requests that wait for their response.
-    pub(crate) calls: Calls<Pending>,
+    pub(crate) exchanges: InFlightRequests<PendingRequest>,
     /// Whether any data from the server was captured.
-    pub(crate) is_server_heard: bool,
+    pub(crate) has_server_data: bool,
     /// Whether it has answered any request.
     has_answered: bool,
     /// Whether it has answered anything other than ApiVersions.
     is_served: bool,
     /// Its first response after the greeting and the login.
-    pub(crate) first_service: Option<PduId>,
+    pub(crate) first_regular_response: Option<PduId>,
     /// Its first response that only the active controller gives.
-    pub(crate) first_lead: Option<PduId>,
+    pub(crate) first_leader_response: Option<PduId>,
     /// What the client does.
-    pub(crate) work: Option<Work>,
+    pub(crate) activity: Option<Activity>,
     /// The client id. A damaged one names nobody.
-    pub(crate) client_ids: History<Option<Name>>,
+    pub(crate) client_ids: ValueHistory<Option<Name>>,
     /// The broker or node that sends the requests.
-    pub(crate) requesters: History<Requester>,
+    pub(crate) requesters: ValueHistory<Requester>,
     /// The node that answers them.
-    pub(crate) nodes: History<MemberNumber>,
+    pub(crate) nodes: ValueHistory<QuorumNodeId>,
     /// What both sides have said of themselves.
     pub session: Session,
     /// Where its time goes.
-    pub(crate) clock: Clock,
+    pub(crate) latency: LatencyTracker,
     /// How the client fetches.
-    pub(crate) fetching: Fetching,
+    pub(crate) fetch_config: FetchConfig,
     /// Whether its last request gets no response.
     pub(crate) is_one_way: bool,
     /// When it has sent its first request.
-    pub(crate) began: Option<Timestamp>,
+    pub(crate) first_request_at: Option<Timestamp>,
     /// The last offset that was asked for in each partition. A client does not repeat offsets that have not changed
     /// (KIP-227).
-    pub(crate) offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
+    pub(crate) fetch_offsets: BoundedMap<PartitionKey, i64, MAX_PARTITIONS>,
 }
 
 impl Connection {
     /// A connection of which only the ends are known.
-    pub(crate) fn new(ends: [Machine; 2], is_local: bool) -> Connection {
+    pub(crate) fn new(ends: [Endpoint; 2], is_local: bool) -> Connection {
         Connection {
-            ends,
+            endpoints: ends,
             is_local,
             client: None,
-            expected: None,
+            expected_client: None,
             flows: Default::default(),
             sasl_tokens: false,
             tls: TlsReader::default(),
             inside_tls: false,
             decryption: Default::default(),
             released: None,
-            gaps: Gaps::default(),
-            repeated_at: None,
+            gaps: CaptureGaps::default(),
+            retransmitted_at: None,
             closed_by: None,
-            calls: Calls::default(),
-            is_server_heard: false,
+            exchanges: InFlightRequests::default(),
+            has_server_data: false,
             has_answered: false,
             is_served: false,
-            first_service: None,
-            first_lead: None,
-            work: None,
-            client_ids: History::new(),
-            requesters: History::new(),
-            nodes: History::new(),
+            first_regular_response: None,
+            first_leader_response: None,
+            activity: None,
+            client_ids: ValueHistory::new(),
+            requesters: ValueHistory::new(),
+            nodes: ValueHistory::new(),
             session: Session::default(),
-            clock: Clock::default(),
-            fetching: Fetching::default(),
+            latency: LatencyTracker::default(),
+            fetch_config: FetchConfig::default(),
             is_one_way: false,
-            began: None,
-            offsets: BoundedMap::default(),
+            first_request_at: None,
+            fetch_offsets: BoundedMap::default(),
         }
     }
 
@@ -255,120 +255,124 @@ impl Connection {
 
     /// The client that sends a request from this side.
     pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
-        ClientKey { host: self.ends[side as usize].host, id: self.client_id(request) }
+        ClientKey { host: self.endpoints[side as usize].host, id: self.client_id(request) }
     }
 
     /// The address of the server.
-    pub(crate) fn server(&self) -> Option<Machine> {
-        Some(self.ends[self.client.or(self.expected)?.other() as usize])
+    pub(crate) fn server(&self) -> Option<Endpoint> {
+        Some(self.endpoints[self.client.or(self.expected_client)?.other() as usize])
     }
 
     /// The offset of the first PDU that starts in the segment. Call it only in the first pass; later passes use the recorded PDUs.
     pub fn first_pdu(&mut self, sender: Side, segment: &Segment) -> Option<u32> {
         let from_client = self.client.map(|client| client == sender);
         if segment.sequence.is_none() {
-            (self.inside_tls, self.decryption[sender as usize]) = (true, Decryption::Works);
+            (self.inside_tls, self.decryption[sender as usize]) = (true, DecryptionStatus::Working);
         }
-        self.flows[sender as usize].advance(segment, from_client, |id| self.calls.awaits(id))
+        self.flows[sender as usize].advance(segment, from_client, |id| self.exchanges.contains(id))
     }
 
     /// In the first pass, releases a connection that was only found by its port, if a direction starts with bytes that cannot
     /// be Kafka. After a request, a connection is never released. `from_client` is true if the port shows that the client sent
     /// the segment.
-    pub(crate) fn look_at_port(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
+    pub(crate) fn release_if_foreign(&mut self, sender: Side, from_client: bool, frame: u32, segment: &Segment) {
         let is_open = self.released.is_none() && self.client.is_none();
-        if is_open && self.flows[sender as usize].opens_otherwise(segment, from_client) {
+        if is_open && self.flows[sender as usize].starts_with_other_protocol(segment, from_client) {
             self.released = Some(frame);
         }
     }
 
     /// Whether a connection that was found by its port still belongs to Kafka in this frame.
-    pub(crate) fn is_ours(&self, frame: u32) -> bool {
+    pub(crate) fn is_kafka_at(&self, frame: u32) -> bool {
         self.released.is_none_or(|from| frame < from)
     }
 
     /// Whether requests were decoded without TLS.
-    pub(crate) fn speaks_plain(&self) -> bool {
+    pub(crate) fn is_plaintext(&self) -> bool {
         self.client.is_some() && !self.inside_tls
     }
 
     /// What both sides have sent, if it is TLS that nobody has decrypted.
-    pub(crate) fn unread(&self) -> Option<&Exchange> {
-        self.tls.exchange().filter(|_| self.client.is_none())
+    pub(crate) fn undecrypted(&self) -> Option<&TlsSession> {
+        self.tls.session().filter(|_| self.client.is_none())
     }
 
     /// The same, if the capture lacks nothing of it.
-    pub(crate) fn unread_and_whole(&self) -> Option<&Exchange> {
-        self.unread().filter(|exchange| !exchange.is_cut && !self.gaps.may_hide_answer())
+    pub(crate) fn undecrypted_without_gaps(&self) -> Option<&TlsSession> {
+        self.undecrypted().filter(|exchange| !exchange.is_truncated && !self.gaps.may_hide_response())
     }
 
     /// Whether messages were decrypted, but only up to a gap.
     pub(crate) fn has_stopped_decrypting(&self) -> bool {
-        self.inside_tls && self.decryption.contains(&Decryption::Stopped)
+        self.inside_tls && self.decryption.contains(&DecryptionStatus::Stopped)
     }
 
     /// Counts a request.
     pub(crate) fn count_request(&mut self, api: (i16, i16), asked_at: Timestamp) {
-        self.began.get_or_insert(asked_at);
-        if is_work(api.0) {
-            let requests = self.work.map_or(1, |work| work.requests.saturating_add(1));
-            self.work = Some(Work { requests, api, asked_at });
+        self.first_request_at.get_or_insert(asked_at);
+        if is_workload_api(api.0) {
+            let requests = self.activity.map_or(1, |work| work.requests.saturating_add(1));
+            self.activity = Some(Activity { requests, api, last_request_at: asked_at });
         }
     }
 
     /// Counts the response `id` to a request of this API, if that is known. Returns whether it is the first one that has a request.
     pub(crate) fn count_response(&mut self, id: PduId, key: Option<i16>) -> bool {
         self.is_served |= key != Some(API_VERSIONS_REQUEST.key);
-        if self.first_service.is_none() && key.is_some_and(is_service) {
-            self.first_service = Some(id);
+        if self.first_regular_response.is_none() && key.is_some_and(is_regular_api) {
+            self.first_regular_response = Some(id);
         }
         key.is_some() && !std::mem::replace(&mut self.has_answered, true)
     }
 
     /// Whether the server has taken any request of the client's work.
     pub(crate) fn has_worked(&self) -> bool {
-        self.is_served && self.work.is_some_and(|work| usize::from(work.requests) > self.calls.len())
+        self.is_served && self.activity.is_some_and(|work| usize::from(work.requests) > self.exchanges.len())
     }
 
     /// Whether a request is waiting and the server has answered only ApiVersions. A listener that requires SASL behaves like that.
-    pub(crate) fn is_greeted(&self) -> bool {
-        self.calls.is_answered() && !self.is_served && !self.calls.is_empty()
+    pub(crate) fn is_stuck_after_api_versions(&self) -> bool {
+        self.exchanges.has_seen_response() && !self.is_served && !self.exchanges.is_empty()
     }
 
     /// How long the server may wait before it answers a request of this API.
-    pub(crate) fn wait_of(&self, key: i16) -> Span {
-        if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key { self.fetching.wait } else { Span::ZERO }
+    pub(crate) fn max_wait_of(&self, key: i16) -> TimeDelta {
+        if key == FETCH_REQUEST.key || key == SHARE_FETCH_REQUEST.key {
+            self.fetch_config.max_wait
+        } else {
+            TimeDelta::ZERO
+        }
     }
 
     /// Records the offset that is asked for in a partition.
-    pub(crate) fn asks_for(&mut self, partition: &PartitionOffset) {
-        *self.offsets.entry(partition.key()) = partition.offset;
+    pub(crate) fn record_fetch_offset(&mut self, partition: &FetchPartition) {
+        *self.fetch_offsets.entry(partition.key()) = partition.offset;
     }
 
     /// The high watermark in a response, less the offset that was asked for.
-    pub(crate) fn lag(&self, partition: &PartitionOffset) -> Option<i64> {
-        let asked = self.offsets.get(&partition.key()).filter(|_| partition.offset >= 0)?;
+    pub(crate) fn lag(&self, partition: &FetchPartition) -> Option<i64> {
+        let asked = self.fetch_offsets.get(&partition.key()).filter(|_| partition.offset >= 0)?;
         Some(partition.offset.saturating_sub(*asked))
     }
 
     /// A side has closed the connection (FIN or RST). Only the first call counts.
     pub fn close(&mut self, by: Side) {
         self.closed_by.get_or_insert(by);
-        self.calls.shrink();
-        self.clock.wire.shrink();
+        self.exchanges.shrink();
+        self.latency.wire.shrink();
     }
 
     /// Forgets what only later looks at its PDUs need, and all but `most_calls` calls. Returns the number of those whose response may
     /// still come.
-    pub(crate) fn forget_past(&mut self, most_calls: usize) -> usize {
-        let lost = self.calls.keep_newest(most_calls);
-        self.calls.shrink();
-        self.clock.wire.shrink();
-        let oldest = self.calls.requests().min().unwrap_or(PduId(u32::MAX));
+    pub(crate) fn evict_history(&mut self, most_calls: usize) -> usize {
+        let lost = self.exchanges.evict_oldest(most_calls);
+        self.exchanges.shrink();
+        self.latency.wire.shrink();
+        let oldest = self.exchanges.requests().min().unwrap_or(PduId(u32::MAX));
         self.client_ids.forget_before(oldest);
         self.requesters.forget_before(oldest);
         self.nodes.forget_before(oldest);
-        if self.is_server_heard { lost } else { 0 }
+        if self.has_server_data { lost } else { 0 }
     }
 
     /// Whether a side has closed the connection.
@@ -383,15 +387,15 @@ impl Connection {
     }
 
     /// Whether the capture has all that was sent on it, as far as is known.
-    pub(crate) fn is_whole(&self) -> bool {
-        !self.gaps.may_hide_answer()
+    pub(crate) fn is_complete(&self) -> bool {
+        !self.gaps.may_hide_response()
             && !self.has_stopped_decrypting()
             && self.flows.iter().all(|flow| !flow.has_skipped)
     }
 
     /// Whether TCP has only seen segments from the client.
     pub(crate) fn is_one_sided(&self) -> bool {
-        self.gaps.has_frames && self.gaps.is_one_sided() && !self.is_server_heard
+        self.gaps.has_frames && self.gaps.is_one_sided() && !self.has_server_data
     }
 }
 
@@ -399,24 +403,24 @@ impl Connection {
 #[derive(Debug)]
 pub(crate) struct Connections {
     /// By their id.
-    pub(crate) all: Numbered<Connection>,
+    pub(crate) all: NumberedList<Connection>,
     /// What stands for one that is forgotten: it is closed, and nothing else is known of it.
-    pub(crate) forgotten: Connection,
+    pub(crate) evicted: Connection,
 }
 
 impl Default for Connections {
     fn default() -> Connections {
-        let forgotten = Connection { closed_by: Some(Side::A), ..Connection::new([Machine::UNKNOWN; 2], false) };
-        Connections { all: Numbered::default(), forgotten }
+        let forgotten = Connection { closed_by: Some(Side::A), ..Connection::new([Endpoint::UNKNOWN; 2], false) };
+        Connections { all: NumberedList::default(), evicted: forgotten }
     }
 }
 
 /// Whether an API is neither the greeting nor the login, which a server answers to anybody.
-pub(crate) fn is_service(key: i16) -> bool {
+pub(crate) fn is_regular_api(key: i16) -> bool {
     ![API_VERSIONS_REQUEST.key, SASL_HANDSHAKE_REQUEST.key, SASL_AUTHENTICATE_REQUEST.key].contains(&key)
 }
 
 /// Whether an API does more than to find the brokers and to log in.
-pub(crate) fn is_work(key: i16) -> bool {
+pub(crate) fn is_workload_api(key: i16) -> bool {
     SEARCHES.checked_shr(key as u32).unwrap_or(1) & 1 == 0
 }

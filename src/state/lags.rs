@@ -1,18 +1,18 @@
 //! How far the reader of each partition in a Fetch response is behind. Later passes show it.
 
-use crate::bytes::cursor::Cursor;
+use crate::bytes::cursor::SearchCursor;
 use crate::bytes::pdu::PduId;
 
 /// The lags in all responses.
 #[derive(Debug, Default)]
-pub(crate) struct Lags {
+pub(crate) struct FetchLags {
     /// The response, the place of the high watermark in it, and the lag. In the order of the capture.
     all: Vec<(PduId, u32, i64)>,
     /// Where the last search ended.
-    place: Cursor,
+    place: SearchCursor,
 }
 
-impl Lags {
+impl FetchLags {
     /// Adds a partition of the newest response.
     pub(crate) fn add(&mut self, response: PduId, at: u32, lag: i64) {
         self.all.push((response, at, lag));

@@ -4,24 +4,24 @@
 //! offsets. A node that reads old records later changes nothing. The records of a snapshot describe the state at its end, so
 //! they all count as the last record before the end offset.
 
-use super::broker::Standing;
+use super::broker::BrokerStatus;
 use crate::bytes::bounded::BoundedMap;
-use crate::bytes::name::{Machine, Name};
+use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::bytes::time::Timestamp;
-use crate::facts::log::{Entry, LogRecord};
-use crate::facts::registration::Origin;
+use crate::facts::log::{LogEntry, LogRecord};
+use crate::facts::registration::RegistrationOrigin;
 use crate::facts::versions::MAX_FEATURES;
 
 /// The state of a broker according to the log.
 #[derive(Clone, Debug)]
-pub struct Logged {
+pub struct LoggedBroker {
     /// Its incarnation id.
     pub(crate) incarnation: [u8; 16],
     /// Its epoch.
     pub epoch: i64,
     /// Its first listener, and the PDU with its registration.
-    pub(crate) registered: (Origin, PduId),
+    pub(crate) registered: (RegistrationOrigin, PduId),
     /// Whether it is fenced.
     pub(crate) fenced: bool,
     /// Whether it is shutting down.
@@ -31,7 +31,7 @@ pub struct Logged {
     /// The offset of the last record about the broker.
     pub(crate) offset: i64,
     /// The PDU with that record.
-    pub seen: PduId,
+    pub pdu: PduId,
 }
 
 /// The maximum number of brokers per cluster.
@@ -49,13 +49,13 @@ pub(crate) struct LogProgress {
 
 impl LogProgress {
     /// Returns whether a record is new.
-    pub(crate) fn is_new(&self, entry: &Entry, connection: ConnectionId) -> bool {
+    pub(crate) fn is_new(&self, entry: &LogEntry, connection: ConnectionId) -> bool {
         let goes_on = entry.in_snapshot && self.snapshot == Some(connection);
         entry.offset >= self.next || (goes_on && entry.offset.checked_add(1) == Some(self.next))
     }
 
     /// Learns a record if it is new. Returns whether it is.
-    pub(crate) fn learn(&mut self, entry: &Entry, connection: ConnectionId) -> bool {
+    pub(crate) fn advance(&mut self, entry: &LogEntry, connection: ConnectionId) -> bool {
         let is_new = self.is_new(entry, connection);
         if is_new {
             self.snapshot = entry.in_snapshot.then_some(connection);
@@ -67,34 +67,34 @@ impl LogProgress {
 
 /// The content of a cluster's metadata log.
 #[derive(Debug, Default)]
-pub struct Log {
+pub struct MetadataLog {
     /// Which records have been learned.
     pub(crate) progress: LogProgress,
     /// The offset from which on changes of partitions are new.
-    pub(crate) next_change: i64,
+    pub(crate) next_isr_offset: i64,
     /// Brokers by their ids.
-    pub brokers: BoundedMap<i32, Logged, MAX_BROKERS>,
+    pub brokers: BoundedMap<i32, LoggedBroker, MAX_BROKERS>,
     /// The finalized level of each feature, and the PDU with the record.
-    pub levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
+    pub feature_levels: BoundedMap<Name, (i16, PduId), MAX_FEATURES>,
     /// The record that says that the migration from ZooKeeper waits for brokers, and its time.
     pub(crate) waits_for_migration: Option<(PduId, Timestamp)>,
 }
 
-impl Log {
+impl MetadataLog {
     /// Processes a record.
-    pub(crate) fn learn(&mut self, entry: &Entry, connection: ConnectionId, seen: PduId) {
-        let is_new = self.progress.learn(entry, connection);
-        match &entry.told {
+    pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, seen: PduId) {
+        let is_new = self.progress.advance(entry, connection);
+        match &entry.record {
             LogRecord::Registered { broker, incarnation, epoch, listener, fenced, .. } => {
-                let logged = Logged {
+                let logged = LoggedBroker {
                     incarnation: *incarnation,
                     epoch: *epoch,
-                    registered: (Origin { listener: *listener, sender: Machine::UNKNOWN }, seen),
+                    registered: (RegistrationOrigin { listener: *listener, sender: Endpoint::UNKNOWN }, seen),
                     fenced: *fenced,
                     shutting_down: false,
                     unregistered: false,
                     offset: entry.offset,
-                    seen,
+                    pdu: seen,
                 };
                 // An old record is still useful if nothing is known about the broker.
                 if is_new || self.brokers.get(broker).is_none() {
@@ -110,29 +110,29 @@ impl Log {
             LogRecord::Unregistered { broker } if is_new => {
                 self.change(*broker, entry.offset, seen, |known| known.unregistered = true);
             }
-            LogRecord::Level { feature, level } if is_new || self.levels.get(feature).is_none() => {
-                self.levels.insert(*feature, (*level, seen));
+            LogRecord::FeatureLevel { feature, level } if is_new || self.feature_levels.get(feature).is_none() => {
+                self.feature_levels.insert(*feature, (*level, seen));
             }
             _ => {}
         }
     }
 
-    fn change(&mut self, broker: i32, offset: i64, seen: PduId, change: impl FnOnce(&mut Logged)) {
+    fn change(&mut self, broker: i32, offset: i64, seen: PduId, change: impl FnOnce(&mut LoggedBroker)) {
         if let Some(known) = self.brokers.get_mut(&broker) {
             change(known);
-            (known.offset, known.seen) = (offset, seen);
+            (known.offset, known.pdu) = (offset, seen);
         }
     }
 }
 
-impl Logged {
+impl LoggedBroker {
     /// The state of the broker.
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn status(&self) -> BrokerStatus {
         match self {
-            Logged { unregistered: true, .. } => Standing::Gone,
-            Logged { shutting_down: true, .. } => Standing::ShuttingDown,
-            Logged { fenced: true, .. } => Standing::Fenced,
-            _ => Standing::Running,
+            LoggedBroker { unregistered: true, .. } => BrokerStatus::Gone,
+            LoggedBroker { shutting_down: true, .. } => BrokerStatus::ShuttingDown,
+            LoggedBroker { fenced: true, .. } => BrokerStatus::Fenced,
+            _ => BrokerStatus::Running,
         }
     }
 }
@@ -143,8 +143,8 @@ mod tests {
 
     #[test]
     fn a_record_that_is_read_late_was_written_when_its_controller_says() {
-        let entry = |time_ms| Entry {
-            told: LogRecord::Fenced { broker: 1, fenced: true },
+        let entry = |time_ms| LogEntry {
+            record: LogRecord::Fenced { broker: 1, fenced: true },
             offset: 7,
             epoch: 1,
             time_ms,

@@ -11,15 +11,15 @@ use super::changes::Change;
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::name::Name;
 use crate::bytes::pdu::{ConnectionId, PduId};
-use crate::bytes::time::{Span, Timestamp};
+use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::facts::quorum::{Vote, VoterChange};
 
 /// A node fetches the log at least twice per second, because the leader responds after 500 ms at the latest. A pause of this
 /// length is not normal.
-pub(crate) const LONG: Span = Span::secs(8);
+pub(crate) const LONG_FETCH_PAUSE: TimeDelta = TimeDelta::from_secs(8);
 
 /// An administrator who removes a controller usually stops it within this time.
-const STOPPED: Span = Span::secs(5);
+const STOPPED: TimeDelta = TimeDelta::from_secs(5);
 
 /// More refused votes than this are not normal for an election.
 const MANY_REFUSALS: u32 = 4;
@@ -43,25 +43,25 @@ pub struct Leader {
     /// The node.
     pub node: i32,
     /// The message.
-    pub(crate) seen: PduId,
+    pub(crate) pdu: PduId,
     /// When it was sent.
     pub(crate) began: Timestamp,
 }
 
 /// The result of processing a message that names a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LeaderNews {
+pub(crate) enum LeaderUpdate {
     /// The leader is already known, or there is a later one.
     Known,
     /// There is a new leader.
-    Change,
+    New,
     /// Another leader of the same epoch is known, which must not happen.
-    Contradiction(Leader),
+    Conflict(Leader),
 }
 
 /// The role of a node in the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum QuorumRole {
     /// It reads the log. It is unknown whether it is a voter.
     Replica,
     /// It reads the log and is not a voter, like all brokers.
@@ -80,18 +80,18 @@ pub enum Role {
     Duplicate,
 }
 
-impl Role {
+impl QuorumRole {
     /// Its name.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Role::Replica => "replica",
-            Role::Observer => "observer",
-            Role::Voter => "voter",
-            Role::Follower => "follower",
-            Role::Candidate => "candidate",
-            Role::Leader => "leader",
-            Role::Resigned => "resigned",
-            Role::Duplicate => "duplicate node.id",
+            QuorumRole::Replica => "replica",
+            QuorumRole::Observer => "observer",
+            QuorumRole::Voter => "voter",
+            QuorumRole::Follower => "follower",
+            QuorumRole::Candidate => "candidate",
+            QuorumRole::Leader => "leader",
+            QuorumRole::Resigned => "resigned",
+            QuorumRole::Duplicate => "duplicate node.id",
         }
     }
 }
@@ -108,11 +108,11 @@ pub(crate) struct NodeProgress {
     /// When that was sent.
     pub(crate) last_at: Timestamp,
     /// The time of the successful response to the last request; `None` while it waits.
-    pub(crate) answered_at: Option<Timestamp>,
+    pub(crate) response_at: Option<Timestamp>,
     /// The first request for this offset after the log had grown, and its time.
     pub(crate) behind: Option<(PduId, Timestamp)>,
     /// The number of successful responses since then.
-    pub(crate) answers: u32,
+    pub(crate) responses: u32,
     /// The end of the log at the time of the last request.
     end_then: Option<i64>,
 }
@@ -152,7 +152,7 @@ impl LastLogFetches {
     }
 
     /// The same, but only when it should be reported.
-    pub(crate) fn is_double(&self, turn: LogFetch) -> Option<LogFetch> {
+    pub(crate) fn newly_proven_duplicate(&self, turn: LogFetch) -> Option<LogFetch> {
         self.other_process(turn).filter(|_| self.doubles + 1 == DOUBLES)
     }
 
@@ -162,7 +162,7 @@ impl LastLogFetches {
     }
 
     /// Whether the node was running before the capture began.
-    pub(crate) fn began_before(&self) -> bool {
+    pub(crate) fn started_before_capture(&self) -> bool {
         const FEW: i32 = 20;
         self.first.is_some_and(|first| first > FEW)
     }
@@ -187,25 +187,25 @@ impl LastLogFetches {
 
 /// What is known about a node.
 #[derive(Clone, Debug)]
-pub struct Node {
+pub struct NodeState {
     /// Whether it requests votes and has not read the log since.
     is_candidate: bool,
     /// The last known epoch of the node.
     pub(crate) epoch: i32,
     /// The end of its log, if known.
-    pub end: Option<i64>,
+    pub log_end_offset: Option<i64>,
     /// Its last message.
-    pub(crate) seen: PduId,
+    pub(crate) last_pdu: PduId,
     /// The time of that message.
-    pub(crate) seen_at: Timestamp,
+    pub(crate) last_seen_at: Timestamp,
     /// Its progress in the log.
-    pub(crate) reading: Option<NodeProgress>,
+    pub(crate) progress: Option<NodeProgress>,
     /// The connections on which it reads the log.
-    pub(crate) turns: LastLogFetches,
+    pub(crate) fetches: LastLogFetches,
     /// The leader that it was last told of, and has not asked since.
-    pub(crate) told_of: Option<i32>,
+    pub(crate) redirected_to: Option<i32>,
     /// The leader that it was told of just before its process ended.
-    pub(crate) stopped_at: Option<i32>,
+    pub(crate) stopped_after_redirect_to: Option<i32>,
     /// The last vote that it requested (without pre-votes): epoch and request.
     pub(crate) candidacy: Option<(i32, PduId)>,
     /// The votes that it received in one epoch: the epoch, whether they are pre-votes, and their number.
@@ -213,48 +213,48 @@ pub struct Node {
     /// The last refused vote of each voter: the voter, the epoch, and whether it was a pre-vote.
     refused: SmallVec<[(i32, i32, bool); 4]>,
     /// Refusals by voters that follow another leader, since the node last read the log or received a vote.
-    pub(crate) refused_votes: Option<RefusedVotes>,
+    pub(crate) rejected_votes: Option<RejectedVotes>,
     /// The last epoch in which it stopped being the leader.
     gave_up: i32,
     /// The last epoch that it ended with an EndQuorumEpoch request.
     ended: i32,
     /// The snapshot that it is fetching: the end offset, the first request and its time.
-    pub(crate) loading: Option<(i64, PduId, Timestamp)>,
+    pub(crate) snapshot: Option<(i64, PduId, Timestamp)>,
     /// How often it has requested the beginning of that snapshot.
-    pub(crate) beginnings: u32,
+    pub(crate) snapshot_starts: u32,
     /// The request that removed it from the voters, and the time of the response.
     pub(crate) removed: Option<(PduId, Timestamp)>,
     /// Failed attempts of a controller to register: the first one, their number, and the last error.
     pub(crate) registering: Option<(PduId, u32, Option<i64>)>,
 }
 
-impl Node {
-    fn new(seen: PduId, seen_at: Timestamp) -> Node {
-        Node {
+impl NodeState {
+    fn new(seen: PduId, seen_at: Timestamp) -> NodeState {
+        NodeState {
             is_candidate: false,
             epoch: -1,
-            end: None,
-            seen,
-            seen_at,
-            reading: None,
-            turns: LastLogFetches::default(),
-            told_of: None,
-            stopped_at: None,
+            log_end_offset: None,
+            last_pdu: seen,
+            last_seen_at: seen_at,
+            progress: None,
+            fetches: LastLogFetches::default(),
+            redirected_to: None,
+            stopped_after_redirect_to: None,
             candidacy: None,
             votes: (-1, false, 0),
             refused: SmallVec::new(),
-            refused_votes: None,
+            rejected_votes: None,
             gave_up: -1,
             ended: -1,
-            loading: None,
-            beginnings: 0,
+            snapshot: None,
+            snapshot_starts: 0,
             removed: None,
             registering: None,
         }
     }
 
     /// Whether it is still running a while after its removal from the voters.
-    pub(crate) fn still_runs(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_running_after_removal(&self, now: Timestamp) -> bool {
         self.removed.is_some_and(|(_, removed_at)| now - removed_at >= STOPPED)
     }
 
@@ -265,12 +265,12 @@ impl Node {
 
     /// The number of records that it had not read yet when it last fetched. After that, the log may have grown without it.
     pub fn lag(&self) -> Option<i64> {
-        let NodeProgress { offset, end_then, .. } = self.reading?;
+        let NodeProgress { offset, end_then, .. } = self.progress?;
         end_then.map(|end| end.saturating_sub(offset).max(0))
     }
 
     /// Whether it has announced its resignation in an epoch.
-    pub(crate) fn has_ended(&self, epoch: i32) -> bool {
+    pub(crate) fn has_ended_epoch(&self, epoch: i32) -> bool {
         self.ended >= epoch
     }
 
@@ -280,7 +280,7 @@ impl Node {
     }
 
     /// Whether this vote was refused before.
-    pub(crate) fn was_refused(&self, vote: &Vote) -> bool {
+    pub(crate) fn was_rejected(&self, vote: &Vote) -> bool {
         vote.voter.is_some_and(|voter| self.refused.contains(&(voter, vote.epoch, vote.pre_vote)))
     }
 
@@ -291,15 +291,15 @@ impl Node {
     }
 
     /// How long the node has requested the same offset with successful responses, although the log is longer.
-    pub(crate) fn stalled(&self, now: Timestamp) -> Option<Span> {
-        let reading = self.reading.filter(|reading| reading.answers > 1)?;
+    pub(crate) fn stalled_for(&self, now: Timestamp) -> Option<TimeDelta> {
+        let reading = self.progress.filter(|reading| reading.responses > 1)?;
         reading.behind.map(|(_, began)| now - began)
     }
 }
 
 /// Votes that a node requests although the voters have another leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RefusedVotes {
+pub(crate) struct RejectedVotes {
     /// The first refused request.
     pub(crate) since: PduId,
     /// The time of the first refusal.
@@ -308,16 +308,16 @@ pub(crate) struct RefusedVotes {
     pub(crate) count: u32,
 }
 
-impl RefusedVotes {
+impl RejectedVotes {
     /// Whether the refusals have lasted so long that they should be reported.
     pub(crate) fn is_long(&self, now: Timestamp) -> bool {
-        self.count >= MANY_REFUSALS && now - self.began >= LONG
+        self.count >= MANY_REFUSALS && now - self.began >= LONG_FETCH_PAUSE
     }
 }
 
 /// A period without a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Leaderless {
+pub(crate) struct LeaderlessPeriod {
     /// The first message that shows it.
     pub(crate) since: PduId,
     /// The time of that message.
@@ -340,36 +340,36 @@ pub struct Quorum {
     voters_seen: Option<PduId>,
     /// Nodes that take part in elections. Only needed while the voters are unknown.
     electors: SmallVec<[i32; 8]>,
-    leaderless: Option<Leaderless>,
+    leaderless: Option<LeaderlessPeriod>,
     /// The first answer of a controller that failed with UNKNOWN_SERVER_ERROR while there was no leader.
-    pub(crate) fails: Option<PduId>,
+    pub(crate) first_server_error: Option<PduId>,
 }
 
 impl Quorum {
     /// Compares a leader with the known ones, without an update.
-    pub(crate) fn compare_leader(&self, leader: Leader) -> LeaderNews {
+    pub(crate) fn compare_leader(&self, leader: Leader) -> LeaderUpdate {
         match self.leaders.back() {
             Some(newest) if newest.epoch >= leader.epoch => match self.leader_of(leader.epoch) {
-                Some(known) if known.node != leader.node => LeaderNews::Contradiction(known),
-                _ => LeaderNews::Known,
+                Some(known) if known.node != leader.node => LeaderUpdate::Conflict(known),
+                _ => LeaderUpdate::Known,
             },
-            _ => LeaderNews::Change,
+            _ => LeaderUpdate::New,
         }
     }
 
     /// Processes a message that names a leader.
-    pub(crate) fn leads(&mut self, leader: Leader) -> LeaderNews {
+    pub(crate) fn record_leader(&mut self, leader: Leader) -> LeaderUpdate {
         let (news, newest) = (self.compare_leader(leader), self.leader());
-        if news == LeaderNews::Change {
+        if news == LeaderUpdate::New {
             self.changes += u32::from(newest.is_some_and(|newest| newest.node != leader.node));
             self.end_leaderless(leader.epoch);
         }
-        self.led(leader);
+        self.record_past_leader(leader);
         news
     }
 
     /// Adds a former leader, if it is unknown when it was the leader.
-    pub(crate) fn led(&mut self, leader: Leader) {
+    pub(crate) fn record_past_leader(&mut self, leader: Leader) {
         let Err(place) = self.leaders.binary_search_by_key(&leader.epoch, |known| known.epoch) else { return };
         if self.leaders.len() < MAX_LEADERS {
             self.leaders.insert(place, leader);
@@ -396,19 +396,19 @@ impl Quorum {
     }
 
     /// The number of changes of leader.
-    pub(crate) fn changes(&self) -> u32 {
+    pub(crate) fn leader_changes(&self) -> u32 {
         self.changes
     }
 
     /// Records that the log has reached an offset.
-    pub(crate) fn reaches(&mut self, offset: i64) {
+    pub(crate) fn record_high_watermark(&mut self, offset: i64) {
         if offset >= 0 {
             self.end = self.end.max(Some(offset));
         }
     }
 
     /// The highest known high watermark.
-    pub(crate) fn end(&self) -> Option<i64> {
+    pub(crate) fn high_watermark(&self) -> Option<i64> {
         self.end
     }
 
@@ -430,7 +430,7 @@ impl Quorum {
     }
 
     /// Records that a node takes part in elections.
-    pub(crate) fn elects(&mut self, node: i32) {
+    pub(crate) fn record_elector(&mut self, node: i32) {
         if self.voters.is_empty() && !self.electors.contains(&node) && self.electors.len() < MAX_VOTERS {
             self.electors.push(node);
         }
@@ -445,7 +445,7 @@ impl Quorum {
     }
 
     /// Adds or removes a voter. Does nothing if the voters are unknown.
-    pub(crate) fn changes_voter(&mut self, node: i32, change: VoterChange) {
+    pub(crate) fn apply_voter_change(&mut self, node: i32, change: VoterChange) {
         match change {
             VoterChange::Add
                 if !self.voters.is_empty() && !self.voters.contains(&node) && self.voters.len() < MAX_VOTERS =>
@@ -458,7 +458,7 @@ impl Quorum {
     }
 
     /// The current period without a leader.
-    pub(crate) fn leaderless(&self) -> Option<Leaderless> {
+    pub(crate) fn leaderless(&self) -> Option<LeaderlessPeriod> {
         self.leaderless
     }
 
@@ -467,7 +467,7 @@ impl Quorum {
         if self.leader().is_some_and(|newest| newest.epoch > epoch) {
             return;
         }
-        let new = Leaderless { since, began, first_epoch: epoch, last_epoch: epoch };
+        let new = LeaderlessPeriod { since, began, first_epoch: epoch, last_epoch: epoch };
         let known = self.leaderless.get_or_insert(new);
         known.last_epoch = known.last_epoch.max(epoch);
     }
@@ -482,34 +482,40 @@ impl Quorum {
 #[derive(Debug, Default)]
 pub struct Quorums {
     quorums: BoundedMap<Name, Quorum, MAX_QUORUMS>,
-    nodes: BoundedMap<(Name, i32), Node, MAX_NODES>,
+    nodes: BoundedMap<(Name, i32), NodeState, MAX_NODES>,
 }
 
 impl Quorums {
     /// The quorum of a cluster, to update it.
-    pub fn of_mut(&mut self, cluster: Name) -> &mut Quorum {
+    pub fn get_or_insert(&mut self, cluster: Name) -> &mut Quorum {
         self.quorums.entry(cluster)
     }
 
     /// A node, to update it.
-    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
-        self.nodes.get_or((cluster, node), || Node::new(seen, seen_at))
+    pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut NodeState {
+        self.nodes.get_or_insert_with((cluster, node), || NodeState::new(seen, seen_at))
     }
 
     /// Records that a node has sent a message.
-    pub(crate) fn record_message(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut Node {
+    pub(crate) fn record_message(
+        &mut self,
+        cluster: Name,
+        node: i32,
+        seen: PduId,
+        seen_at: Timestamp,
+    ) -> &mut NodeState {
         let known = self.node_mut(cluster, node, seen, seen_at);
-        (known.seen, known.seen_at) = (seen, seen_at);
+        (known.last_pdu, known.last_seen_at) = (seen, seen_at);
         known
     }
 
     /// The number of quorums and nodes that had to make room.
-    pub(crate) fn forgotten(&self) -> u64 {
-        self.quorums.forgotten() + self.nodes.forgotten()
+    pub(crate) fn evicted(&self) -> u64 {
+        self.quorums.evictions() + self.nodes.evictions()
     }
 
     /// The quorum of a cluster.
-    pub fn of(&self, cluster: Name) -> Option<&Quorum> {
+    pub fn get(&self, cluster: Name) -> Option<&Quorum> {
         self.quorums.get(&cluster)
     }
 
@@ -519,22 +525,22 @@ impl Quorums {
     }
 
     /// The only known cluster.
-    pub fn only(&self) -> Option<Name> {
-        Some(self.quorums.only()?.0)
+    pub fn only_cluster(&self) -> Option<Name> {
+        Some(self.quorums.single_entry()?.0)
     }
 
     /// Assigns what was learned before any cluster id was known to `cluster`, if it is the first one. Returns whether it is.
-    pub(crate) fn name(&mut self, unnamed: Name, cluster: Name) -> bool {
-        if self.only() != Some(unnamed) || cluster == unnamed || !cluster.is_known() {
+    pub(crate) fn assign_cluster_id(&mut self, unnamed: Name, cluster: Name) -> bool {
+        if self.only_cluster() != Some(unnamed) || cluster == unnamed || !cluster.is_known() {
             return false;
         }
-        self.quorums.rekey(|_| cluster);
-        self.nodes.rekey(|(_, id)| (cluster, id));
+        self.quorums.map_keys(|_| cluster);
+        self.nodes.map_keys(|(_, id)| (cluster, id));
         true
     }
 
     /// What is known about a node.
-    pub fn node(&self, cluster: Name, node: i32) -> Option<&Node> {
+    pub fn node(&self, cluster: Name, node: i32) -> Option<&NodeState> {
         self.nodes.get(&(cluster, node))
     }
 
@@ -549,40 +555,40 @@ impl Quorums {
 
     /// The role of a node. Who leads is decided by the quorum, not by the node: after an election or without a majority, a former
     /// leader may never say that it has resigned.
-    pub fn role(&self, cluster: Name, node: i32) -> Role {
-        let Some(quorum) = self.of(cluster) else { return Role::Replica };
+    pub fn role(&self, cluster: Name, node: i32) -> QuorumRole {
+        let Some(quorum) = self.get(cluster) else { return QuorumRole::Replica };
         let (known, has_leader) = (self.node(cluster, node), quorum.leaderless.is_none());
         match quorum.leader().filter(|leader| leader.node == node) {
-            Some(_) if has_leader => return Role::Leader,
-            Some(led) if known.is_some_and(|known| known.has_resigned(led.epoch)) => return Role::Resigned,
+            Some(_) if has_leader => return QuorumRole::Leader,
+            Some(led) if known.is_some_and(|known| known.has_resigned(led.epoch)) => return QuorumRole::Resigned,
             _ => {}
         }
         match quorum.has_voter(node) {
-            _ if known.is_some_and(|known| known.is_candidate) => Role::Candidate,
-            Some(true) if has_leader => Role::Follower,
-            Some(true) => Role::Voter,
-            Some(false) => Role::Observer,
-            None => Role::Replica,
+            _ if known.is_some_and(|known| known.is_candidate) => QuorumRole::Candidate,
+            Some(true) if has_leader => QuorumRole::Follower,
+            Some(true) => QuorumRole::Voter,
+            Some(false) => QuorumRole::Observer,
+            None => QuorumRole::Replica,
         }
     }
 
     /// Processes a message that names a leader.
-    pub(crate) fn leads(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
-        let Leader { node, epoch, seen, began } = leader;
-        let quorum = self.of_mut(cluster);
+    pub(crate) fn record_leader(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
+        let Leader { node, epoch, pdu: seen, began } = leader;
+        let quorum = self.get_or_insert(cluster);
         let before = quorum.leader().map(|before| before.node).filter(|before| *before != node);
-        if quorum.leads(leader) != LeaderNews::Change {
+        if quorum.record_leader(leader) != LeaderUpdate::New {
             return None;
         }
-        quorum.elects(node);
+        quorum.record_elector(node);
         let known = self.node_mut(cluster, node, seen, began);
         known.is_candidate = false;
         known.reach_epoch(epoch);
-        Some(Change::Leads { node, epoch, before })
+        Some(Change::LeaderElected { node, epoch, before })
     }
 
     /// Records that a leader has resigned, or is no longer the leader.
-    pub(crate) fn gives_up(
+    pub(crate) fn record_resignation(
         &mut self,
         cluster: Name,
         (node, epoch): (i32, i32),
@@ -593,38 +599,51 @@ impl Quorums {
         let known = self.record_message(cluster, node, seen, seen_at);
         known.reach_epoch(epoch);
         *if says_so { &mut known.ended } else { &mut known.gave_up } = epoch;
-        let quorum = self.of_mut(cluster);
+        let quorum = self.get_or_insert(cluster);
         quorum.leader().is_none_or(|leader| (leader.node, leader.epoch) == (node, epoch)).then(|| {
             quorum.record_no_leader(epoch, seen, seen_at);
-            Change::Resigns { node }
+            Change::LeaderResigned { node }
         })
     }
 
     /// Records a request for a vote.
-    pub(crate) fn asks(&mut self, cluster: Name, vote: Vote, seen: PduId, seen_at: Timestamp) -> Option<Change> {
+    pub(crate) fn record_vote_request(
+        &mut self,
+        cluster: Name,
+        vote: Vote,
+        seen: PduId,
+        seen_at: Timestamp,
+    ) -> Option<Change> {
         let known = self.record_message(cluster, vote.candidate, seen, seen_at);
-        known.end = Some(vote.end);
+        known.log_end_offset = Some(vote.last_offset);
         known.is_candidate = true;
         known.reach_epoch(vote.epoch);
         if !vote.pre_vote {
             known.candidacy = Some((vote.epoch, seen));
         }
-        let quorum = self.of_mut(cluster);
+        let quorum = self.get_or_insert(cluster);
         quorum.record_no_leader(vote.epoch, seen, seen_at);
-        [Some(vote.candidate), vote.voter].into_iter().flatten().for_each(|node| quorum.elects(node));
-        Some(Change::Canvasses(vote.into()))
+        [Some(vote.candidate), vote.voter].into_iter().flatten().for_each(|node| quorum.record_elector(node));
+        Some(Change::VoteRequested(vote.into()))
     }
 
     /// Records a granted vote.
-    pub(crate) fn grants(&mut self, cluster: Name, vote: Vote) {
+    pub(crate) fn record_vote_granted(&mut self, cluster: Name, vote: Vote) {
         let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
-        known.refused_votes = None;
+        known.rejected_votes = None;
         let before = known.votes(vote.epoch, vote.pre_vote);
         known.votes = (vote.epoch, vote.pre_vote, before.saturating_add(1));
     }
 
     /// Records a refused vote. The voter may follow another leader.
-    pub(crate) fn refuses(&mut self, cluster: Name, vote: Vote, request: PduId, time: Timestamp, follows: bool) {
+    pub(crate) fn record_vote_rejected(
+        &mut self,
+        cluster: Name,
+        vote: Vote,
+        request: PduId,
+        time: Timestamp,
+        follows: bool,
+    ) {
         let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
         if let Some(voter) = vote.voter {
             known.refused.retain(|(of, ..)| *of != voter);
@@ -635,24 +654,24 @@ impl Quorums {
         }
         if follows {
             let refused_votes =
-                known.refused_votes.get_or_insert(RefusedVotes { since: request, began: time, count: 0 });
+                known.rejected_votes.get_or_insert(RejectedVotes { since: request, began: time, count: 0 });
 
             refused_votes.count = refused_votes.count.saturating_add(1);
         }
     }
 
     /// Records a Fetch request. Only the first one of a node is a change.
-    pub(crate) fn fetches(
+    pub(crate) fn record_fetch_request(
         &mut self,
         cluster: Name,
         (node, offset, epoch): (i32, i64, i32),
         seen: PduId,
         seen_at: Timestamp,
     ) -> Option<Change> {
-        let end_then = self.of_mut(cluster).end;
+        let end_then = self.get_or_insert(cluster).end;
         let known = self.record_message(cluster, node, seen, seen_at);
-        let is_first = known.end.is_none();
-        (known.is_candidate, known.end) = (false, Some(offset));
+        let is_first = known.log_end_offset.is_none();
+        (known.is_candidate, known.log_end_offset) = (false, Some(offset));
         known.reach_epoch(epoch);
 
         let is_behind = end_then.is_some_and(|end| end > offset);
@@ -661,37 +680,37 @@ impl Quorums {
             since: seen,
             last: seen,
             last_at: seen_at,
-            answered_at: None,
+            response_at: None,
             behind: is_behind.then_some((seen, seen_at)),
-            answers: 0,
+            responses: 0,
             end_then,
         };
-        let reading = known.reading.get_or_insert(new);
+        let reading = known.progress.get_or_insert(new);
         if reading.offset != offset {
             *reading = new;
         }
         if is_behind && reading.behind.is_none() {
-            (reading.behind, reading.answers) = (Some((seen, seen_at)), 0);
+            (reading.behind, reading.responses) = (Some((seen, seen_at)), 0);
         }
         (reading.last, reading.last_at) = (seen, seen_at);
-        (reading.answered_at, reading.end_then) = (None, end_then);
-        is_first.then_some(Change::Fetches { node, offset })
+        (reading.response_at, reading.end_then) = (None, end_then);
+        is_first.then_some(Change::FetchStarted { node, offset })
     }
 
     /// Updates the connections of a node.
-    pub(crate) fn takes_turn(&mut self, cluster: Name, node: i32, turn: LogFetch) {
+    pub(crate) fn record_fetch_connection(&mut self, cluster: Name, node: i32, turn: LogFetch) {
         if let Some(known) = self.nodes.get_mut(&(cluster, node)) {
-            known.turns.take(turn);
+            known.fetches.take(turn);
         }
     }
 
     /// Records a successful response to a node.
-    pub(crate) fn fetched(&mut self, cluster: Name, node: i32, time: Timestamp) {
+    pub(crate) fn record_fetch_response(&mut self, cluster: Name, node: i32, time: Timestamp) {
         let Some(known) = self.nodes.get_mut(&(cluster, node)) else { return };
-        known.refused_votes = None;
-        if let Some(reading) = &mut known.reading {
-            reading.answered_at = Some(time);
-            reading.answers = reading.answers.saturating_add(1);
+        known.rejected_votes = None;
+        if let Some(reading) = &mut known.progress {
+            reading.response_at = Some(time);
+            reading.responses = reading.responses.saturating_add(1);
         }
     }
 }
@@ -710,52 +729,52 @@ mod tests {
     const CLUSTER: Name = Name::cluster(7);
 
     fn leader(epoch: i32, node: i32) -> Leader {
-        Leader { epoch, node, seen: PduId(epoch as u32), began: Timestamp(0) }
+        Leader { epoch, node, pdu: PduId(epoch as u32), began: Timestamp(0) }
     }
 
     fn fetches(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time: i64) {
         let time = Timestamp(time);
-        quorums.fetches(CLUSTER, (node, offset, 7), PduId(pdu), time);
-        quorums.fetched(CLUSTER, node, time);
+        quorums.record_fetch_request(CLUSTER, (node, offset, 7), PduId(pdu), time);
+        quorums.record_fetch_response(CLUSTER, node, time);
     }
 
     fn reaches(quorums: &mut Quorums, offset: i64) {
-        quorums.of_mut(CLUSTER).reaches(offset);
+        quorums.get_or_insert(CLUSTER).record_high_watermark(offset);
     }
 
     #[test]
     fn leaders_follow_each_other_by_epoch() {
         let mut quorum = Quorum::default();
-        assert_eq!(quorum.leads(leader(3, 1)), LeaderNews::Change);
-        assert_eq!(quorum.leads(leader(3, 1)), LeaderNews::Known);
-        assert_eq!(quorum.leads(leader(5, 2)), LeaderNews::Change);
+        assert_eq!(quorum.record_leader(leader(3, 1)), LeaderUpdate::New);
+        assert_eq!(quorum.record_leader(leader(3, 1)), LeaderUpdate::Known);
+        assert_eq!(quorum.record_leader(leader(5, 2)), LeaderUpdate::New);
         // This message is older, but not wrong.
-        assert_eq!(quorum.leads(leader(3, 1)), LeaderNews::Known);
-        assert_eq!(quorum.leads(leader(4, 3)), LeaderNews::Known);
-        assert_eq!(quorum.leads(leader(5, 3)), LeaderNews::Contradiction(leader(5, 2)));
+        assert_eq!(quorum.record_leader(leader(3, 1)), LeaderUpdate::Known);
+        assert_eq!(quorum.record_leader(leader(4, 3)), LeaderUpdate::Known);
+        assert_eq!(quorum.record_leader(leader(5, 3)), LeaderUpdate::Conflict(leader(5, 2)));
         assert_eq!(
             [quorum.leader(), quorum.leader_of(3), quorum.leader_of(4), quorum.leader_of(6)],
             [Some(leader(5, 2)), Some(leader(3, 1)), Some(leader(4, 3)), None]
         );
-        assert_eq!(quorum.changes(), 1);
+        assert_eq!(quorum.leader_changes(), 1);
     }
 
     #[test]
     fn a_node_that_is_elected_again_is_no_change() {
         let mut quorum = Quorum::default();
         for (epoch, node) in [(1, 1), (2, 1), (3, 2), (4, 1)] {
-            quorum.leads(leader(epoch, node));
+            quorum.record_leader(leader(epoch, node));
         }
-        assert_eq!((quorum.changes(), quorum.leaders().count()), (2, 4));
+        assert_eq!((quorum.leader_changes(), quorum.leaders().count()), (2, 4));
     }
 
     #[test]
     fn the_newest_leaders_are_remembered() {
         let mut quorum = Quorum::default();
-        (0..1000).for_each(|epoch| assert_eq!(quorum.leads(leader(epoch, epoch % 3)), LeaderNews::Change));
-        assert_eq!((quorum.leaders().count(), quorum.changes()), (MAX_LEADERS, 999));
+        (0..1000).for_each(|epoch| assert_eq!(quorum.record_leader(leader(epoch, epoch % 3)), LeaderUpdate::New));
+        assert_eq!((quorum.leaders().count(), quorum.leader_changes()), (MAX_LEADERS, 999));
         assert_eq!((quorum.leader(), quorum.leader_of(0)), (Some(leader(999, 0)), None));
-        assert_eq!(quorum.leads(leader(0, 2)), LeaderNews::Known);
+        assert_eq!(quorum.record_leader(leader(0, 2)), LeaderUpdate::Known);
         assert_eq!((quorum.leaders().count(), quorum.leader_of(0)), (MAX_LEADERS, None));
     }
 
@@ -765,14 +784,15 @@ mod tests {
         reaches(&mut quorums, 100);
         fetches(&mut quorums, 2, 100, 2, 0);
         fetches(&mut quorums, 2, 100, 4, 5);
-        let stalled = |quorums: &Quorums, now| quorums.node(CLUSTER, 2).and_then(|node| node.stalled(Timestamp(now)));
+        let stalled =
+            |quorums: &Quorums, now| quorums.node(CLUSTER, 2).and_then(|node| node.stalled_for(Timestamp(now)));
         assert_eq!(stalled(&quorums, 50), None, "the log has not grown");
         reaches(&mut quorums, 120);
         fetches(&mut quorums, 2, 100, 6, 60);
         assert_eq!(stalled(&quorums, 60), None, "one answer may have been on its way");
         fetches(&mut quorums, 2, 100, 8, 69);
-        assert_eq!(stalled(&quorums, 69), Some(Span(9)), "only the time since the log grew counts");
-        let lag = |quorums: &Quorums, node| quorums.node(CLUSTER, node).and_then(Node::lag);
+        assert_eq!(stalled(&quorums, 69), Some(TimeDelta(9)), "only the time since the log grew counts");
+        let lag = |quorums: &Quorums, node| quorums.node(CLUSTER, node).and_then(NodeState::lag);
         assert_eq!([2, 3].map(|node| lag(&quorums, node)), [Some(20), None]);
         fetches(&mut quorums, 2, 110, 9, 70);
         fetches(&mut quorums, 2, 120, 10, 71);
@@ -783,36 +803,36 @@ mod tests {
     fn a_node_without_responses_is_not_stalled() {
         let mut quorums = Quorums::default();
         reaches(&mut quorums, 100);
-        (0..9).for_each(|time| _ = quorums.fetches(CLUSTER, (2, 5, 7), PduId(0), Timestamp(time)));
-        assert_eq!(quorums.node(CLUSTER, 2).and_then(|node| node.stalled(Timestamp(9))), None);
+        (0..9).for_each(|time| _ = quorums.record_fetch_request(CLUSTER, (2, 5, 7), PduId(0), Timestamp(time)));
+        assert_eq!(quorums.node(CLUSTER, 2).and_then(|node| node.stalled_for(Timestamp(9))), None);
     }
 
     #[test]
     fn an_old_leader_does_not_lead_a_later_epoch() {
         let mut quorum = Quorum::default();
-        quorum.leads(leader(3, 1));
+        quorum.record_leader(leader(3, 1));
         quorum.record_no_leader(2, PduId(1), Timestamp(1));
         assert_eq!(quorum.leaderless(), None, "epoch 2 is over");
         quorum.record_no_leader(3, PduId(2), Timestamp(2));
         quorum.record_no_leader(6, PduId(3), Timestamp(3));
-        let since = Leaderless { since: PduId(2), began: Timestamp(2), first_epoch: 3, last_epoch: 6 };
+        let since = LeaderlessPeriod { since: PduId(2), began: Timestamp(2), first_epoch: 3, last_epoch: 6 };
         assert_eq!(quorum.leaderless(), Some(since));
-        quorum.leads(leader(5, 2));
+        quorum.record_leader(leader(5, 2));
         assert_eq!(quorum.leaderless(), Some(since), "epoch 6 has begun since");
-        quorum.leads(leader(7, 2));
+        quorum.record_leader(leader(7, 2));
         assert_eq!(quorum.leaderless(), None);
     }
 
     #[test]
     fn votes_are_counted_by_epoch() {
         let mut quorums = Quorums::default();
-        let vote = |epoch, pre_vote| Vote { candidate: 1, epoch, voter: Some(2), end: 9, pre_vote };
+        let vote = |epoch, pre_vote| Vote { candidate: 1, epoch, voter: Some(2), last_offset: 9, pre_vote };
         for (epoch, pre_vote) in [(3, true), (4, false), (4, false)] {
-            quorums.asks(CLUSTER, vote(epoch, pre_vote), PduId(0), Timestamp(0));
-            quorums.grants(CLUSTER, vote(epoch, pre_vote));
+            quorums.record_vote_request(CLUSTER, vote(epoch, pre_vote), PduId(0), Timestamp(0));
+            quorums.record_vote_granted(CLUSTER, vote(epoch, pre_vote));
         }
         let node = quorums.node(CLUSTER, 1).expect("it has asked");
-        assert_eq!((node.epoch, quorums.role(CLUSTER, 1)), (4, Role::Candidate));
+        assert_eq!((node.epoch, quorums.role(CLUSTER, 1)), (4, QuorumRole::Candidate));
         assert_eq!([(3, true), (4, true), (4, false)].map(|(epoch, pre)| node.votes(epoch, pre)), [0, 0, 2]);
     }
 
@@ -820,42 +840,42 @@ mod tests {
     fn who_leads_is_decided_by_the_quorum() {
         let mut quorums = Quorums::default();
         let roles = |quorums: &Quorums| [1, 2, 3, 7].map(|node| quorums.role(CLUSTER, node));
-        use Role::{Follower, Leader, Observer, Replica, Resigned, Voter};
-        quorums.leads(CLUSTER, leader(3, 1));
+        use QuorumRole::{Follower, Leader, Observer, Replica, Resigned, Voter};
+        quorums.record_leader(CLUSTER, leader(3, 1));
         (1..=3).chain([7]).for_each(|node| fetches(&mut quorums, node, 0, 0, 0));
         assert_eq!(roles(&quorums), [Leader, Replica, Replica, Replica], "the voters are not known yet");
-        quorums.of_mut(CLUSTER).set_voters(1..=3, PduId(5));
+        quorums.get_or_insert(CLUSTER).set_voters(1..=3, PduId(5));
         assert_eq!(roles(&quorums), [Leader, Follower, Follower, Observer]);
         // Nobody says that the leader has resigned, but the next epoch has none.
-        quorums.of_mut(CLUSTER).record_no_leader(4, PduId(6), Timestamp(6));
+        quorums.get_or_insert(CLUSTER).record_no_leader(4, PduId(6), Timestamp(6));
         assert_eq!(roles(&quorums), [Voter, Voter, Voter, Observer]);
-        quorums.gives_up(CLUSTER, (1, 3), true, PduId(7), Timestamp(7));
+        quorums.record_resignation(CLUSTER, (1, 3), true, PduId(7), Timestamp(7));
         assert_eq!(roles(&quorums), [Resigned, Voter, Voter, Observer]);
-        quorums.leads(CLUSTER, leader(5, 2));
+        quorums.record_leader(CLUSTER, leader(5, 2));
         assert_eq!(roles(&quorums), [Follower, Leader, Follower, Observer]);
     }
 
     #[test]
     fn the_first_named_cluster_gets_earlier_facts() {
         let (mut quorums, unnamed) = (Quorums::default(), Name::cluster(3));
-        quorums.of_mut(unnamed).leads(leader(3, 1));
+        quorums.get_or_insert(unnamed).record_leader(leader(3, 1));
         quorums.record_message(unnamed, 1, PduId(0), Timestamp(0));
-        quorums.name(unnamed, CLUSTER);
-        assert_eq!(quorums.of(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
-        assert_eq!((quorums.node(CLUSTER, 1).is_some(), quorums.only()), (true, Some(CLUSTER)));
-        quorums.name(unnamed, Name::cluster(4));
-        assert_eq!(quorums.only(), Some(CLUSTER), "it has a name");
+        quorums.assign_cluster_id(unnamed, CLUSTER);
+        assert_eq!(quorums.get(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
+        assert_eq!((quorums.node(CLUSTER, 1).is_some(), quorums.only_cluster()), (true, Some(CLUSTER)));
+        quorums.assign_cluster_id(unnamed, Name::cluster(4));
+        assert_eq!(quorums.only_cluster(), Some(CLUSTER), "it has a name");
     }
 
     #[test]
     fn voters_come_and_go() {
         let mut quorum = Quorum::default();
-        quorum.changes_voter(4, VoterChange::Add);
+        quorum.apply_voter_change(4, VoterChange::Add);
         assert_eq!(quorum.voters(), (&[][..], None), "the others are not known");
         quorum.set_voters(1..=3, PduId(5));
-        quorum.changes_voter(4, VoterChange::Add);
-        quorum.changes_voter(2, VoterChange::Remove);
-        quorum.changes_voter(3, VoterChange::Update);
+        quorum.apply_voter_change(4, VoterChange::Add);
+        quorum.apply_voter_change(2, VoterChange::Remove);
+        quorum.apply_voter_change(3, VoterChange::Update);
         assert_eq!(quorum.voters(), (&[1, 3, 4][..], Some(PduId(5))));
         quorum.set_voters(0..1000, PduId(6));
         assert_eq!(quorum.voters().0.len(), MAX_VOTERS);
@@ -866,7 +886,7 @@ mod tests {
         let mut quorums = Quorums::default();
         (0..MAX_NODES as i32 + 2).for_each(|node| fetches(&mut quorums, node, 1, 0, 0));
         assert_eq!([1, 2].map(|node| quorums.node(CLUSTER, node).is_some()), [false, true]);
-        (0..MAX_QUORUMS + 2).for_each(|cluster| _ = quorums.of_mut(Name::cluster(cluster)));
-        assert_eq!((quorums.clusters().count(), quorums.forgotten()), (MAX_QUORUMS, 4));
+        (0..MAX_QUORUMS + 2).for_each(|cluster| _ = quorums.get_or_insert(Name::cluster(cluster)));
+        assert_eq!((quorums.clusters().count(), quorums.evicted()), (MAX_QUORUMS, 4));
     }
 }

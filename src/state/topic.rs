@@ -10,16 +10,17 @@ use crate::schema::error_codes::code;
 const MAX_TOPICS: usize = 100_000;
 
 /// The topic does not exist.
-pub(crate) const MISSING: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
+pub(crate) const UNKNOWN_TOPIC: i64 = code("UNKNOWN_TOPIC_OR_PARTITION");
 /// A partition has no leader.
-pub(crate) const LEADERLESS: i64 = code("LEADER_NOT_AVAILABLE");
+pub(crate) const LEADER_NOT_AVAILABLE: i64 = code("LEADER_NOT_AVAILABLE");
 /// The errors that a client gets when its topic is deleted.
-pub(crate) const GONE: &[i64] = &[MISSING, code("UNKNOWN_TOPIC_ID"), code("INCONSISTENT_TOPIC_ID")];
+pub(crate) const DELETED_TOPIC_ERRORS: &[i64] =
+    &[UNKNOWN_TOPIC, code("UNKNOWN_TOPIC_ID"), code("INCONSISTENT_TOPIC_ID")];
 /// The errors in Metadata responses that last.
-pub(crate) const LASTING: &[i64] = &[MISSING, LEADERLESS];
+pub(crate) const PERSISTENT_ERRORS: &[i64] = &[UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE];
 
 /// The topics that consumers have read.
-pub(crate) type ReadTopics = BoundedMap<Name, (), MAX_TOPICS>;
+pub(crate) type ConsumedTopics = BoundedMap<Name, (), MAX_TOPICS>;
 
-/// For each topic and error in [`LASTING`]: since when it has had it, and the first response that says so.
+/// For each topic and error in [`PERSISTENT_ERRORS`]: since when it has had it, and the first response that says so.
 pub(crate) type FailingTopics = BoundedMap<(Name, i64), (Timestamp, PduId), MAX_TOPICS>;

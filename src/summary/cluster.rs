@@ -2,23 +2,23 @@
 
 use std::fmt::Write;
 
-use super::general::write_errors;
+use super::generic::write_errors;
 use super::partitions::PartitionFields;
-use super::{endpoint, feature, words};
-use crate::bytes::tape::View;
+use super::{endpoint, feature, phrases};
+use crate::bytes::tape::StructView;
 use crate::bytes::text::write_text;
 use crate::schema::messages::*;
-use crate::schema::values::{Names, UPGRADE_TYPES};
+use crate::schema::values::{UPGRADE_TYPES, ValueNames};
 
 /// `, controller 2, CONTROLLER://host:9093 (PLAINTEXT)`.
-pub(crate) fn controller(request: &View, out: &mut String) {
+pub(crate) fn controller(request: &StructView, out: &mut String) {
     const ID: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("ControllerId");
     const LISTENERS: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners");
     const NAME: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners.Listener.Name");
     const HOST: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners.Listener.Host");
     const PORT: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners.Listener.Port");
     const PROTOCOL: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners.Listener.SecurityProtocol");
-    words::number("controller", request.int(ID), out);
+    phrases::number("controller", request.int(ID), out);
     let Some(first) = request.structs(LISTENERS).next() else { return };
     if let (Some(name), Some(host), Some(port)) = (first.text(NAME), first.text(HOST), first.int(PORT)) {
         out.push_str(", ");
@@ -37,17 +37,17 @@ const ALTER: PartitionFields = PartitionFields {
 };
 
 /// `, broker 3, orders-3 ISR 1, 2 and 4 more partitions`.
-pub(crate) fn alter_request(request: &View, out: &mut String) {
+pub(crate) fn alter_request(request: &StructView, out: &mut String) {
     const BROKER: u16 = ALTER_PARTITION_REQUEST.ord("BrokerId");
     const ISR: u16 = ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsr");
     const STATES: u16 = ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsrWithEpochs");
     const STATE: u16 =
         ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsrWithEpochs.NewIsrWithEpoch.BrokerId");
-    words::number("broker", request.int(BROKER), out);
+    phrases::number("broker", request.int(BROKER), out);
     let Some(first) = ALTER.write_first(request, out) else { return };
     out.push_str(" ISR ");
     let states = first.structs(STATES).filter_map(|state| state.int(STATE));
-    words::list(first.values(ISR).filter_map(|found| found.int()).chain(states), out);
+    phrases::list(first.values(ISR).filter_map(|found| found.int()).chain(states), out);
     ALTER.write_more(request, out);
 }
 
@@ -62,7 +62,7 @@ const ALTERED: PartitionFields = PartitionFields {
 };
 
 /// `, orders-3 ISR 1, 2, leader 1 in epoch 7`, or the first error.
-pub(crate) fn alter_response(response: &View, out: &mut String) {
+pub(crate) fn alter_response(response: &StructView, out: &mut String) {
     const ISR: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.Isr");
     const LEADER: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = ALTER_PARTITION_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
@@ -73,22 +73,22 @@ pub(crate) fn alter_response(response: &View, out: &mut String) {
     let Some(first) = ALTERED.write_first(response, out) else { return };
     if !failed {
         out.push_str(" ISR ");
-        words::numbers(&first, ISR, out);
-        words::leader(first.int(LEADER), first.int(EPOCH), out);
+        phrases::numbers(&first, ISR, out);
+        phrases::leader(first.int(LEADER), first.int(EPOCH), out);
     }
     ALTERED.write_more(response, out);
 }
 
 /// `, broker 3, epoch 6001`.
-pub(crate) fn ids_request(request: &View, out: &mut String) {
+pub(crate) fn ids_request(request: &StructView, out: &mut String) {
     const BROKER: u16 = ALLOCATE_PRODUCER_IDS_REQUEST.ord("BrokerId");
     const EPOCH: u16 = ALLOCATE_PRODUCER_IDS_REQUEST.ord("BrokerEpoch");
-    words::number("broker", request.int(BROKER), out);
-    words::number("epoch", request.int(EPOCH), out);
+    phrases::number("broker", request.int(BROKER), out);
+    phrases::number("epoch", request.int(EPOCH), out);
 }
 
 /// `, producer ids 1000-1999`.
-pub(crate) fn ids_response(response: &View, out: &mut String) {
+pub(crate) fn ids_response(response: &StructView, out: &mut String) {
     const START: u16 = ALLOCATE_PRODUCER_IDS_RESPONSE.ord("ProducerIdStart");
     const LEN: u16 = ALLOCATE_PRODUCER_IDS_RESPONSE.ord("ProducerIdLen");
     if write_errors(&ALLOCATE_PRODUCER_IDS_RESPONSE, response, out) {
@@ -100,7 +100,7 @@ pub(crate) fn ids_response(response: &View, out: &mut String) {
 }
 
 /// `, metadata.version to 25 (4.0-IV3), UPGRADE, validate only`.
-pub(crate) fn features_request(request: &View, out: &mut String) {
+pub(crate) fn features_request(request: &StructView, out: &mut String) {
     const UPDATES: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates");
     const NAME: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates.FeatureUpdate.Feature");
     const LEVEL: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates.FeatureUpdate.MaxVersionLevel");
@@ -110,17 +110,17 @@ pub(crate) fn features_request(request: &View, out: &mut String) {
     let Some(first) = request.structs(UPDATES).next() else { return };
     out.push_str(", ");
     feature::write_range(first.text(NAME), first.int(LEVEL), first.int(LEVEL), out);
-    if let Some(change) = first.int(UPGRADE).and_then(|change| Names::Enumeration(UPGRADE_TYPES).of(change)) {
+    if let Some(change) = first.int(UPGRADE).and_then(|change| ValueNames::Enumeration(UPGRADE_TYPES).name_of(change)) {
         out.extend([", ", change]);
     } else if first.boolean(DOWNGRADE) == Some(true) {
         out.push_str(", downgrade allowed");
     }
-    words::and_more(request.count(UPDATES).map_or(0, |(n, _)| n.into()), "feature", "features", out);
-    words::flag(request, DRY, "validate only", out);
+    phrases::and_more(request.count(UPDATES).map_or(0, |(n, _)| n.into()), "feature", "features", out);
+    phrases::flag(request, DRY, "validate only", out);
 }
 
 /// The error, and the first feature that it is about.
-pub(crate) fn features_response(response: &View, out: &mut String) {
+pub(crate) fn features_response(response: &StructView, out: &mut String) {
     const RESULTS: u16 = UPDATE_FEATURES_RESPONSE.ord("Results");
     const NAME: u16 = UPDATE_FEATURES_RESPONSE.ord("Results.Result.Feature");
     const ERROR: u16 = UPDATE_FEATURES_RESPONSE.ord("Results.Result.ErrorCode");

@@ -1,14 +1,14 @@
 //! Summaries of IncrementalAlterConfigs and AlterConfigs.
 
-use super::general::write_errors;
-use super::words;
-use crate::bytes::tape::View;
+use super::generic::write_errors;
+use super::phrases;
+use crate::bytes::tape::StructView;
 use crate::schema::messages::*;
-use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, Names};
+use crate::schema::values::{CONFIG_OPERATIONS, CONFIG_RESOURCES, ValueNames};
 
 /// `, BROKER 3: SET log.retention.ms and 2 more configs, validate only`. The values are only in the protocol tree, which hides
 /// passwords.
-pub(crate) fn alter_request(request: &View, out: &mut String) {
+pub(crate) fn alter_request(request: &StructView, out: &mut String) {
     const RESOURCES: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources");
     const TYPE: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.ResourceType");
     const NAME: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.ResourceName");
@@ -21,18 +21,20 @@ pub(crate) fn alter_request(request: &View, out: &mut String) {
     resource(first.int(TYPE), first.text(NAME), out);
     if let Some(config) = first.structs(CONFIGS).next() {
         out.push_str(": ");
-        if let Some(operation) = config.int(OPERATION).and_then(|n| Names::Enumeration(CONFIG_OPERATIONS).of(n)) {
+        if let Some(operation) =
+            config.int(OPERATION).and_then(|n| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(n))
+        {
             out.extend([operation, " "]);
         }
-        words::write_short(config.text(CONFIG).unwrap_or_default(), out);
+        phrases::write_short(config.text(CONFIG).unwrap_or_default(), out);
     }
-    words::and_more(first.count(CONFIGS).map_or(0, |(n, _)| n.into()), "config", "configs", out);
-    words::and_more(request.count(RESOURCES).map_or(0, |(n, _)| n.into()), "resource", "resources", out);
-    words::flag(request, DRY, "validate only", out);
+    phrases::and_more(first.count(CONFIGS).map_or(0, |(n, _)| n.into()), "config", "configs", out);
+    phrases::and_more(request.count(RESOURCES).map_or(0, |(n, _)| n.into()), "resource", "resources", out);
+    phrases::flag(request, DRY, "validate only", out);
 }
 
 /// `, BROKER 3 and 2 more resources`, after the first error.
-pub(crate) fn alter_response(response: &View, out: &mut String) {
+pub(crate) fn alter_response(response: &StructView, out: &mut String) {
     const RESOURCES: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses");
     const TYPE: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses.Response.ResourceType");
     const NAME: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses.Response.ResourceName");
@@ -40,13 +42,13 @@ pub(crate) fn alter_response(response: &View, out: &mut String) {
     let Some(first) = response.structs(RESOURCES).next() else { return };
     out.push_str(", ");
     resource(first.int(TYPE), first.text(NAME), out);
-    words::and_more(response.count(RESOURCES).map_or(0, |(n, _)| n.into()), "resource", "resources", out);
+    phrases::and_more(response.count(RESOURCES).map_or(0, |(n, _)| n.into()), "resource", "resources", out);
 }
 
 /// `BROKER 3`, `BROKER default`.
 fn resource(kind: Option<i64>, name: Option<&[u8]>, out: &mut String) {
-    if let Some(kind) = kind.and_then(|kind| Names::Enumeration(CONFIG_RESOURCES).of(kind)) {
+    if let Some(kind) = kind.and_then(|kind| ValueNames::Enumeration(CONFIG_RESOURCES).name_of(kind)) {
         out.extend([kind, " "]);
     }
-    words::write_short(name.filter(|name| !name.is_empty()).unwrap_or(b"default"), out);
+    phrases::write_short(name.filter(|name| !name.is_empty()).unwrap_or(b"default"), out);
 }

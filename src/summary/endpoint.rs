@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use super::words::write_short;
+use super::phrases::write_short;
 use crate::bytes::text::write_number;
-use crate::schema::values::{Names, SECURITY_PROTOCOLS};
+use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
 
 /// `EXTERNAL://host:9092 (SASL_SSL)`, as in Kafka's `advertised.listeners`.
 pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &mut String) {
@@ -14,7 +14,7 @@ pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, 
     }
     write_place(host, port, out);
     if let Some(protocol) = protocol {
-        let _ = match Names::Enumeration(SECURITY_PROTOCOLS).of(protocol) {
+        let _ = match ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(protocol) {
             Some(name) => write!(out, " ({name})"),
             None => write!(out, " (security protocol {protocol})"),
         };

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use super::general::write_errors;
+use super::generic::write_errors;
 use super::partitions::PartitionFields;
-use super::{records, words};
-use crate::bytes::tape::View;
+use super::{phrases, records};
+use crate::bytes::tape::StructView;
 use crate::schema::messages::{
     FETCH_REQUEST as REQUEST, FETCH_RESPONSE as RESPONSE, FETCH_SNAPSHOT_REQUEST as SNAPSHOT_REQUEST,
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT_RESPONSE,
@@ -19,14 +19,14 @@ const ASKED: PartitionFields = PartitionFields {
 };
 
 /// `, replica 2, __cluster_metadata-0 at 4000 epoch 3`. If the fetch session has not changed: `, session 77 epoch 5`.
-pub(crate) fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &StructView, out: &mut String) {
     const REPLICA: u16 = REQUEST.ord("ReplicaId");
     const STATE: u16 = REQUEST.ord("ReplicaState");
     const STATE_REPLICA: u16 = REQUEST.ord("ReplicaState.ReplicaId");
     const OFFSET: u16 = REQUEST.ord("Topics.Topic.Partitions.Partition.FetchOffset");
     const EPOCH: u16 = REQUEST.ord("Topics.Topic.Partitions.Partition.LastFetchedEpoch");
-    let replica = request.int(REPLICA).or_else(|| request.part(STATE)?.int(STATE_REPLICA));
-    words::number("replica", replica, out);
+    let replica = request.int(REPLICA).or_else(|| request.nested_struct(STATE)?.int(STATE_REPLICA));
+    phrases::number("replica", replica, out);
     let Some(first) = ASKED.write_first(request, out) else { return session(request, out) };
     if let Some(offset) = first.int(OFFSET) {
         let _ = write!(out, " at {offset}");
@@ -38,7 +38,7 @@ pub(crate) fn request(request: &View, out: &mut String) {
 }
 
 /// A request without partitions fetches those that its session already has.
-fn session(request: &View, out: &mut String) {
+fn session(request: &StructView, out: &mut String) {
     const SESSION: u16 = REQUEST.ord("SessionId");
     const EPOCH: u16 = REQUEST.ord("SessionEpoch");
     if let (Some(session @ 1..), Some(epoch)) = (request.int(SESSION), request.int(EPOCH)) {
@@ -58,7 +58,7 @@ const ANSWERED: PartitionFields = PartitionFields {
 
 /// `, __cluster_metadata-0 from 4000: 12 records (RegisterBroker, 11 Partition)`; `, orders-0, high watermark 4012, 1234
 /// bytes`; `, 3 partitions, 1234 bytes`; or the error.
-pub(crate) fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &StructView, out: &mut String) {
     const SESSION: u16 = RESPONSE.ord("SessionId");
     let failed = write_errors(&RESPONSE, response, out);
     match ANSWERED.count(response) {
@@ -74,7 +74,7 @@ pub(crate) fn response(response: &View, out: &mut String) {
 }
 
 /// The only partition of a response: its state, or where to fetch instead.
-fn answer(response: &View, out: &mut String) {
+fn answer(response: &StructView, out: &mut String) {
     const HIGH_WATERMARK: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.HighWatermark");
     const DIVERGING: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch");
     const DIVERGING_EPOCH: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.DivergingEpoch.Epoch");
@@ -88,7 +88,7 @@ fn answer(response: &View, out: &mut String) {
     const ERROR: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
     let Some(partition) = ANSWERED.write_first(response, out) else { return };
     let tagged = |part, first, second| {
-        let part = partition.part(part)?;
+        let part = partition.nested_struct(part)?;
         Some((part.int(first)?, part.int(second)?)).filter(|(first, _)| *first >= 0)
     };
     if let Some((end, epoch)) = tagged(SNAPSHOT, SNAPSHOT_END, SNAPSHOT_EPOCH) {
@@ -99,7 +99,7 @@ fn answer(response: &View, out: &mut String) {
         if records::write_log(&partition, out) {
             return;
         }
-        words::number("high watermark", partition.int(HIGH_WATERMARK), out);
+        phrases::number("high watermark", partition.int(HIGH_WATERMARK), out);
         match bytes_of(&partition) {
             0 => out.push_str(", no records"),
             bytes => {
@@ -110,16 +110,16 @@ fn answer(response: &View, out: &mut String) {
     }
     // After an error, the client needs to know the leader.
     if let Some((leader, epoch)) = tagged(LEADER, LEADER_ID, LEADER_EPOCH) {
-        words::leader(Some(leader), Some(epoch), out);
+        phrases::leader(Some(leader), Some(epoch), out);
     }
 }
 
-fn bytes_of(partition: &View) -> u64 {
+fn bytes_of(partition: &StructView) -> u64 {
     const RECORDS: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.Records");
-    words::length(partition, RECORDS)
+    phrases::length(partition, RECORDS)
 }
 
-fn bytes_in(response: &View) -> u64 {
+fn bytes_in(response: &StructView) -> u64 {
     let partitions = response.structs(ANSWERED.topics).flat_map(|topic| topic.structs(ANSWERED.partitions));
     partitions.map(|partition| bytes_of(&partition)).sum()
 }
@@ -132,15 +132,15 @@ const SNAPSHOTS_ASKED: PartitionFields = PartitionFields {
 };
 
 /// `, replica 2, __cluster_metadata-0 snapshot 4000-3 from byte 0`.
-pub(crate) fn snapshot_request(request: &View, out: &mut String) {
+pub(crate) fn snapshot_request(request: &StructView, out: &mut String) {
     const REPLICA: u16 = SNAPSHOT_REQUEST.ord("ReplicaId");
     const ID: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
     const EPOCH: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");
     const POSITION: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.Position");
-    words::number("replica", request.int(REPLICA), out);
+    phrases::number("replica", request.int(REPLICA), out);
     let Some(first) = SNAPSHOTS_ASKED.write_first(request, out) else { return };
-    if let Some((end, epoch)) = first.part(ID).and_then(|id| Some((id.int(END)?, id.int(EPOCH)?))) {
+    if let Some((end, epoch)) = first.nested_struct(ID).and_then(|id| Some((id.int(END)?, id.int(EPOCH)?))) {
         let _ = write!(out, " snapshot {end}-{epoch}");
     }
     if let Some(position) = first.int(POSITION) {
@@ -157,7 +157,7 @@ const SNAPSHOTS: PartitionFields = PartitionFields {
 };
 
 /// `, __cluster_metadata-0 snapshot 4000-3, 1234 of 5678 bytes from 0`; or the error and the leader.
-pub(crate) fn snapshot_response(response: &View, out: &mut String) {
+pub(crate) fn snapshot_response(response: &StructView, out: &mut String) {
     const ID: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
     const EPOCH: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");
@@ -169,15 +169,15 @@ pub(crate) fn snapshot_response(response: &View, out: &mut String) {
     const LEADER_EPOCH: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentLeader.LeaderEpoch");
     let failed = write_errors(&SNAPSHOT_RESPONSE, response, out);
     let Some(first) = SNAPSHOTS.write_first(response, out) else { return };
-    if let Some((end, epoch)) = first.part(ID).and_then(|id| Some((id.int(END)?, id.int(EPOCH)?))) {
+    if let Some((end, epoch)) = first.nested_struct(ID).and_then(|id| Some((id.int(END)?, id.int(EPOCH)?))) {
         let _ = write!(out, " snapshot {end}-{epoch}");
     }
     if let (false, Some(size), Some(position)) = (failed, first.int(SIZE), first.int(POSITION)) {
-        let _ = write!(out, ", {} of {size} bytes from {position}", words::length(&first, RECORDS));
+        let _ = write!(out, ", {} of {size} bytes from {position}", phrases::length(&first, RECORDS));
         records::write_summary(&first, out);
     }
-    if let Some(leader) = first.part(LEADER) {
-        words::leader(leader.int(LEADER_ID), leader.int(LEADER_EPOCH), out);
+    if let Some(leader) = first.nested_struct(LEADER) {
+        phrases::leader(leader.int(LEADER_ID), leader.int(LEADER_EPOCH), out);
     }
     SNAPSHOTS.write_more(response, out);
 }

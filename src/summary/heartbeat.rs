@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::write_error;
-use crate::bytes::tape::View;
+use crate::bytes::tape::StructView;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as REQUEST, BROKER_HEARTBEAT_RESPONSE as RESPONSE};
 
 const BROKER_ID: u16 = REQUEST.ord("BrokerId");
@@ -15,7 +15,7 @@ const IS_FENCED: u16 = RESPONSE.ord("IsFenced");
 const SHOULD_SHUT_DOWN: u16 = RESPONSE.ord("ShouldShutDown");
 
 /// `, broker 3, epoch 6001, wants to shut down`.
-pub(crate) fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &StructView, out: &mut String) {
     if let (Some(broker), Some(epoch)) = (request.int(BROKER_ID), request.int(BROKER_EPOCH)) {
         let _ = write!(out, ", broker {broker}, epoch {epoch}");
     }
@@ -27,7 +27,7 @@ pub(crate) fn request(request: &View, out: &mut String) {
 }
 
 /// `, fenced`.
-pub(crate) fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &StructView, out: &mut String) {
     if write_error(response.int(ERROR_CODE), out) {
         return;
     }

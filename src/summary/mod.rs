@@ -7,10 +7,11 @@ pub(crate) mod configs;
 pub(crate) mod endpoint;
 pub(crate) mod feature;
 pub(crate) mod fetch;
-pub mod general;
+pub mod generic;
 pub(crate) mod groups;
 pub(crate) mod heartbeat;
 pub(crate) mod partitions;
+pub(crate) mod phrases;
 pub(crate) mod quorum;
 pub(crate) mod quotas;
 pub mod records;
@@ -18,21 +19,20 @@ pub(crate) mod registration;
 pub(crate) mod sasl;
 pub(crate) mod topics;
 pub(crate) mod versions;
-pub(crate) mod words;
 
 use std::fmt::Write;
 
-use crate::bytes::tape::{FieldId, Found, View};
+use crate::bytes::tape::{FieldId, FoundValue, StructView};
 use crate::bytes::text::write_number;
 use crate::schema::messages::*;
-use crate::schema::values::{self, Names};
-use crate::schema::{self, Field, Message, Style};
+use crate::schema::values::{self, ValueNames};
+use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec};
 
 /// Writes a short summary of a message or struct after the existing text.
-pub(crate) type Label = fn(&View<'_>, &mut String);
+pub(crate) type SummaryFn = fn(&StructView<'_>, &mut String);
 
 /// Messages with a specific summary: what identifies them, or their result.
-const LINES: &[(&Message, Label)] = &[
+const LINES: &[(&MessageSpec, SummaryFn)] = &[
     (&API_VERSIONS_REQUEST, versions::request),
     (&API_VERSIONS_RESPONSE, versions::response),
     (&BROKER_HEARTBEAT_REQUEST, heartbeat::request),
@@ -86,7 +86,7 @@ const LINES: &[(&Message, Label)] = &[
 ];
 
 /// Structs with a specific summary.
-const LABELS: &[(FieldId, Label)] = &[
+const LABELS: &[(FieldId, SummaryFn)] = &[
     (API_VERSIONS_RESPONSE.id_of("ApiKeys.SupportedApi"), versions::api),
     (API_VERSIONS_RESPONSE.id_of("SupportedFeatures.SupportedFeature"), versions::supported),
     (API_VERSIONS_RESPONSE.id_of("FinalizedFeatures.FinalizedFeature"), versions::finalized),
@@ -107,13 +107,13 @@ const LABELS: &[(FieldId, Label)] = &[
 ];
 
 /// `, TOPIC orders LITERAL User:alice ANY ANY`: the filter. Its fields are those of the message.
-fn acls(request: &View, out: &mut String) {
+fn acls(request: &StructView, out: &mut String) {
     out.push_str(", ");
-    general::label(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, out);
+    generic::write_struct(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, out);
 }
 
 /// The functions in `LINES`, by message id.
-static LINE_OF: [Option<Label>; schema::MESSAGES.len()] = {
+static LINE_OF: [Option<SummaryFn>; schema::MESSAGES.len()] = {
     let (mut all, mut i) = ([None; schema::MESSAGES.len()], 0);
     while i < LINES.len() {
         all[LINES[i].0.id as usize] = Some(LINES[i].1);
@@ -123,27 +123,29 @@ static LINE_OF: [Option<Label>; schema::MESSAGES.len()] = {
 };
 
 /// The functions in `LABELS`, by field index.
-static LABEL_OF: [Option<Label>; schema::FIELDS.len()] = {
+static LABEL_OF: [Option<SummaryFn>; schema::FIELDS.len()] = {
     let (mut all, mut i) = ([None; schema::FIELDS.len()], 0);
     while i < LABELS.len() {
         let (id, label) = LABELS[i];
-        all[schema::place_of(id)] = Some(label);
+        all[schema::field_index(id)] = Some(label);
         i += 1;
     }
     all
 };
 
 /// Writes what identifies a message, or its result. In the Info column, this follows API, version and direction.
-pub fn write_line(message: &'static Message, view: &View, out: &mut String) {
+pub fn write_message_summary(message: &'static MessageSpec, view: &StructView, out: &mut String) {
     match LINE_OF[usize::from(message.id)] {
         Some(line) => line(view, out),
-        None => general::line(message, view, out),
+        None => generic::write_message(message, view, out),
     }
 }
 
 /// `, throttled for 1072 ms`: the broker asks the client for a pause, because of a quota.
-pub(crate) fn write_throttle(message: &Message, view: &View, out: &mut String) {
-    if let Some(ms @ 1..) = schema::throttle_time(message).filter(|_| view.refuses()).and_then(|time| view.int(time)) {
+pub(crate) fn write_throttle(message: &MessageSpec, view: &StructView, out: &mut String) {
+    if let Some(ms @ 1..) =
+        schema::throttle_time_ord(message).filter(|_| view.has_error_or_throttle()).and_then(|time| view.int(time))
+    {
         out.push_str(", throttled for ");
         write_number(ms, out);
         out.push_str(" ms");
@@ -151,8 +153,8 @@ pub(crate) fn write_throttle(message: &Message, view: &View, out: &mut String) {
 }
 
 /// Writes the summary of a struct: `: orders-3`. `above` is the name of the innermost surrounding struct that has one
-/// ([`general::name_of`]).
-pub fn write_label(id: FieldId, view: &View, above: Option<Found>, out: &mut String) {
+/// ([`generic::name_of`]).
+pub fn write_label(id: FieldId, view: &StructView, above: Option<FoundValue>, out: &mut String) {
     let before = out.len();
     out.push_str(": ");
     let empty = out.len();
@@ -163,26 +165,26 @@ pub fn write_label(id: FieldId, view: &View, above: Option<Found>, out: &mut Str
 }
 
 /// Writes the summary of a struct within a text.
-pub(crate) fn write_name(id: FieldId, view: &View, above: Option<Found>, out: &mut String) {
-    match LABEL_OF.get(schema::place_of(id)).copied().flatten() {
+pub(crate) fn write_name(id: FieldId, view: &StructView, above: Option<FoundValue>, out: &mut String) {
+    match LABEL_OF.get(schema::field_index(id)).copied().flatten() {
         Some(label) => label(view, out),
-        None => general::label(id, view, above, out),
+        None => generic::write_struct(id, view, above, out),
     }
 }
 
 /// Whether a number needs an explanation that Wireshark's tables of names cannot give.
-pub(crate) fn means_more(field: &Field) -> bool {
-    matches!(field.names, Names::Special(_)) || matches!(field.style, Style::Time | Style::Operations)
+pub(crate) fn needs_explanation(field: &FieldSpec) -> bool {
+    matches!(field.names, ValueNames::Special(_)) || matches!(field.style, FieldStyle::Time | FieldStyle::Operations)
 }
 
 /// Writes the explanation of a number: ` (2023-11-14 22:13:20.000 UTC)`.
-pub(crate) fn write_meaning(field: &Field, n: i64, out: &mut String) {
-    match (field.names.of(n), field.style) {
+pub(crate) fn write_explanation(field: &FieldSpec, n: i64, out: &mut String) {
+    match (field.names.name_of(n), field.style) {
         (Some(name), _) => out.extend([" (", name, ")"]),
-        (None, Style::Time) => write_time(n, out),
-        (None, Style::Operations) if n != i64::from(i32::MIN) => {
+        (None, FieldStyle::Time) => write_time(n, out),
+        (None, FieldStyle::Operations) if n != i64::from(i32::MIN) => {
             let mut before = " (";
-            for name in values::operations(n) {
+            for name in values::acl_operations(n) {
                 out.extend([before, name]);
                 before = ", ";
             }
@@ -191,8 +193,11 @@ pub(crate) fn write_meaning(field: &Field, n: i64, out: &mut String) {
             }
         }
         // Kafka sends this value if the client did not request the field.
-        (None, Style::Operations) => out.push_str(" (not asked for)"),
-        (None, Style::Plain | Style::Secret | Style::Config | Style::Aspect | Style::Derived) => {}
+        (None, FieldStyle::Operations) => out.push_str(" (not asked for)"),
+        (
+            None,
+            FieldStyle::Plain | FieldStyle::Secret | FieldStyle::Config | FieldStyle::Aspect | FieldStyle::Derived,
+        ) => {}
     }
 }
 
@@ -221,7 +226,7 @@ pub(crate) fn write_error(code: Option<i64>, out: &mut String) -> bool {
 
 /// Writes an error: `DUPLICATE_BROKER_REGISTRATION (101)`.
 pub(crate) fn write_error_name(code: i64, out: &mut String) {
-    match Names::ErrorCodes.of(code) {
+    match ValueNames::ErrorCodes.name_of(code) {
         Some(name) => {
             out.extend([name, " ("]);
             write_number(code, out);
@@ -241,8 +246,8 @@ mod tests {
     fn meaning(id: FieldId, n: i64) -> String {
         let field = schema::field(id).expect("a field of the schema");
         let mut out = String::new();
-        if means_more(field) {
-            write_meaning(field, n, &mut out);
+        if needs_explanation(field) {
+            write_explanation(field, n, &mut out);
         }
         out
     }

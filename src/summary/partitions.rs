@@ -1,8 +1,8 @@
 //! Summaries of messages about partitions: the first partition and the number of others.
 
-use super::general::{write_id, write_partition};
-use super::words;
-use crate::bytes::tape::{Found, View};
+use super::generic::{write_id, write_partition};
+use super::phrases;
+use crate::bytes::tape::{FoundValue, StructView};
 
 /// The position of topics and partitions in a message, as `ord`s.
 pub(crate) struct PartitionFields {
@@ -18,32 +18,32 @@ pub(crate) struct PartitionFields {
 
 /// A partition and its topic.
 #[derive(Clone, Copy)]
-pub(crate) struct Partition<'a> {
-    topic: View<'a>,
+pub(crate) struct PartitionView<'a> {
+    topic: StructView<'a>,
     /// The partition itself.
-    pub(crate) view: View<'a>,
+    pub(crate) view: StructView<'a>,
 }
 
 impl PartitionFields {
     /// The first partition of a message.
-    pub(crate) fn first<'a>(&self, view: &View<'a>) -> Option<Partition<'a>> {
+    pub(crate) fn first<'a>(&self, view: &StructView<'a>) -> Option<PartitionView<'a>> {
         view.structs(self.topics)
-            .find_map(|topic| Some(Partition { topic, view: topic.structs(self.partitions).next()? }))
+            .find_map(|topic| Some(PartitionView { topic, view: topic.structs(self.partitions).next()? }))
     }
 
     /// The number of partitions.
-    pub(crate) fn count(&self, view: &View) -> u64 {
+    pub(crate) fn count(&self, view: &StructView) -> u64 {
         view.structs(self.topics).filter_map(|topic| topic.count(self.partitions)).map(|(n, _)| u64::from(n)).sum()
     }
 
     /// `orders-3`.
-    pub(crate) fn write(&self, partition: &Partition, out: &mut String) {
+    pub(crate) fn write(&self, partition: &PartitionView, out: &mut String) {
         let index = partition.view.int(self.index).unwrap_or(-1);
         write_partition(name(&partition.topic, self.names), index, out);
     }
 
     /// Writes `, orders-3` and returns the partition, so that the caller can add details.
-    pub(crate) fn write_first<'a>(&self, view: &View<'a>, out: &mut String) -> Option<View<'a>> {
+    pub(crate) fn write_first<'a>(&self, view: &StructView<'a>, out: &mut String) -> Option<StructView<'a>> {
         let first = self.first(view)?;
         out.push_str(", ");
         self.write(&first, out);
@@ -51,13 +51,13 @@ impl PartitionFields {
     }
 
     /// ` and 4 more partitions`.
-    pub(crate) fn write_more(&self, view: &View, out: &mut String) {
-        words::and_more(self.count(view), "partition", "partitions", out);
+    pub(crate) fn write_more(&self, view: &StructView, out: &mut String) {
+        phrases::and_more(self.count(view), "partition", "partitions", out);
     }
 }
 
 /// The first name that is neither null nor empty.
-fn name<'a>(topic: &View<'a>, names: &[u16]) -> Option<Found<'a>> {
+fn name<'a>(topic: &StructView<'a>, names: &[u16]) -> Option<FoundValue<'a>> {
     let found = names.iter().filter_map(|ord| topic.find(*ord));
     let mut said = found.filter(|found| match found.uuid() {
         Some(id) => id != [0; 16],
@@ -67,16 +67,16 @@ fn name<'a>(topic: &View<'a>, names: &[u16]) -> Option<Found<'a>> {
 }
 
 /// Writes `, orders and 2 more topics`, for an array of structs with a name or an id.
-pub(crate) fn write_topics(view: &View, topics: u16, names: &[u16], out: &mut String) {
+pub(crate) fn write_topics(view: &StructView, topics: u16, names: &[u16], out: &mut String) {
     let Some((count, _)) = view.count(topics) else { return };
     let Some(first) = view.structs(topics).next() else { return };
     out.push_str(", ");
     match name(&first, names) {
         Some(found) => match found.uuid() {
             Some(id) => write_id(id, out),
-            None => words::write_short(found.text().unwrap_or_default(), out),
+            None => phrases::write_short(found.text().unwrap_or_default(), out),
         },
-        None => return words::count(count.into(), "topic", "topics", out),
+        None => return phrases::count(count.into(), "topic", "topics", out),
     }
-    words::and_more(count.into(), "topic", "topics", out);
+    phrases::and_more(count.into(), "topic", "topics", out);
 }

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use super::general::{write_errors, write_id};
+use super::generic::{write_errors, write_id};
 use super::partitions::PartitionFields;
-use super::{endpoint, feature, words};
-use crate::bytes::tape::View;
+use super::{endpoint, feature, phrases};
+use crate::bytes::tape::StructView;
 use crate::bytes::text::write_number;
 use crate::schema::messages::*;
 
@@ -17,15 +17,15 @@ const VOTE: PartitionFields = PartitionFields {
 };
 
 /// `, candidate 3, epoch 7, log end 120 (epoch 6), pre-vote`.
-pub(crate) fn vote_request(request: &View, out: &mut String) {
+pub(crate) fn vote_request(request: &StructView, out: &mut String) {
     const EPOCH: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.ReplicaEpoch");
     const CANDIDATE: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.ReplicaId");
     const LAST_EPOCH: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.LastOffsetEpoch");
     const LAST_OFFSET: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.LastOffset");
     const PRE_VOTE: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.PreVote");
     let Some(partition) = VOTE.first(request).map(|first| first.view) else { return };
-    words::number("candidate", partition.int(CANDIDATE), out);
-    words::number("epoch", partition.int(EPOCH), out);
+    phrases::number("candidate", partition.int(CANDIDATE), out);
+    phrases::number("epoch", partition.int(EPOCH), out);
     if let (Some(offset), Some(epoch)) = (partition.int(LAST_OFFSET), partition.int(LAST_EPOCH)) {
         let _ = write!(out, ", log end {offset} (epoch {epoch})");
     }
@@ -43,7 +43,7 @@ const VOTED: PartitionFields = PartitionFields {
 };
 
 /// `, granted`; `, refused, leader 1 in epoch 7`.
-pub(crate) fn vote_response(response: &View, out: &mut String) {
+pub(crate) fn vote_response(response: &StructView, out: &mut String) {
     const LEADER: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     const GRANTED: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.VoteGranted");
@@ -55,7 +55,7 @@ pub(crate) fn vote_response(response: &View, out: &mut String) {
     if !failed {
         out.push_str(", refused");
     }
-    words::leader(partition.int(LEADER), partition.int(EPOCH), out);
+    phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
 }
 
 const BEGIN: PartitionFields = PartitionFields {
@@ -66,14 +66,14 @@ const BEGIN: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7, to voter 2`.
-pub(crate) fn begin_request(request: &View, out: &mut String) {
+pub(crate) fn begin_request(request: &StructView, out: &mut String) {
     const VOTER: u16 = BEGIN_QUORUM_EPOCH_REQUEST.ord("VoterId");
     const LEADER: u16 = BEGIN_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = BEGIN_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     if let Some(partition) = BEGIN.first(request).map(|first| first.view) {
-        words::leader(partition.int(LEADER), partition.int(EPOCH), out);
+        phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
     }
-    words::number("to voter", request.int(VOTER), out);
+    phrases::number("to voter", request.int(VOTER), out);
 }
 
 const BEGUN: PartitionFields = PartitionFields {
@@ -84,12 +84,12 @@ const BEGUN: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7`, after the error if there is one.
-pub(crate) fn begin_response(response: &View, out: &mut String) {
+pub(crate) fn begin_response(response: &StructView, out: &mut String) {
     const LEADER: u16 = BEGIN_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = BEGIN_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     write_errors(&BEGIN_QUORUM_EPOCH_RESPONSE, response, out);
     if let Some(partition) = BEGUN.first(response).map(|first| first.view) {
-        words::leader(partition.int(LEADER), partition.int(EPOCH), out);
+        phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
     }
 }
 
@@ -101,7 +101,7 @@ const END: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7 resigns, successors 2, 3`.
-pub(crate) fn end_request(request: &View, out: &mut String) {
+pub(crate) fn end_request(request: &StructView, out: &mut String) {
     const LEADER: u16 = END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     const SUCCESSORS: u16 = END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PreferredSuccessors");
@@ -109,13 +109,13 @@ pub(crate) fn end_request(request: &View, out: &mut String) {
     const CANDIDATE: u16 = END_QUORUM_EPOCH_REQUEST
         .ord("Topics.Topic.Partitions.Partition.PreferredCandidates.PreferredCandidate.CandidateId");
     let Some(partition) = END.first(request).map(|first| first.view) else { return };
-    words::leader(partition.int(LEADER), partition.int(EPOCH), out);
+    phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
     out.push_str(" resigns");
     let candidates = partition.structs(CANDIDATES).filter_map(|candidate| candidate.int(CANDIDATE));
     let mut all = partition.values(SUCCESSORS).filter_map(|found| found.int()).chain(candidates).peekable();
     if all.peek().is_some() {
         out.push_str(", successors ");
-        words::list(all, out);
+        phrases::list(all, out);
     }
 }
 
@@ -127,12 +127,12 @@ const ENDED: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 7`, after the error if there is one.
-pub(crate) fn end_response(response: &View, out: &mut String) {
+pub(crate) fn end_response(response: &StructView, out: &mut String) {
     const LEADER: u16 = END_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = END_QUORUM_EPOCH_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     write_errors(&END_QUORUM_EPOCH_RESPONSE, response, out);
     if let Some(partition) = ENDED.first(response).map(|first| first.view) {
-        words::leader(partition.int(LEADER), partition.int(EPOCH), out);
+        phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
     }
 }
 
@@ -144,7 +144,7 @@ const DESCRIBE: PartitionFields = PartitionFields {
 };
 
 /// `, __cluster_metadata-0`.
-pub(crate) fn describe_request(request: &View, out: &mut String) {
+pub(crate) fn describe_request(request: &StructView, out: &mut String) {
     if DESCRIBE.write_first(request, out).is_some() {
         DESCRIBE.write_more(request, out);
     }
@@ -158,7 +158,7 @@ const DESCRIBED: PartitionFields = PartitionFields {
 };
 
 /// `, leader 1 in epoch 4, high watermark 123, 3 voters, 2 observers`.
-pub(crate) fn describe_response(response: &View, out: &mut String) {
+pub(crate) fn describe_response(response: &StructView, out: &mut String) {
     const LEADER: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderId");
     const EPOCH: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     const HIGH_WATERMARK: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.HighWatermark");
@@ -168,19 +168,19 @@ pub(crate) fn describe_response(response: &View, out: &mut String) {
         return;
     }
     let Some(partition) = DESCRIBED.first(response).map(|first| first.view) else { return };
-    words::leader(partition.int(LEADER), partition.int(EPOCH), out);
-    words::number("high watermark", partition.int(HIGH_WATERMARK), out);
+    phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
+    phrases::number("high watermark", partition.int(HIGH_WATERMARK), out);
     for (array, one, many) in [(VOTERS, "voter", "voters"), (OBSERVERS, "observer", "observers")] {
         if let Some((count, _)) = partition.count(array) {
             out.push_str(", ");
-            words::count(count.into(), one, many, out);
+            phrases::count(count.into(), one, many, out);
         }
     }
 }
 
 /// `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ)`.
 fn voter(id: Option<i64>, directory: Option<[u8; 16]>, out: &mut String) {
-    words::number("voter", id, out);
+    phrases::number("voter", id, out);
     if let Some(directory) = directory.filter(|id| *id != [0; 16]) {
         out.push_str(" (directory ");
         write_id(directory, out);
@@ -189,7 +189,7 @@ fn voter(id: Option<i64>, directory: Option<[u8; 16]>, out: &mut String) {
 }
 
 /// `, CONTROLLER://host:9093`: the first listener.
-fn listener(view: Option<View>, [name, host, port]: [u16; 3], out: &mut String) {
+fn listener(view: Option<StructView>, [name, host, port]: [u16; 3], out: &mut String) {
     let Some(view) = view else { return };
     if let (Some(name), Some(host), Some(port)) = (view.text(name), view.text(host), view.int(port)) {
         out.push_str(", ");
@@ -198,7 +198,7 @@ fn listener(view: Option<View>, [name, host, port]: [u16; 3], out: &mut String) 
 }
 
 /// `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ), CONTROLLER://host:9093`.
-pub(crate) fn add_request(request: &View, out: &mut String) {
+pub(crate) fn add_request(request: &StructView, out: &mut String) {
     const VOTER: u16 = ADD_RAFT_VOTER_REQUEST.ord("VoterId");
     const DIRECTORY: u16 = ADD_RAFT_VOTER_REQUEST.ord("VoterDirectoryId");
     const LISTENERS: u16 = ADD_RAFT_VOTER_REQUEST.ord("Listeners");
@@ -212,14 +212,14 @@ pub(crate) fn add_request(request: &View, out: &mut String) {
 }
 
 /// `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ)`.
-pub(crate) fn remove_request(request: &View, out: &mut String) {
+pub(crate) fn remove_request(request: &StructView, out: &mut String) {
     const VOTER: u16 = REMOVE_RAFT_VOTER_REQUEST.ord("VoterId");
     const DIRECTORY: u16 = REMOVE_RAFT_VOTER_REQUEST.ord("VoterDirectoryId");
     voter(request.int(VOTER), request.uuid(DIRECTORY), out);
 }
 
 /// `, voter 4 (directory kqCUtTXAR5Gh7VKPM7LZLQ), CONTROLLER://host:9093, kraft.version 0-1`.
-pub(crate) fn update_request(request: &View, out: &mut String) {
+pub(crate) fn update_request(request: &StructView, out: &mut String) {
     const VOTER: u16 = UPDATE_RAFT_VOTER_REQUEST.ord("VoterId");
     const DIRECTORY: u16 = UPDATE_RAFT_VOTER_REQUEST.ord("VoterDirectoryId");
     const LISTENERS: u16 = UPDATE_RAFT_VOTER_REQUEST.ord("Listeners");
@@ -233,25 +233,25 @@ pub(crate) fn update_request(request: &View, out: &mut String) {
     ];
     voter(request.int(VOTER), request.uuid(DIRECTORY), out);
     listener(request.structs(LISTENERS).next(), LISTENER, out);
-    if let Some(range) = request.part(FEATURE) {
+    if let Some(range) = request.nested_struct(FEATURE) {
         out.push_str(", ");
         feature::write_range(Some(b"kraft.version"), range.int(MIN), range.int(MAX), out);
     }
 }
 
 /// `, leader 1 in epoch 7`, after the error if there is one.
-pub(crate) fn update_response(response: &View, out: &mut String) {
+pub(crate) fn update_response(response: &StructView, out: &mut String) {
     const LEADER: u16 = UPDATE_RAFT_VOTER_RESPONSE.ord("CurrentLeader");
     const ID: u16 = UPDATE_RAFT_VOTER_RESPONSE.ord("CurrentLeader.LeaderId");
     const EPOCH: u16 = UPDATE_RAFT_VOTER_RESPONSE.ord("CurrentLeader.LeaderEpoch");
     write_errors(&UPDATE_RAFT_VOTER_RESPONSE, response, out);
-    if let Some(leader) = response.part(LEADER) {
-        words::leader(leader.int(ID), leader.int(EPOCH), out);
+    if let Some(leader) = response.nested_struct(LEADER) {
+        phrases::leader(leader.int(ID), leader.int(EPOCH), out);
     }
 }
 
 /// `2 (host:9093)`: a node of the quorum with its first listener.
-pub(crate) fn node(node: &View, out: &mut String) {
+pub(crate) fn node(node: &StructView, out: &mut String) {
     const ID: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Nodes.Node.NodeId");
     const LISTENERS: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Nodes.Node.Listeners");
     const HOST: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Nodes.Node.Listeners.Listener.Host");
@@ -260,7 +260,7 @@ pub(crate) fn node(node: &View, out: &mut String) {
 }
 
 /// `2 (host:9093)`: a voter in a KRAFT_VOTERS record.
-pub(crate) fn voter_of_record(voter: &View, out: &mut String) {
+pub(crate) fn voter_of_record(voter: &StructView, out: &mut String) {
     const ID: u16 = VOTERS_RECORD.ord("Voters.Voter.VoterId");
     const ENDPOINTS: u16 = VOTERS_RECORD.ord("Voters.Voter.Endpoints");
     const HOST: u16 = VOTERS_RECORD.ord("Voters.Voter.Endpoints.Endpoint.Host");
@@ -268,7 +268,7 @@ pub(crate) fn voter_of_record(voter: &View, out: &mut String) {
     located(voter.int(ID), voter.structs(ENDPOINTS).next(), [HOST, PORT], out);
 }
 
-fn located(node: Option<i64>, place: Option<View>, [host, port]: [u16; 2], out: &mut String) {
+fn located(node: Option<i64>, place: Option<StructView>, [host, port]: [u16; 2], out: &mut String) {
     let place = place.and_then(|place| Some((place.text(host)?, place.int(port)?)));
     match (node, place) {
         (node, Some((host, port))) => endpoint::write_node(node, host, port, out),
@@ -278,13 +278,13 @@ fn located(node: Option<i64>, place: Option<View>, [host, port]: [u16; 2], out: 
 }
 
 /// `2, log end 4012`: a voter or observer, as the leader knows it.
-fn replica([id, end]: [u16; 2], replica: &View, out: &mut String) {
+fn replica([id, end]: [u16; 2], replica: &StructView, out: &mut String) {
     let (Some(id), Some(end)) = (replica.int(id), replica.int(end)) else { return };
     let _ = write!(out, "{id}, log end {end}");
 }
 
 /// See `replica`.
-pub(crate) fn voter_state(voter: &View, out: &mut String) {
+pub(crate) fn voter_state(voter: &StructView, out: &mut String) {
     const ID: u16 =
         DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentVoters.CurrentVoter.ReplicaId");
     const LOG: u16 =
@@ -293,7 +293,7 @@ pub(crate) fn voter_state(voter: &View, out: &mut String) {
 }
 
 /// See `replica`.
-pub(crate) fn observer_state(observer: &View, out: &mut String) {
+pub(crate) fn observer_state(observer: &StructView, out: &mut String) {
     const ID: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.ReplicaId");
     const LOG: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.LogEndOffset");
     replica([ID, LOG], observer, out);

@@ -1,12 +1,12 @@
 //! Summaries of client quotas: `user alice, client-id default`.
 
-use super::general::write_entity;
+use super::generic::write_entity;
 use super::write_error;
-use crate::bytes::tape::View;
+use crate::bytes::tape::StructView;
 use crate::schema::messages::*;
 
 /// Writes the entities of an entry. The arguments are the `ord`s of their array, type and name.
-fn entities([array, kind, name]: [u16; 3], entry: &View, out: &mut String) {
+fn entities([array, kind, name]: [u16; 3], entry: &StructView, out: &mut String) {
     for (i, entity) in entry.structs(array).enumerate() {
         if i > 0 {
             out.push_str(", ");
@@ -16,7 +16,7 @@ fn entities([array, kind, name]: [u16; 3], entry: &View, out: &mut String) {
 }
 
 /// An entry of a DescribeClientQuotas response.
-pub(crate) fn described(entry: &View, out: &mut String) {
+pub(crate) fn described(entry: &StructView, out: &mut String) {
     const ENTITY: [u16; 3] = [
         DESCRIBE_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.Entity"),
         DESCRIBE_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.Entity.EntityData.EntityType"),
@@ -26,7 +26,7 @@ pub(crate) fn described(entry: &View, out: &mut String) {
 }
 
 /// An entry of an AlterClientQuotas request.
-pub(crate) fn altered(entry: &View, out: &mut String) {
+pub(crate) fn altered(entry: &StructView, out: &mut String) {
     const ENTITY: [u16; 3] = [
         ALTER_CLIENT_QUOTAS_REQUEST.ord("Entries.Entry.Entity"),
         ALTER_CLIENT_QUOTAS_REQUEST.ord("Entries.Entry.Entity.EntityData.EntityType"),
@@ -36,7 +36,7 @@ pub(crate) fn altered(entry: &View, out: &mut String) {
 }
 
 /// An entry of an AlterClientQuotas response, with its error.
-pub(crate) fn answered(entry: &View, out: &mut String) {
+pub(crate) fn answered(entry: &StructView, out: &mut String) {
     const ERROR: u16 = ALTER_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.ErrorCode");
     const ENTITY: [u16; 3] = [
         ALTER_CLIENT_QUOTAS_RESPONSE.ord("Entries.Entry.Entity"),

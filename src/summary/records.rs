@@ -3,14 +3,14 @@
 use std::fmt::Write;
 
 use super::feature;
-use super::general::{self, write_id};
-use super::words::{self, write_short};
-use crate::bytes::tape::{Event, FieldId, Found, Value, View, node};
+use super::generic::{self, write_id};
+use super::phrases::{self, write_short};
+use crate::bytes::tape::{FieldId, FieldValue, FoundValue, StructView, TapeEvent, node_events};
 use crate::bytes::text::{kafka_uuid, write_number, write_text};
 use crate::decode::records::{CONTROL_RECORD, METADATA_RECORD, RECORD_BATCH};
 use crate::schema::messages::*;
-use crate::schema::values::{self, Names};
-use crate::schema::{self, Message};
+use crate::schema::values::{self, ValueNames};
+use crate::schema::{self, MessageSpec};
 use crate::state::State;
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
@@ -26,7 +26,7 @@ const MOST_TEXT: usize = 100;
 
 /// Writes the whole text of an item, including its title. Returns false if the struct does not belong to records. `state`
 /// knows the names of topic ids.
-pub fn write_item(id: FieldId, view: &View, state: &State, out: &mut String) -> bool {
+pub fn write_item(id: FieldId, view: &StructView, state: &State, out: &mut String) -> bool {
     match id {
         RECORD_BATCH => batch(view, out),
         RECORD => record(view, state, out),
@@ -40,7 +40,7 @@ pub fn write_item(id: FieldId, view: &View, state: &State, out: &mut String) -> 
 }
 
 /// `Record Batch: offsets 4000-4011, 12 records (RegisterBroker, 11 Partition)`.
-fn batch(batch: &View, out: &mut String) {
+fn batch(batch: &StructView, out: &mut String) {
     const BASE: u16 = BATCHES.ord("RecordBatch.BaseOffset");
     const LAST: u16 = BATCHES.ord("RecordBatch.LastOffsetDelta");
     const COMPRESSION: u16 = BATCHES.ord("RecordBatch.Compression");
@@ -54,17 +54,17 @@ fn batch(batch: &View, out: &mut String) {
     };
     let Some((count, _)) = batch.count(RECORDS) else { return };
     out.push_str(", ");
-    words::count(count.into(), "record", "records", out);
+    phrases::count(count.into(), "record", "records", out);
     write_kinds(batch.events(), out);
     if let Some(codec @ 1..) = batch.int(COMPRESSION) {
         out.push_str(", ");
         write_codec(codec, out);
     }
-    words::flag(batch, TRANSACTIONAL, "transactional", out);
+    phrases::flag(batch, TRANSACTIONAL, "transactional", out);
 }
 
 fn write_codec(codec: i64, out: &mut String) {
-    let _ = match Names::Enumeration(values::COMPRESSION_TYPES).of(codec) {
+    let _ = match ValueNames::Enumeration(values::COMPRESSION_TYPES).name_of(codec) {
         Some(name) => write!(out, "{name}"),
         None => write!(out, "codec {codec}"),
     };
@@ -81,10 +81,14 @@ enum RecordKind {
 }
 
 impl RecordKind {
-    fn of(event: &Event) -> Option<RecordKind> {
+    fn of(event: &TapeEvent) -> Option<RecordKind> {
         match *event {
-            Event::Leaf { field: RECORD_TYPE, value: Value::Int(kind), .. } => Some(RecordKind::Metadata(kind)),
-            Event::Leaf { field: CONTROL_TYPE, value: Value::Int(kind), .. } => Some(RecordKind::Control(kind)),
+            TapeEvent::Leaf { field: RECORD_TYPE, value: FieldValue::Int(kind), .. } => {
+                Some(RecordKind::Metadata(kind))
+            }
+            TapeEvent::Leaf { field: CONTROL_TYPE, value: FieldValue::Int(kind), .. } => {
+                Some(RecordKind::Control(kind))
+            }
             _ => None,
         }
     }
@@ -92,7 +96,7 @@ impl RecordKind {
     fn write(self, out: &mut String) {
         let name = match self {
             RecordKind::Metadata(kind) => i16::try_from(kind).ok().and_then(schema::metadata_record).map(short_name),
-            RecordKind::Control(kind) => Names::Enumeration(values::CONTROL_RECORDS).of(kind),
+            RecordKind::Control(kind) => ValueNames::Enumeration(values::CONTROL_RECORDS).name_of(kind),
         };
         let _ = match (name, self) {
             (Some(name), _) => write!(out, "{name}"),
@@ -101,13 +105,13 @@ impl RecordKind {
     }
 }
 
-fn short_name(message: &'static Message) -> &'static str {
+fn short_name(message: &'static MessageSpec) -> &'static str {
     message.name().strip_suffix("Record").unwrap_or(message.name())
 }
 
 /// Writes the types of the metadata or control records in these events: ` (RegisterBroker, 11 Partition)`. Writes nothing if
 /// there are none.
-pub(crate) fn write_kinds(events: &[Event], out: &mut String) {
+pub(crate) fn write_kinds(events: &[TapeEvent], out: &mut String) {
     let mut kinds: [Option<(RecordKind, u32)>; KINDS] = [None; KINDS];
     let mut others = 0;
     for sort in events.iter().filter_map(RecordKind::of) {
@@ -137,23 +141,23 @@ pub(crate) fn write_kinds(events: &[Event], out: &mut String) {
 
 /// Writes the number and types of metadata or control records in a message: `: 12 records (RegisterBroker, 11 Partition)`.
 /// Returns whether there are any.
-pub(crate) fn write_summary(view: &View, out: &mut String) -> bool {
+pub(crate) fn write_summary(view: &StructView, out: &mut String) -> bool {
     let sorts = || view.events().iter().filter_map(RecordKind::of);
     // Transaction markers belong to normal topics and are not interesting here.
     let count = if sorts().any(|sort| matches!(sort, RecordKind::Control(0 | 1))) { 0 } else { sorts().count() };
     if count > 0 {
         out.push_str(": ");
-        words::count(count as u64, "record", "records", out);
+        phrases::count(count as u64, "record", "records", out);
         write_kinds(view.events(), out);
     }
     count > 0
 }
 
 /// The same, after the first offset: ` from 4000: 12 records (RegisterBroker, 11 Partition)`.
-pub(crate) fn write_log(view: &View, out: &mut String) -> bool {
+pub(crate) fn write_log(view: &StructView, out: &mut String) -> bool {
     const BASE: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
     let first = view.events().iter().find_map(|event| match *event {
-        Event::Leaf { field: BASE, value: Value::Int(base), .. } => Some(base),
+        TapeEvent::Leaf { field: BASE, value: FieldValue::Int(base), .. } => Some(base),
         _ => None,
     });
     let before = out.len();
@@ -168,12 +172,13 @@ pub(crate) fn write_log(view: &View, out: &mut String) -> bool {
 }
 
 /// `Record: offset 4003, key "k1", 34 bytes`, or the decoded content if it is known.
-fn record(record: &View, state: &State, out: &mut String) {
+fn record(record: &StructView, state: &State, out: &mut String) {
     const OFFSET: u16 = BATCHES.ord("RecordBatch.Records.Record.Offset");
     out.push_str("Record");
     let Some(offset) = record.int(OFFSET) else { return };
     let _ = write!(out, ": offset {offset}");
-    let inside = |id| open(record, id).map(|at| View::new(node(&record.events()[at..]), record.pdu(), id.message));
+    let inside =
+        |id| open(record, id).map(|at| StructView::new(node_events(&record.events()[at..]), record.pdu(), id.message));
     if let Some(metadata) = inside(METADATA_RECORD) {
         out.push_str(", ");
         return metadata_record(&metadata, state, out);
@@ -187,30 +192,30 @@ fn record(record: &View, state: &State, out: &mut String) {
 }
 
 /// The position of the first event of this node in the view.
-fn open(view: &View, id: FieldId) -> Option<usize> {
-    view.events().iter().position(|event| matches!(event, Event::Open { field, .. } if *field == id))
+fn open(view: &StructView, id: FieldId) -> Option<usize> {
+    view.events().iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))
 }
 
 /// `Record Header: content-type = application/json`.
-fn header(header: &View, out: &mut String) {
+fn header(header: &StructView, out: &mut String) {
     const KEY: u16 = BATCHES.ord("RecordBatch.Records.Record.Headers.RecordHeader.Key");
     const VALUE: u16 = BATCHES.ord("RecordBatch.Records.Record.Headers.RecordHeader.Value");
     out.push_str("Record Header: ");
     write_short(header.text(KEY).unwrap_or_default(), out);
     let Some(value) = header.find(VALUE) else { return };
     out.push_str(" = ");
-    match as_text(value.payload()) {
-        _ if value.value == Value::Null => out.push_str("null"),
+    match printable_prefix(value.payload()) {
+        _ if value.value == FieldValue::Null => out.push_str("null"),
         Some(text) => write_short(text.as_bytes(), out),
-        None => words::count(value.size() as u64, "byte", "bytes", out),
+        None => phrases::count(value.size() as u64, "byte", "bytes", out),
     }
 }
 
 /// `, key "k1", 34 bytes`.
-fn key_and_value(view: &View, key: u16, value: u16, out: &mut String) {
-    if let Some(key) = view.find(key).filter(|key| key.value != Value::Null) {
+fn key_and_value(view: &StructView, key: u16, value: u16, out: &mut String) {
+    if let Some(key) = view.find(key).filter(|key| key.value != FieldValue::Null) {
         let bytes = key.payload();
-        match as_text(bytes) {
+        match printable_prefix(bytes) {
             Some(text) => {
                 out.push_str(", key \"");
                 write_text(text.as_bytes(), out);
@@ -223,17 +228,17 @@ fn key_and_value(view: &View, key: u16, value: u16, out: &mut String) {
     }
     match view.find(value) {
         // A tombstone: in a compacted topic, it deletes the key.
-        Some(Found { value: Value::Null, .. }) => out.push_str(", no value"),
+        Some(FoundValue { value: FieldValue::Null, .. }) => out.push_str(", no value"),
         Some(value) => {
             out.push_str(", ");
-            words::count(value.size() as u64, "byte", "bytes", out);
+            phrases::count(value.size() as u64, "byte", "bytes", out);
         }
         None => {}
     }
 }
 
 /// All bytes as text, if they are printable.
-pub(crate) fn whole_text(bytes: &[u8]) -> Option<&str> {
+pub(crate) fn as_printable_text(bytes: &[u8]) -> Option<&str> {
     std::str::from_utf8(bytes).ok().filter(|text| is_printable(text))
 }
 
@@ -242,7 +247,7 @@ fn is_printable(text: &str) -> bool {
 }
 
 /// The first bytes as text, if they are printable.
-pub(crate) fn as_text(bytes: &[u8]) -> Option<&str> {
+pub(crate) fn printable_prefix(bytes: &[u8]) -> Option<&str> {
     // The limit may be in the middle of a character.
     let beginning = &bytes[..bytes.len().min(MOST_TEXT)];
     let text = match std::str::from_utf8(beginning) {
@@ -256,7 +261,7 @@ pub(crate) fn as_text(bytes: &[u8]) -> Option<&str> {
 }
 
 /// `Record Set: offset 7, key "k1", 34 bytes, gzip`.
-fn message(set: &View, out: &mut String) {
+fn message(set: &StructView, out: &mut String) {
     const OFFSET: u16 = MESSAGE_SETS.ord("RecordSet.Offset");
     const COMPRESSION: u16 = MESSAGE_SETS.ord("RecordSet.Compression");
     const KEY: u16 = MESSAGE_SETS.ord("RecordSet.Key");
@@ -274,7 +279,7 @@ fn message(set: &View, out: &mut String) {
 }
 
 /// `LEADER_CHANGE`.
-fn control_record(control: &View, out: &mut String) {
+fn control_record(control: &StructView, out: &mut String) {
     const TYPE: u16 = CONTROL_RECORDS.ord("ControlRecord.Type");
     match control.int(TYPE) {
         Some(kind) => RecordKind::Control(kind).write(out),
@@ -283,12 +288,12 @@ fn control_record(control: &View, out: &mut String) {
 }
 
 /// The content of a control record: `, leader 1, voters [1, 2, 3]`.
-fn write_control_value(record: &View, out: &mut String) {
-    let inside = |message: &Message| View::inside(record.events(), record.pdu(), message.id);
+fn write_control_value(record: &StructView, out: &mut String) {
+    let inside = |message: &MessageSpec| StructView::nested(record.events(), record.pdu(), message.id);
     if let Some(change) = inside(&LEADER_CHANGE_MESSAGE) {
         const VOTERS: u16 = LEADER_CHANGE_MESSAGE.ord("Voters");
         const VOTER_ID: u16 = LEADER_CHANGE_MESSAGE.ord("Voters.Voter.VoterId");
-        words::number("leader", change.int(LEADER_CHANGE_MESSAGE.ord("LeaderId")), out);
+        phrases::number("leader", change.int(LEADER_CHANGE_MESSAGE.ord("LeaderId")), out);
         voters(change.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
     } else if let Some(header) = inside(&SNAPSHOT_HEADER_RECORD) {
         let _ = write!(
@@ -297,24 +302,24 @@ fn write_control_value(record: &View, out: &mut String) {
             header.int(SNAPSHOT_HEADER_RECORD.ord("LastContainedLogTimestamp")).unwrap_or(-1)
         );
     } else if let Some(version) = inside(&KRAFT_VERSION_RECORD) {
-        words::number("kraft.version", version.int(KRAFT_VERSION_RECORD.ord("KRaftVersion")), out);
+        phrases::number("kraft.version", version.int(KRAFT_VERSION_RECORD.ord("KRaftVersion")), out);
     } else if let Some(set) = inside(&VOTERS_RECORD) {
         const VOTERS: u16 = VOTERS_RECORD.ord("Voters");
         const VOTER_ID: u16 = VOTERS_RECORD.ord("Voters.Voter.VoterId");
         voters(set.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
     } else if let Some(marker) = inside(&END_TXN_MARKER) {
-        words::number("coordinator epoch", marker.int(END_TXN_MARKER.ord("CoordinatorEpoch")), out);
+        phrases::number("coordinator epoch", marker.int(END_TXN_MARKER.ord("CoordinatorEpoch")), out);
     }
 }
 
 fn voters(ids: impl Iterator<Item = i64>, out: &mut String) {
     out.push_str(", voters [");
-    words::list(ids, out);
+    phrases::list(ids, out);
     out.push(']');
 }
 
 /// `RegisterBrokerRecord: broker 3, epoch 6001, incarnation ...`.
-fn metadata_record(metadata: &View, state: &State, out: &mut String) {
+fn metadata_record(metadata: &StructView, state: &State, out: &mut String) {
     const TYPE: u16 = METADATA_RECORDS.ord("MetadataRecord.Type");
     const VERSION: u16 = METADATA_RECORDS.ord("MetadataRecord.Version");
     let Some(kind) = metadata.int(TYPE) else { return out.push_str("Metadata Record") };
@@ -324,7 +329,7 @@ fn metadata_record(metadata: &View, state: &State, out: &mut String) {
         return;
     };
     out.push_str(message.name());
-    let Some(view) = View::inside(metadata.events(), metadata.pdu(), message.id) else {
+    let Some(view) = StructView::nested(metadata.events(), metadata.pdu(), message.id) else {
         let _ = write!(out, " of unknown version {}", metadata.int(VERSION).unwrap_or(-1));
         return;
     };
@@ -343,13 +348,13 @@ fn metadata_record(metadata: &View, state: &State, out: &mut String) {
 
 /// Writes the summary of a metadata record.
 struct RecordSummary<'v, 'o> {
-    view: View<'v>,
+    view: StructView<'v>,
     state: &'o State,
     out: &'o mut String,
 }
 
 impl RecordSummary<'_, '_> {
-    fn record(&mut self, message: &'static Message) {
+    fn record(&mut self, message: &'static MessageSpec) {
         match message.id {
             id if id == REGISTER_BROKER_RECORD.id => self.register_broker(),
             id if id == REGISTER_CONTROLLER_RECORD.id => self.register_controller(),
@@ -385,7 +390,7 @@ impl RecordSummary<'_, '_> {
         }
     }
 
-    fn other(&mut self, message: &'static Message) {
+    fn other(&mut self, message: &'static MessageSpec) {
         match message.id {
             id if id == CONFIG_RECORD.id => self.config(),
             id if id == CLIENT_QUOTA_RECORD.id => self.quota(),
@@ -420,17 +425,17 @@ impl RecordSummary<'_, '_> {
             id if id == ZK_MIGRATION_STATE_RECORD.id => {
                 self.named(ZK_MIGRATION_STATE_RECORD.field_id(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState")));
             }
-            _ => general::label(message.field_id(0), &self.view, None, self.out),
+            _ => generic::write_struct(message.field_id(0), &self.view, None, self.out),
         }
     }
 
     fn register_broker(&mut self) {
-        const RECORD: &Message = &REGISTER_BROKER_RECORD;
+        const RECORD: &MessageSpec = &REGISTER_BROKER_RECORD;
         self.number("broker", const { RECORD.ord("BrokerId") });
         self.number("epoch", const { RECORD.ord("BrokerEpoch") });
         self.uuid("incarnation", const { RECORD.ord("IncarnationId") });
-        words::flag(&self.view, const { RECORD.ord("Fenced") }, "fenced", self.out);
-        words::flag(&self.view, const { RECORD.ord("InControlledShutdown") }, "in controlled shutdown", self.out);
+        phrases::flag(&self.view, const { RECORD.ord("Fenced") }, "fenced", self.out);
+        phrases::flag(&self.view, const { RECORD.ord("InControlledShutdown") }, "in controlled shutdown", self.out);
     }
 
     fn register_controller(&mut self) {
@@ -440,7 +445,7 @@ impl RecordSummary<'_, '_> {
 
     /// The record contains only changes: -1 ends a state, 1 starts it.
     fn registration_change(&mut self) {
-        const RECORD: &Message = &BROKER_REGISTRATION_CHANGE_RECORD;
+        const RECORD: &MessageSpec = &BROKER_REGISTRATION_CHANGE_RECORD;
         self.number("broker", const { RECORD.ord("BrokerId") });
         self.number("epoch", const { RECORD.ord("BrokerEpoch") });
         match self.view.int(const { RECORD.ord("Fenced") }) {
@@ -453,7 +458,7 @@ impl RecordSummary<'_, '_> {
         }
         if let Some((count, _)) = self.view.count(const { RECORD.ord("LogDirs") }) {
             self.out.push_str(", ");
-            words::count(count.into(), "log directory", "log directories", self.out);
+            phrases::count(count.into(), "log directory", "log directories", self.out);
         }
     }
 
@@ -466,21 +471,21 @@ impl RecordSummary<'_, '_> {
 
     /// `orders-3, leader 2 in epoch 7, replicas [2, 3], isr [2, 3]`.
     fn partition(&mut self) {
-        const RECORD: &Message = &PARTITION_RECORD;
+        const RECORD: &MessageSpec = &PARTITION_RECORD;
         self.topic(const { RECORD.ord("TopicId") });
         let _ = write!(self.out, "-{}", self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1));
         let leader = self.view.int(const { RECORD.ord("Leader") });
-        words::leader(leader, self.view.int(const { RECORD.ord("LeaderEpoch") }), self.out);
+        phrases::leader(leader, self.view.int(const { RECORD.ord("LeaderEpoch") }), self.out);
         self.list("replicas", const { RECORD.ord("Replicas") });
         self.list("isr", const { RECORD.ord("Isr") });
     }
 
     /// `orders-3, leader 2, isr [2, 3]`. The record contains only changes.
     fn partition_change(&mut self) {
-        const RECORD: &Message = &PARTITION_CHANGE_RECORD;
+        const RECORD: &MessageSpec = &PARTITION_CHANGE_RECORD;
         self.topic(const { RECORD.ord("TopicId") });
         let _ = write!(self.out, "-{}", self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1));
-        words::leader(self.view.int(const { RECORD.ord("Leader") }), None, self.out);
+        phrases::leader(self.view.int(const { RECORD.ord("Leader") }), None, self.out);
         self.list("isr", const { RECORD.ord("Isr") });
         self.list("replicas", const { RECORD.ord("Replicas") });
         self.list("removing", const { RECORD.ord("RemovingReplicas") });
@@ -492,7 +497,7 @@ impl RecordSummary<'_, '_> {
 
     /// `TOPIC orders, retention.ms = 1000`. Passwords are not shown. Null removes the config.
     fn config(&mut self) {
-        const RECORD: &Message = &CONFIG_RECORD;
+        const RECORD: &MessageSpec = &CONFIG_RECORD;
         const VALUE: u16 = RECORD.ord("Value");
         self.named(const { RECORD.id_of("ResourceType") });
         match self.view.text(const { RECORD.ord("ResourceName") }) {
@@ -505,7 +510,7 @@ impl RecordSummary<'_, '_> {
         }
         self.text("", const { RECORD.ord("Name") });
         match self.view.find(VALUE).map(|value| (value.value, value.text())) {
-            Some((Value::Null, _)) => self.out.push_str(" removed"),
+            Some((FieldValue::Null, _)) => self.out.push_str(" removed"),
             Some((_, Some(value))) => {
                 self.out.push_str(" = ");
                 write_short(value, self.out);
@@ -516,7 +521,7 @@ impl RecordSummary<'_, '_> {
 
     /// `user alice, producer_byte_rate = 1000`.
     fn quota(&mut self) {
-        const RECORD: &Message = &CLIENT_QUOTA_RECORD;
+        const RECORD: &MessageSpec = &CLIENT_QUOTA_RECORD;
         for entity in self.view.structs(const { RECORD.ord("Entity") }).take(3) {
             self.out.push_str(", ");
             write_short(
@@ -540,7 +545,7 @@ impl RecordSummary<'_, '_> {
     }
 
     /// `ALLOW User:alice READ on TOPIC LITERAL orders from *`.
-    fn entry(&mut self, message: &'static Message) {
+    fn entry(&mut self, message: &'static MessageSpec) {
         let ord = |name| message.top_level(name).unwrap_or(u16::MAX);
         self.named(message.field_id(ord("PermissionType")));
         self.spaced_text("", ord("Principal"));
@@ -552,7 +557,7 @@ impl RecordSummary<'_, '_> {
     }
 
     fn number(&mut self, word: &str, ord: u16) {
-        words::number(word, self.view.int(ord), self.out);
+        phrases::number(word, self.view.int(ord), self.out);
     }
 
     fn text(&mut self, word: &str, ord: u16) {
@@ -581,7 +586,7 @@ impl RecordSummary<'_, '_> {
     fn spaced(&mut self, id: FieldId, before: &str) {
         let (Some(n), Some(field)) = (self.view.int(id.ord), schema::field(id)) else { return };
         self.out.push_str(before);
-        match field.names.of(n) {
+        match field.names.name_of(n) {
             Some(name) => self.out.push_str(name),
             None => write_number(n, self.out),
         }
@@ -597,7 +602,7 @@ impl RecordSummary<'_, '_> {
     fn list(&mut self, word: &str, ord: u16) {
         if self.view.count(ord).is_some() {
             self.out.extend([", ", word, " ["]);
-            words::numbers(&self.view, ord, self.out);
+            phrases::numbers(&self.view, ord, self.out);
             self.out.push(']');
         }
     }
@@ -605,7 +610,7 @@ impl RecordSummary<'_, '_> {
     /// The name of a topic, or its id if the capture does not contain the name.
     fn topic(&mut self, ord: u16) {
         let Some(id) = self.view.uuid(ord) else { return };
-        match self.state.names.topic(id) {
+        match self.state.names.topic_name(id) {
             Some((name, _)) => write_short(&self.state.names.bytes(name), self.out),
             None => write_id(id, self.out),
         }

@@ -1,7 +1,7 @@
 //! Summaries of BrokerRegistration for the Info column.
 
 use super::{endpoint, feature, write_error};
-use crate::bytes::tape::View;
+use crate::bytes::tape::StructView;
 use crate::bytes::text::{write_number, write_text};
 use crate::schema::messages::{BROKER_REGISTRATION_REQUEST as REQUEST, BROKER_REGISTRATION_RESPONSE as RESPONSE};
 
@@ -9,7 +9,7 @@ const BROKER_ID: u16 = REQUEST.ord("BrokerId");
 const CLUSTER_ID: u16 = REQUEST.ord("ClusterId");
 
 /// `, broker 3, cluster 3iGUV1m1HTdSD1vw6s_3qA`.
-pub(crate) fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &StructView, out: &mut String) {
     if let Some(broker) = request.int(BROKER_ID) {
         out.push_str(", broker ");
         write_number(broker, out);
@@ -21,7 +21,7 @@ pub(crate) fn request(request: &View, out: &mut String) {
 }
 
 /// `EXTERNAL://host:9092 (SASL_SSL)`, as in Kafka's `advertised.listeners`.
-pub(crate) fn listener(listener: &View, out: &mut String) {
+pub(crate) fn listener(listener: &StructView, out: &mut String) {
     const NAME: u16 = REQUEST.ord("Listeners.Listener.Name");
     const HOST: u16 = REQUEST.ord("Listeners.Listener.Host");
     const PORT: u16 = REQUEST.ord("Listeners.Listener.Port");
@@ -32,7 +32,7 @@ pub(crate) fn listener(listener: &View, out: &mut String) {
 }
 
 /// `metadata.version 1-25 (3.0-IV1 to 4.0-IV3)`.
-pub(crate) fn offered(feature: &View, out: &mut String) {
+pub(crate) fn offered(feature: &StructView, out: &mut String) {
     const NAME: u16 = REQUEST.ord("Features.Feature.Name");
     const MIN: u16 = REQUEST.ord("Features.Feature.MinSupportedVersion");
     const MAX: u16 = REQUEST.ord("Features.Feature.MaxSupportedVersion");
@@ -40,7 +40,7 @@ pub(crate) fn offered(feature: &View, out: &mut String) {
 }
 
 /// The epoch of an accepted registration, or the error of a refused one.
-pub(crate) fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &StructView, out: &mut String) {
     const ERROR_CODE: u16 = RESPONSE.ord("ErrorCode");
     const BROKER_EPOCH: u16 = RESPONSE.ord("BrokerEpoch");
     if write_error(response.int(ERROR_CODE), out) {

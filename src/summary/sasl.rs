@@ -3,9 +3,9 @@
 use std::fmt::Write;
 
 use super::write_error;
-use crate::bytes::tape::View;
+use crate::bytes::tape::StructView;
 use crate::bytes::text::write_text;
-use crate::decode::sasl::{TokenClaims, token_claims};
+use crate::decode::sasl::{TokenInfo, token_info};
 use crate::schema::messages::{
     SASL_AUTHENTICATE_REQUEST as REQUEST, SASL_AUTHENTICATE_RESPONSE as RESPONSE, SASL_HANDSHAKE_REQUEST,
     SASL_HANDSHAKE_RESPONSE,
@@ -15,7 +15,7 @@ use crate::schema::messages::{
 const MOST: usize = 8;
 
 /// `, mechanism SCRAM-SHA-512`.
-pub(crate) fn handshake(request: &View, out: &mut String) {
+pub(crate) fn handshake(request: &StructView, out: &mut String) {
     if let Some(mechanism) = request.text(SASL_HANDSHAKE_REQUEST.ord("Mechanism")) {
         out.push_str(", mechanism ");
         write_text(mechanism, out);
@@ -23,7 +23,7 @@ pub(crate) fn handshake(request: &View, out: &mut String) {
 }
 
 /// `, UNSUPPORTED_SASL_MECHANISM (33), server has PLAIN, SCRAM-SHA-512`.
-pub(crate) fn enabled(response: &View, out: &mut String) {
+pub(crate) fn enabled(response: &StructView, out: &mut String) {
     if !write_error(response.int(SASL_HANDSHAKE_RESPONSE.ord("ErrorCode")), out) {
         return;
     }
@@ -36,21 +36,21 @@ pub(crate) fn enabled(response: &View, out: &mut String) {
 }
 
 /// `, user alice`.
-pub(crate) fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &StructView, out: &mut String) {
     if let Some(token) = request.find(REQUEST.ord("AuthBytes")) {
-        write_told(token.bytes_even_if_hidden(), out);
+        write_token_claims(token.bytes_even_if_hidden(), out);
     }
 }
 
 /// `, SASL_AUTHENTICATION_FAILED (58): Authentication failed: Invalid username or password`.
-pub(crate) fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &StructView, out: &mut String) {
     let is_refused = write_error(response.int(RESPONSE.ord("ErrorCode")), out);
     if let Some(text) = response.text(RESPONSE.ord("ErrorMessage")).filter(|text| is_refused && !text.is_empty()) {
         out.push_str(": ");
         write_text(text, out);
     }
     if let Some(token) = response.find(RESPONSE.ord("AuthBytes")) {
-        write_told(token.bytes_even_if_hidden(), out);
+        write_token_claims(token.bytes_even_if_hidden(), out);
     }
     if let Some(ms) = response.int(RESPONSE.ord("SessionLifetimeMs")).filter(|ms| *ms > 0) {
         let _ = write!(out, ", session {ms} ms");
@@ -58,10 +58,10 @@ pub(crate) fn response(response: &View, out: &mut String) {
 }
 
 /// Writes the visible content of a SASL token.
-pub(crate) fn write_told(token: &[u8], out: &mut String) {
-    let (word, said) = match token_claims(token) {
-        Some(TokenClaims::User(name)) => (", user ", name),
-        Some(TokenClaims::Error(error)) => (", error ", error),
+pub(crate) fn write_token_claims(token: &[u8], out: &mut String) {
+    let (word, said) = match token_info(token) {
+        Some(TokenInfo::User(name)) => (", user ", name),
+        Some(TokenInfo::Error(error)) => (", error ", error),
         None => return,
     };
     out.push_str(word);

@@ -3,16 +3,16 @@
 use std::fmt::Write;
 
 use super::{feature, write_error};
-use crate::bytes::tape::View;
+use crate::bytes::tape::StructView;
 use crate::bytes::text::write_text;
 use crate::schema::messages::{API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE};
-use crate::schema::values::Names;
+use crate::schema::values::ValueNames;
 
 /// The maximum number of finalized features that are searched.
 const MAX_FEATURES: usize = 64;
 
 /// `, apache-kafka-java 4.4.0`.
-pub(crate) fn request(request: &View, out: &mut String) {
+pub(crate) fn request(request: &StructView, out: &mut String) {
     const NAME: u16 = REQUEST.ord("ClientSoftwareName");
     const VERSION: u16 = REQUEST.ord("ClientSoftwareVersion");
     if let (Some(name), Some(version)) = (request.text(NAME), request.text(VERSION)) {
@@ -24,12 +24,12 @@ pub(crate) fn request(request: &View, out: &mut String) {
 }
 
 /// `BrokerRegistration v0-v4`.
-pub(crate) fn api(api: &View, out: &mut String) {
+pub(crate) fn api(api: &StructView, out: &mut String) {
     const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
     const MIN: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
     const MAX: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MaxVersion");
     if let (Some(key), Some(min), Some(max)) = (api.int(KEY), api.int(MIN), api.int(MAX)) {
-        let _ = match Names::ApiKeys.of(key) {
+        let _ = match ValueNames::ApiKeys.name_of(key) {
             Some(name) => write!(out, "{name} v{min}-v{max}"),
             None => write!(out, "API key {key} v{min}-v{max}"),
         };
@@ -37,7 +37,7 @@ pub(crate) fn api(api: &View, out: &mut String) {
 }
 
 /// `group.version 0-1`.
-pub(crate) fn supported(supported: &View, out: &mut String) {
+pub(crate) fn supported(supported: &StructView, out: &mut String) {
     const NAME: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.Name");
     const MIN: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MinVersion");
     const MAX: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MaxVersion");
@@ -45,7 +45,7 @@ pub(crate) fn supported(supported: &View, out: &mut String) {
 }
 
 /// `metadata.version 21 (3.9-IV0)`.
-pub(crate) fn finalized(finalized: &View, out: &mut String) {
+pub(crate) fn finalized(finalized: &StructView, out: &mut String) {
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
     const MAX: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
     const MIN: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MinVersionLevel");
@@ -53,7 +53,7 @@ pub(crate) fn finalized(finalized: &View, out: &mut String) {
 }
 
 /// `, metadata.version 21 (3.9-IV0)`: the finalized metadata.version. It decides which brokers may register.
-pub(crate) fn response(response: &View, out: &mut String) {
+pub(crate) fn response(response: &StructView, out: &mut String) {
     const ERROR_CODE: u16 = RESPONSE.ord("ErrorCode");
     const FINALIZED: u16 = RESPONSE.ord("FinalizedFeatures");
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");

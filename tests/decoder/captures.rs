@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::tape::{Event, Tape};
+use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::schema::Direction;
 
 use crate::support::conversation::{Dissected, pdus_of};
@@ -55,9 +55,9 @@ fn worst_note(tape: &Tape) -> Option<Severity> {
     tape.events().iter().filter_map(severity).max()
 }
 
-fn severity(event: &Event) -> Option<Severity> {
+fn severity(event: &TapeEvent) -> Option<Severity> {
     match event {
-        Event::Note { fault, .. } => Some(fault.rule().severity),
+        TapeEvent::Fault { fault, .. } => Some(fault.expert_info().severity),
         _ => None,
     }
 }

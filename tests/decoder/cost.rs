@@ -68,7 +68,7 @@ fn troubles_that_open_and_end_all_the_time_have_a_limit() {
             exchange.ask(number);
             exchange.answer(number);
         });
-        exchange.analysis.journal.troubles().len()
+        exchange.analysis.journal.problems().len()
     });
     assert!(counts[0] > 10_000 && counts[1] == counts[0], "{counts:?}");
 }

@@ -6,7 +6,7 @@ use kafka_protocol::messages::{
     EnvelopeRequest, EnvelopeResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     SaslAuthenticateRequest, SaslAuthenticateResponse,
 };
-use kraft::internals::bytes::tape::{Event, Value};
+use kraft::internals::bytes::tape::{FieldValue, TapeEvent};
 
 use crate::support::talk::{HOST_1, Line, Talk};
 
@@ -39,7 +39,7 @@ fn shows(talk: &mut Talk, text: &str) -> bool {
     assert_eq!(again.events(), said.tape.events());
     assert!(said.bytes.windows(text.len()).any(|part| part == text.as_bytes()), "the server did not say {text}");
     again.events().iter().any(|event| match *event {
-        Event::Leaf { at, len, value: Value::Text { .. } | Value::Bytes { .. }, .. } => {
+        TapeEvent::Leaf { at, len, value: FieldValue::Text { .. } | FieldValue::Bytes { .. }, .. } => {
             String::from_utf8_lossy(&said.bytes[at as usize..(at + len) as usize]).contains(text)
         }
         _ => false,

@@ -7,10 +7,10 @@ use kafka_protocol::messages::{
 };
 use kraft::Verdict;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::error_codes::{ErrorCode, Reaction};
-use kraft::internals::schema::errors::reaction;
-use kraft::internals::schema::values::Names;
-use kraft::internals::schema::{self, Api, Field, Kind, header};
+use kraft::internals::schema::error_codes::{ClientReaction, ErrorCode};
+use kraft::internals::schema::errors::client_reaction;
+use kraft::internals::schema::values::ValueNames;
+use kraft::internals::schema::{self, Api, FieldSpec, FieldType, header};
 
 use super::tables::{report, troubles};
 use super::verdict::writes;
@@ -21,12 +21,12 @@ use crate::support::talk::{HOST_1, Line, Talk};
 const UNKNOWN: i64 = 999;
 
 /// A request of an API, and a response with this error in one field.
-fn is_refused(talk: &mut Talk, line: Line, (api, version): (&'static Api, i16), field: &'static Field, code: i64) {
+fn is_refused(talk: &mut Talk, line: Line, (api, version): (&'static Api, i16), field: &'static FieldSpec, code: i64) {
     let framed = |parts: &[&[u8]]| [&(parts.concat().len() as u32).to_be_bytes()[..], &parts.concat()].concat();
-    let choose = |other: &'static Field| match other.kind {
+    let choose = |other: &'static FieldSpec| match other.kind {
         _ if std::ptr::eq(other, field) => Some((code as i16).to_be_bytes().to_vec()),
-        Kind::String if !other.name.ends_with("Message") => Some(b"name".to_vec()),
-        Kind::Int16 if other.name == "Acks" => Some(vec![0, 1]),
+        FieldType::String if !other.name.ends_with("Message") => Some(b"name".to_vec()),
+        FieldType::Int16 if other.name == "Acks" => Some(vec![0, 1]),
         _ => None,
     };
     let (key, id) = (api.request.key, (talk.said.len() as i32).to_be_bytes());
@@ -38,18 +38,22 @@ fn is_refused(talk: &mut Talk, line: Line, (api, version): (&'static Api, i16), 
 }
 
 /// The places of error codes in all responses, each with the newest version that has it.
-fn places() -> impl Iterator<Item = (&'static Api, i16, &'static Field)> {
-    fn below(field: &'static Field, version: i16, found: &mut Vec<(i16, &'static Field)>) {
-        if field.names == Names::ErrorCodes && !found.iter().any(|(_, known)| std::ptr::eq(*known, field)) {
+fn places() -> impl Iterator<Item = (&'static Api, i16, &'static FieldSpec)> {
+    fn below(field: &'static FieldSpec, version: i16, found: &mut Vec<(i16, &'static FieldSpec)>) {
+        if field.names == ValueNames::ErrorCodes && !found.iter().any(|(_, known)| std::ptr::eq(*known, field)) {
             found.push((version, field));
         }
-        field.below().iter().filter(|inner| inner.versions.has(version)).for_each(|inner| below(inner, version, found));
+        field
+            .children()
+            .iter()
+            .filter(|inner| inner.versions.contains(version))
+            .for_each(|inner| below(inner, version, found));
     }
     (0..).map_while(schema::api).flat_map(|api| {
         let mut found = Vec::new();
         (0..=30)
             .rev()
-            .filter(|version| api.response.versions.has(*version))
+            .filter(|version| api.response.versions.contains(*version))
             .for_each(|version| below(&api.response.root, version, &mut found));
         found.into_iter().map(move |(version, field)| (api, version, field))
     })
@@ -58,14 +62,15 @@ fn places() -> impl Iterator<Item = (&'static Api, i16, &'static Field)> {
 /// Controllers tell each other with some errors who leads. The trouble is then that nobody does, and other tests are about that.
 fn is_part_of_protocol(api: &Api, code: i64) -> bool {
     let is_of_quorum = ["Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot"].contains(&api.name);
-    reaction(api.request.key, code) == Reaction::Ordinary || (is_of_quorum && [-1, 6, 7, 8, 74, 75, 98].contains(&code))
+    client_reaction(api.request.key, code) == ClientReaction::Routine
+        || (is_of_quorum && [-1, 6, 7, 8, 74, 75, 98].contains(&code))
 }
 
 #[test]
 fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
     let (mut missed, mut tried) = (Vec::new(), 0);
     for (api, version, field) in places().filter(|(.., field)| field.name != "TopicConfigErrorCode") {
-        let codes = Names::ErrorCodes.all().map(|(code, _)| code).chain([UNKNOWN]);
+        let codes = ValueNames::ErrorCodes.all().map(|(code, _)| code).chain([UNKNOWN]);
         let is_missed = |code: &i64| {
             let mut talk = Talk::new();
             let line = talk.connect(HOST_1);
@@ -84,11 +89,11 @@ fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
 
 #[test]
 fn every_final_error_counts_at_once_and_is_told_by_its_name() {
-    let codes = Names::ErrorCodes.all().chain([(UNKNOWN, "an unknown error")]);
-    for (code, name) in codes.filter(|(code, _)| reaction(19, *code) == Reaction::Final) {
+    let codes = ValueNames::ErrorCodes.all().chain([(UNKNOWN, "an unknown error")]);
+    for (code, name) in codes.filter(|(code, _)| client_reaction(19, *code) == ClientReaction::Fatal) {
         let report = report(&creates(code as i16, None));
         let [entry] = &report.troubles[..] else { panic!("{name}: {report}") };
-        let meaning = ErrorCode::of(code).unwrap_or(&ErrorCode::UNKNOWN).meaning;
+        let meaning = ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).meaning;
         let is_told = entry.text.contains(meaning) && entry.remedy.contains(name) && !entry.remedy.contains('`');
         assert!(is_told || entry.rule != "call_refused", "{name}: {entry}");
     }

@@ -8,7 +8,7 @@ use std::env;
 use std::fs;
 use std::path::PathBuf;
 
-use kraft::internals::schema::{Class, FILTERS};
+use kraft::internals::schema::{FILTERS, FilterType};
 
 #[test]
 fn every_name_keeps_its_type() {
@@ -42,7 +42,7 @@ fn promised() -> BTreeMap<String, String> {
 fn names() -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     for filter in &FILTERS {
-        let (name, class) = (filter.name.to_str().expect("a name is ASCII"), type_of(filter.class));
+        let (name, class) = (filter.name.to_str().expect("a name is ASCII"), type_of(filter.filter_type));
         let before = names.insert(name.to_owned(), class.clone());
         assert!(before.is_none_or(|before| before == class), "{name} has two types");
     }
@@ -50,10 +50,10 @@ fn names() -> BTreeMap<String, String> {
 }
 
 /// A type as filters see it, to which the width of a number up to 32 bits is nothing: that grows with a release of Kafka.
-fn type_of(class: Class) -> String {
+fn type_of(class: FilterType) -> String {
     match class {
-        Class::Int8 | Class::Int16 | Class::Int32 => "Int".to_owned(),
-        Class::Uint16 | Class::Uint32 => "Uint".to_owned(),
+        FilterType::Int8 | FilterType::Int16 | FilterType::Int32 => "Int".to_owned(),
+        FilterType::Uint16 | FilterType::Uint32 => "Uint".to_owned(),
         class => format!("{class:?}"),
     }
 }

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
-use kraft::internals::bytes::tape::{Event, MOST_EVENTS, Tape};
+use kraft::internals::bytes::tape::{MAX_EVENT_LIMIT, Tape, TapeEvent};
 use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::{self, Direction, Message};
+use kraft::internals::schema::{self, Direction, MessageSpec};
 
 use crate::support::alone::pdu;
 use crate::support::conversation::{Dissected, pdus_of};
@@ -94,7 +94,7 @@ fn large_messages_are_fast_and_their_events_are_limited() {
         write_flood(beginning, pattern, SIZE, &mut bytes);
         let (events, took) = timed(|| dissected(*answers, &bytes));
         println!("{what}: {events} events, {took:?}");
-        assert!(events <= MOST_EVENTS + OVER_LIMIT, "{what}: {events} events");
+        assert!(events <= MAX_EVENT_LIMIT + OVER_LIMIT, "{what}: {events} events");
         assert!(took < PATIENCE, "{what}: {took:?}");
     }
 }
@@ -164,16 +164,17 @@ fn words(len: u32) -> impl Iterator<Item = Vec<u8>> {
 }
 
 /// Where a value begins.
-fn begins(event: &Event) -> Option<usize> {
+fn begins(event: &TapeEvent) -> Option<usize> {
     match *event {
-        Event::Open { at, .. } | Event::Leaf { at, .. } => Some(at as usize),
+        TapeEvent::Open { at, .. } | TapeEvent::Leaf { at, .. } => Some(at as usize),
         _ => None,
     }
 }
 
 /// All messages that have a schema.
 fn all_kinds() -> impl Iterator<Item = KindOfMessage> {
-    let of = |message: &'static Message| (0..i16::from(u8::MAX)).filter(|version| message.versions.has(*version));
+    let of =
+        |message: &'static MessageSpec| (0..i16::from(u8::MAX)).filter(|version| message.versions.contains(*version));
     (0..i16::from(u8::MAX)).filter_map(schema::api).flat_map(move |api| {
         let requests = of(api.request).map(|version| (api.request.key, version, false));
         requests.chain(of(api.response).map(|version| (api.request.key, version, true)))
@@ -213,7 +214,7 @@ fn name(i: u16) -> [u8; 4] {
 /// events.
 fn dissected(answers: Option<[u8; 2]>, bytes: &[u8]) -> usize {
     let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
-    let pdu = pdu(bytes, analysis.state.connect(None), if answers.is_some() { Side::B } else { Side::A }, 1);
+    let pdu = pdu(bytes, analysis.state.add_connection(None), if answers.is_some() { Side::B } else { Side::A }, 1);
     if let (Some([key, version]), Some(id)) = (answers, bytes.get(4..8)) {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
         let request = Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu };

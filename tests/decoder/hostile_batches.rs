@@ -6,9 +6,11 @@ use std::time::Duration;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::fault::Fault;
-use kraft::internals::bytes::tape::MAX_EVENTS;
-use kraft::internals::bytes::tape::{Event, FieldId, Tape};
-use kraft::internals::decode::compression::{Bound, Codec, Limit, Outcome, ZSTD_WINDOW, decompress};
+use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
+use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
+use kraft::internals::decode::compression::{
+    Codec, DecompressLimits, DecompressOutcome, LimitKind, MAX_ZSTD_WINDOW, decompress,
+};
 use kraft::internals::decode::records::RECORD_BATCH;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::Direction;
@@ -29,18 +31,18 @@ const PATIENCE: Duration = Duration::from_secs(40);
 /// What comes out of one batch at most.
 const SIZE: usize = 16 << 20;
 
-fn decompressed(form: Form, payload: &[u8]) -> (Outcome, usize) {
+fn decompressed(form: Form, payload: &[u8]) -> (DecompressOutcome, usize) {
     let mut out = Vec::new();
-    let outcome = decompress(form.codec(), payload, form == Form::OldLz4, &mut Limit::default(), &mut out);
+    let outcome = decompress(form.codec(), payload, form == Form::OldLz4, &mut DecompressLimits::default(), &mut out);
     (outcome, out.len())
 }
 
 #[test]
 fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
     for form in FORMS {
-        assert_eq!(decompressed(form, &form.zeros(SIZE)), (Outcome::Whole, SIZE), "{form:?}");
+        assert_eq!(decompressed(form, &form.zeros(SIZE)), (DecompressOutcome::Complete, SIZE), "{form:?}");
         let (outcome, size) = decompressed(form, &form.zeros(SIZE + 1));
-        assert_eq!(outcome, Outcome::Bounded(Bound::Size), "{form:?}");
+        assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{form:?}");
         // A raw block is all or nothing.
         let least = if form == Form::SnappyRaw { 0 } else { SIZE - bombs::BLOCK };
         assert!((least..=SIZE).contains(&size), "{form:?}: {size}");
@@ -49,18 +51,24 @@ fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
 
 #[test]
 fn a_byte_becomes_256_and_no_more_above_one_mib() {
-    const FREE: usize = Limit::FREE;
-    assert_eq!(decompressed(Form::Zstd, &bombs::zstd(FREE)), (Outcome::Whole, FREE));
-    assert_eq!(decompressed(Form::Zstd, &bombs::zstd(FREE + 1)), (Outcome::Bounded(Bound::Ratio), FREE));
+    const FREE: usize = DecompressLimits::DEFAULT_RATIO_EXEMPT;
+    assert_eq!(decompressed(Form::Zstd, &bombs::zstd(FREE)), (DecompressOutcome::Complete, FREE));
+    assert_eq!(
+        decompressed(Form::Zstd, &bombs::zstd(FREE + 1)),
+        (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE)
+    );
     let best = |zeros| bombs::gzip(&vec![0; zeros], flate2::Compression::best());
-    assert_eq!(decompressed(Form::Gzip, &best(FREE)), (Outcome::Whole, FREE));
-    assert_eq!(decompressed(Form::Gzip, &best(FREE + 1)), (Outcome::Bounded(Bound::Ratio), FREE));
+    assert_eq!(decompressed(Form::Gzip, &best(FREE)), (DecompressOutcome::Complete, FREE));
+    assert_eq!(decompressed(Form::Gzip, &best(FREE + 1)), (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE));
     let of = |len: usize| {
         let frame = bombs::zstd(2 * FREE);
         [bombs::skipped(len - frame.len() - 8), frame].concat()
     };
-    assert_eq!(decompressed(Form::Zstd, &of(2 * FREE / 256)), (Outcome::Whole, 2 * FREE));
-    assert_eq!(decompressed(Form::Zstd, &of(2 * FREE / 256 - 1)), (Outcome::Bounded(Bound::Ratio), 2 * FREE - 256));
+    assert_eq!(decompressed(Form::Zstd, &of(2 * FREE / 256)), (DecompressOutcome::Complete, 2 * FREE));
+    assert_eq!(
+        decompressed(Form::Zstd, &of(2 * FREE / 256 - 1)),
+        (DecompressOutcome::LimitReached(LimitKind::Ratio), 2 * FREE - 256)
+    );
 }
 
 #[test]
@@ -70,13 +78,15 @@ fn zstd_windows_are_limited_to_8_mib() {
         frame[5] = window;
         decompressed(Form::Zstd, &frame)
     };
-    assert_eq!(ZSTD_WINDOW, 8 << 20);
-    assert_eq!(of(13 << 3), (Outcome::Whole, 1000));
+    assert_eq!(MAX_ZSTD_WINDOW, 8 << 20);
+    assert_eq!(of(13 << 3), (DecompressOutcome::Complete, 1000));
     for larger in [13 << 3 | 1, 14 << 3, 0xff] {
-        assert_eq!(of(larger), (Outcome::Bounded(Bound::Window), 0));
+        assert_eq!(of(larger), (DecompressOutcome::LimitReached(LimitKind::Window), 0));
     }
     // A frame that is its own window says its size in eight bytes.
-    for (size, outcome) in [(1000, Outcome::Whole), (ZSTD_WINDOW + 1, Outcome::Bounded(Bound::Window))] {
+    for (size, outcome) in
+        [(1000, DecompressOutcome::Complete), (MAX_ZSTD_WINDOW + 1, DecompressOutcome::LimitReached(LimitKind::Window))]
+    {
         let blocks = &bombs::zstd(1000)[6..];
         let frame = [&[0x28, 0xb5, 0x2f, 0xfd, 0xe0][..], &size.to_le_bytes(), blocks].concat();
         assert_eq!(decompressed(Form::Zstd, &frame).0, outcome, "{size}");
@@ -111,12 +121,12 @@ fn no_payload_of_the_smallest_parts_takes_long() {
     for (what, codec, beginning, part) in parts {
         let payload = [beginning, &part.repeat(PAYLOAD / part.len())].concat();
         let mut out = Vec::new();
-        let (outcome, took) = timed(|| decompress(codec, &payload, false, &mut Limit::default(), &mut out));
+        let (outcome, took) = timed(|| decompress(codec, &payload, false, &mut DecompressLimits::default(), &mut out));
         println!("{codec:?}, {what}: {outcome:?}, {} bytes, {:?}", out.len(), took);
         // Those that take microseconds each are counted.
         let is_counted = matches!((codec, what), (Codec::Gzip, "members of nothing" | "members of a byte"))
             || (codec == Codec::Zstd && what != "frames that are skipped");
-        assert_eq!(outcome == Outcome::Bounded(Bound::Parts), is_counted, "{codec:?}, {what}");
+        assert_eq!(outcome == DecompressOutcome::LimitReached(LimitKind::Parts), is_counted, "{codec:?}, {what}");
         assert!(took < PATIENCE, "{codec:?}, {what}");
     }
 }
@@ -136,7 +146,7 @@ fn fetched(holder: u8, records: &[u8]) -> Tape {
 /// A message, read on its own.
 fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
     let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
-    let pdu = pdu(bytes, analysis.state.connect(None), if answers.is_some() { Side::B } else { Side::A }, 1);
+    let pdu = pdu(bytes, analysis.state.add_connection(None), if answers.is_some() { Side::B } else { Side::A }, 1);
     if let Some([key, version]) = answers {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version][..], &bytes[4..8], &[0xff, 0xff]].concat();
         analysis.dissect(&Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu }, Pass::First, &mut tape);
@@ -147,15 +157,15 @@ fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
 }
 
 fn faults(tape: &Tape) -> Vec<Fault> {
-    let fault = |event: &Event| if let Event::Note { fault, .. } = event { Some(*fault) } else { None };
+    let fault = |event: &TapeEvent| if let TapeEvent::Fault { fault, .. } = event { Some(*fault) } else { None };
     tape.events().iter().filter_map(fault).collect()
 }
 
 /// The events of each batch.
-fn each_batch(tape: &Tape) -> Vec<&[Event]> {
+fn each_batch(tape: &Tape) -> Vec<&[TapeEvent]> {
     let events = tape.events();
-    let of = |(at, event): (usize, &Event)| match event {
-        Event::Open { field: RECORD_BATCH, events: count, .. } => Some(&events[at..at + *count as usize]),
+    let of = |(at, event): (usize, &TapeEvent)| match event {
+        TapeEvent::Open { field: RECORD_BATCH, events: count, .. } => Some(&events[at..at + *count as usize]),
         _ => None,
     };
     events.iter().enumerate().filter_map(of).collect()
@@ -183,7 +193,7 @@ fn a_changed_batch_is_reported_and_does_not_affect_others() {
             let shown = each_batch(&tape);
             assert_eq!(shown[0], sound[0], "byte {at}");
             let last = shown.last().expect("batches");
-            assert!(matches!(last[0], Event::Open { count: 2, .. }) && last[1..] == sound[2][1..], "byte {at}");
+            assert!(matches!(last[0], TapeEvent::Open { count: 2, .. }) && last[1..] == sound[2][1..], "byte {at}");
             // Neither the offset nor the epoch of the leader is covered by the checksum.
             let is_covered = at >= 16;
             let says = |fault: &Fault| matches!(fault, Fault::WrongCrc { .. } | Fault::UnknownMagic { .. });
@@ -225,7 +235,7 @@ fn a_cut_batch_is_no_error_wherever_it_is_cut() {
             let tape = fetched(batches::FETCHED, &[&before[..], &last[..cut]].concat());
             let faults = faults(&tape);
             assert!(faults.contains(&Fault::CutBatch), "{compressed:?}, {cut}: {faults:?}");
-            let worst = faults.iter().map(|fault| fault.rule().severity).max();
+            let worst = faults.iter().map(|fault| fault.expert_info().severity).max();
             // What of a compressed payload is missing is missing because of the cut.
             assert!(worst <= Some(Severity::Note) || compressed.is_some(), "{compressed:?}, {cut}: {faults:?}");
         }
@@ -246,17 +256,18 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
         let (cost, took) = timed(|| {
             allocation_counter::measure(|| {
                 tape = fetched(batches::FETCHED, &records);
-                peak = tape.decompressed();
+                peak = tape.buffered_bytes();
             })
         });
         println!("{form:?}: {} bytes become {peak}, {} allocated at most, {:?}", records.len(), cost.bytes_max, took);
         assert_eq!(peak, 4 * SIZE, "{form:?}");
         let last = *each_batch(&tape).last().expect("batches");
-        let bound =
-            last.iter().any(|event| matches!(event, Event::Note { fault: Fault::CompressionBound { bytes: 0 }, .. }));
+        let bound = last
+            .iter()
+            .any(|event| matches!(event, TapeEvent::Fault { fault: Fault::CompressionBound { bytes: 0 }, .. }));
         assert!(bound, "{form:?}: {last:?}");
         // The buffers, as they grow to twice their size, and the events.
-        let most = (2 * 4 * SIZE + 3 * MAX_EVENTS * size_of::<Event>()) as u64 + 2 * records.len() as u64;
+        let most = (2 * 4 * SIZE + 3 * BASE_EVENT_LIMIT * size_of::<TapeEvent>()) as u64 + 2 * records.len() as u64;
         assert!(cost.bytes_max < most, "{form:?}: {} bytes", cost.bytes_max);
         assert!(took < PATIENCE, "{form:?}");
     }
@@ -303,7 +314,7 @@ fn message(magic: u8, codec: u8, value: &[u8]) -> Vec<u8> {
 fn compressed_messages_hold_messages_that_are_not_decompressed_again() {
     const SET: FieldId = MESSAGE_SETS.id_of("RecordSet");
     let sets =
-        |tape: &Tape| tape.events().iter().filter(|event| matches!(event, Event::Open { field: SET, .. })).count();
+        |tape: &Tape| tape.events().iter().filter(|event| matches!(event, TapeEvent::Open { field: SET, .. })).count();
     for (magic, form) in [0, 1].into_iter().flat_map(|magic| FORMS.map(|form| (magic, form))) {
         if form == Form::Zstd || form == Form::Lz4 {
             continue;

@@ -6,8 +6,8 @@ use std::iter;
 use kraft::internals::analysis::{Pass, Pdu, Summary};
 use kraft::internals::bytes::fault::StopReason;
 use kraft::internals::bytes::pdu::ConnectionId;
-use kraft::internals::bytes::tape::MAX_EVENTS;
-use kraft::internals::bytes::tape::{Event, Tape, Value};
+use kraft::internals::bytes::tape::BASE_EVENT_LIMIT;
+use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::{Direction, header};
@@ -106,21 +106,21 @@ fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
 fn a_flood_of_tagged_fields_gives_a_limited_number_of_events() {
     // Every pair of zeros is a tagged field: tag 0, size 0.
     let tape = flooded("003e0004 00000000 0000 ffffffff0f");
-    assert!(tape.events().len() > MAX_EVENTS, "only {} events", tape.events().len());
+    assert!(tape.events().len() > BASE_EVENT_LIMIT, "only {} events", tape.events().len());
 }
 
 #[test]
 fn a_flood_of_elements_gives_a_limited_number_of_events() {
     // Seven zeros are a listener: null for its name and host, port 0, protocol 0, no tagged fields.
     let tape = flooded("003e0004 00000000 0000 00 00000001 01 00000000000000000000000000000000 8080801e");
-    assert!(tape.events().len() > MAX_EVENTS, "only {} events", tape.events().len());
+    assert!(tape.events().len() > BASE_EVENT_LIMIT, "only {} events", tape.events().len());
 }
 
 /// Checks all that must hold for the tape of a PDU on its own.
 fn sound(pdu: &Pdu, tape: &Tape) {
     let (captured, events) = (pdu.captured.len() as u32, tape.events());
     let end = tiled(events);
-    match tape.stop().map(|stop| (stop.at, stop.why)) {
+    match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
             assert_eq!(end, at, "what was decoded does not end where it stopped");
             assert!(at <= captured && captured < at + needs, "{needs} bytes at {at} were captured");
@@ -128,21 +128,21 @@ fn sound(pdu: &Pdu, tape: &Tape) {
         _ => assert_eq!(end, captured, "what was decoded does not end with what was captured"),
     }
     // What was decompressed has bytes of its own.
-    let unpacked = events.iter().map(|event| if let Event::Buffer { len, .. } = event { *len as usize } else { 0 });
+    let unpacked = events.iter().map(|event| if let TapeEvent::Buffer { len, .. } = event { *len as usize } else { 0 });
     let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * (captured as usize + unpacked.sum::<usize>());
-    let limit = limit.min(MAX_EVENTS + EVENTS_OVER_LIMIT);
+    let limit = limit.min(BASE_EVENT_LIMIT + EVENTS_OVER_LIMIT);
     assert!(events.len() <= limit, "{} events of {captured} bytes", events.len());
     let mut ends = vec![pdu.length];
     for event in events {
         match *event {
-            Event::Open { .. } => ends.push(ends[ends.len() - 1]),
+            TapeEvent::Open { .. } => ends.push(ends[ends.len() - 1]),
             // What was decompressed has an end of its own.
-            Event::Buffer { len, .. } => *ends.last_mut().expect("a buffer stands in something") = len,
-            Event::Close => drop(ends.pop()),
-            Event::Note { at, len, .. } => {
+            TapeEvent::Buffer { len, .. } => *ends.last_mut().expect("a buffer stands in something") = len,
+            TapeEvent::Close => drop(ends.pop()),
+            TapeEvent::Fault { at, len, .. } => {
                 assert!(at + len <= ends[ends.len() - 1], "{event:?} is not inside what it is about");
             }
-            Event::Leaf { .. } => {}
+            TapeEvent::Leaf { .. } => {}
         }
     }
 }
@@ -153,27 +153,26 @@ fn cuts(len: usize) -> impl Iterator<Item = usize> {
     (0..len).step_by(step)
 }
 
-fn begins(cut: &[Event], whole: &[Event], captured: u32) {
+fn begins(cut: &[TapeEvent], whole: &[TapeEvent], captured: u32) {
     let same = iter::zip(cut, whole).take_while(|(cut, whole)| lengthless(cut) == lengthless(whole)).count();
-    let is_raw =
-        |event: &Event| matches!(*event, Event::Leaf { field: header::UNDECODED, at, len, .. } if at + len == captured);
+    let is_raw = |event: &TapeEvent| matches!(*event, TapeEvent::Leaf { field: header::UNDECODED, at, len, .. } if at + len == captured);
     let rest = match &cut[same..] {
         [raw, rest @ ..] if is_raw(raw) => rest,
         rest => rest,
     };
-    assert!(rest.iter().all(|event| *event == Event::Close), "of {captured} bytes: {rest:?}");
+    assert!(rest.iter().all(|event| *event == TapeEvent::Close), "of {captured} bytes: {rest:?}");
 }
 
 /// An event without what later bytes decide: the length of something opened, whether a message refuses anything, and whether a text
 /// is secret.
-fn lengthless(event: &Event) -> Event {
+fn lengthless(event: &TapeEvent) -> TapeEvent {
     match *event {
-        Event::Open { field, at, prefix, count, .. } => {
+        TapeEvent::Open { field, at, prefix, count, .. } => {
             let count = if field.ord == 0 { 0 } else { count };
-            Event::Open { field, at, len: 0, prefix, count, events: 0 }
+            TapeEvent::Open { field, at, len: 0, prefix, count, events: 0 }
         }
-        Event::Leaf { field, at, len, value: Value::Text { prefix } } => {
-            Event::Leaf { field, at, len, value: Value::Hidden { prefix } }
+        TapeEvent::Leaf { field, at, len, value: FieldValue::Text { prefix } } => {
+            TapeEvent::Leaf { field, at, len, value: FieldValue::Hidden { prefix } }
         }
         other => other,
     }

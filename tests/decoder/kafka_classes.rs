@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::tape::Event;
+use kraft::internals::bytes::tape::TapeEvent;
 use kraft::internals::schema::{APIS, Direction, METADATA_RECORDS, Versions};
 use serde_json::Value;
 
@@ -95,8 +95,8 @@ fn compare(told: &Value, said: &Dissected) -> Result<(), String> {
     if told["direction"] != if is_request { "request" } else { "response" } {
         return Err("it is shown in the other direction".to_owned());
     }
-    let odd = |event: &&Event| matches!(event, Event::Note { fault, .. } if fault.rule().severity > Severity::Note);
-    if let Some(odd) = said.tape.notes().find(odd) {
+    let odd = |event: &&TapeEvent| matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().severity > Severity::Note);
+    if let Some(odd) = said.tape.faults().find(odd) {
         return Err(format!("something is wrong with it: {odd:?}"));
     }
     assert_eq!(tiling::tiled(said.tape.events()), said.read.length);

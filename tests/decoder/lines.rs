@@ -3,64 +3,64 @@
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::bytes::reader::Reader;
-use kraft::internals::bytes::tape::{Event, Found, Tape, View, node};
+use kraft::internals::bytes::reader::ByteReader;
+use kraft::internals::bytes::tape::{FoundValue, StructView, Tape, TapeEvent, node_events};
 use kraft::internals::decode::message::decode;
 use kraft::internals::schema::messages as schema;
-use kraft::internals::schema::{self as tables, Kind, Message};
+use kraft::internals::schema::{self as tables, FieldType, MessageSpec};
 use kraft::internals::summary;
 use uuid::Uuid;
 
 /// The bytes of a message and what was read of them.
 struct Read {
-    message: &'static Message,
+    message: &'static MessageSpec,
     bytes: BytesMut,
     tape: Tape,
 }
 
-fn read(message: &'static Message, version: i16, body: &impl Encodable) -> Read {
+fn read(message: &'static MessageSpec, version: i16, body: &impl Encodable) -> Read {
     let (mut bytes, mut tape) = (BytesMut::new(), Tape::new());
     body.encode(&mut bytes, version).expect("a message that can be encoded");
-    let mut reader = Reader::new(&bytes, bytes.len() as u32);
+    let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
     assert!(decode(message, version, &mut reader, &mut tape).is_ok(), "{}", message.name());
-    assert_eq!(reader.left(), 0, "{} v{version}", message.name());
+    assert_eq!(reader.remaining(), 0, "{} v{version}", message.name());
     Read { message, bytes, tape }
 }
 
 /// What the Info column says behind API, version and direction.
-fn line(message: &'static Message, version: i16, body: &impl Encodable) -> String {
+fn line(message: &'static MessageSpec, version: i16, body: &impl Encodable) -> String {
     let Read { bytes, tape, .. } = read(message, version, body);
     let mut out = String::new();
-    summary::write_line(message, &View::new(tape.events(), &bytes, message.id), &mut out);
+    summary::write_message_summary(message, &StructView::new(tape.events(), &bytes, message.id), &mut out);
     out
 }
 
 /// The labels of all structs of a message, as the tree shows them.
-fn labels(message: &'static Message, version: i16, body: &impl Encodable) -> Vec<String> {
+fn labels(message: &'static MessageSpec, version: i16, body: &impl Encodable) -> Vec<String> {
     let read = read(message, version, body);
-    let (mut all, mut names): (Vec<String>, Vec<Option<Found>>) = (Vec::new(), Vec::new());
+    let (mut all, mut names): (Vec<String>, Vec<Option<FoundValue>>) = (Vec::new(), Vec::new());
     for (i, event) in read.tape.events().iter().enumerate() {
         match *event {
-            Event::Open { field: id, .. } => {
+            TapeEvent::Open { field: id, .. } => {
                 let field = tables::field(id).expect("a field of the schema");
                 let (mut name, view) = (names.last().copied().flatten(), view_of(&read, i));
-                if let (Kind::Struct(_), 1..) = (field.kind, id.ord) {
+                if let (FieldType::Struct(_), 1..) = (field.kind, id.ord) {
                     let mut label = field.title().to_owned();
                     summary::write_label(id, &view, name, &mut label);
                     all.push(label);
-                    name = summary::general::name_of(&view).or(name);
+                    name = summary::generic::name_of(&view).or(name);
                 }
                 names.push(name);
             }
-            Event::Close => drop(names.pop()),
+            TapeEvent::Close => drop(names.pop()),
             _ => {}
         }
     }
     all
 }
 
-fn view_of(read: &Read, at: usize) -> View<'_> {
-    View::new(node(&read.tape.events()[at..]), &read.bytes, read.message.id)
+fn view_of(read: &Read, at: usize) -> StructView<'_> {
+    StructView::new(node_events(&read.tape.events()[at..]), &read.bytes, read.message.id)
 }
 
 fn text(text: &'static str) -> StrBytes {

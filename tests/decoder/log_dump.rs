@@ -17,7 +17,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use kraft::internals::schema::messages::{FETCH_RESPONSE, FETCH_SNAPSHOT_RESPONSE, PRODUCE_REQUEST};
-use kraft::internals::schema::{Message, metadata_record};
+use kraft::internals::schema::{MessageSpec, metadata_record};
 use serde_json::Value;
 
 use crate::support::conversation::{Dissected, pdus_of};
@@ -270,7 +270,7 @@ impl Part {
 fn with_records(name: &str) -> Vec<(bool, &'static Dissected)> {
     let holds = |said: &'static Dissected| {
         let body = said.summary.body?.id;
-        let is = |message: &Message| message.id == body;
+        let is = |message: &MessageSpec| message.id == body;
         let is_of_log = is(&FETCH_RESPONSE) || is(&FETCH_SNAPSHOT_RESPONSE);
         (is_of_log || is(&PRODUCE_REQUEST)).then_some((is_of_log, said))
     };

@@ -48,7 +48,7 @@ impl Dissected {
 impl Talk {
     fn new() -> Talk {
         let mut analysis = Analysis::new();
-        Talk { connection: analysis.state.connect(None), analysis, frame: 0 }
+        Talk { connection: analysis.state.add_connection(None), analysis, frame: 0 }
     }
 
     fn say(&mut self, sender: Side, captured: &[u8]) -> Dissected {

@@ -8,10 +8,10 @@ use std::collections::HashSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use kraft::internals::bytes::reader::Reader;
-use kraft::internals::bytes::tape::{Event, Tape, Value};
+use kraft::internals::bytes::reader::ByteReader;
+use kraft::internals::bytes::tape::{FieldValue, Tape, TapeEvent};
 use kraft::internals::decode::message::decode;
-use kraft::internals::net::recognize::{Sender, opens_connection};
+use kraft::internals::net::recognize::{SenderRole, is_kafka_connection};
 use kraft::internals::schema::messages::{BROKER_REGISTRATION_REQUEST, REQUEST_HEADER};
 use kraft::internals::schema::{APIS, Api, header};
 
@@ -56,7 +56,7 @@ fn responses_do_not_open_connections_for_any_correlation_id() {
         for (key, version) in &named {
             let id = [key.to_be_bytes(), version.to_be_bytes()].concat();
             let bytes = [&response[..4], &id, &response[8..]].concat();
-            if opens_connection(&bytes, bytes.len() as u32, MAX_SIZE, Sender::Unknown, &mut Tape::new()) {
+            if is_kafka_connection(&bytes, bytes.len() as u32, MAX_SIZE, SenderRole::Unknown, &mut Tape::new()) {
                 claims.push(((key, version), bytes));
             }
         }
@@ -136,7 +136,7 @@ fn a_request_is_found_with_a_part_of_the_next_one_behind_it() {
 
 /// Whether the first bytes of a long segment open a connection that is older than the capture.
 fn opens_midway(captured: &[u8]) -> bool {
-    opens_connection(captured, LONGEST as u32, MAX_SIZE, Sender::Unknown, &mut Tape::new())
+    is_kafka_connection(captured, LONGEST as u32, MAX_SIZE, SenderRole::Unknown, &mut Tape::new())
 }
 
 #[test]
@@ -213,12 +213,12 @@ fn assert_none(claims: Vec<(&str, Vec<Vec<u8>>)>) {
 fn claimed(count: usize, make: impl Fn(&mut Random) -> Vec<u8>) -> Vec<Vec<u8>> {
     let (mut random, mut tape) = (Random::new(), Tape::new());
     let claims =
-        |opening: &Vec<u8>| opens_connection(opening, opening.len() as u32, MAX_SIZE, Sender::Client, &mut tape);
+        |opening: &Vec<u8>| is_kafka_connection(opening, opening.len() as u32, MAX_SIZE, SenderRole::Client, &mut tape);
     (0..count).map(|_| make(&mut random)).filter(claims).collect()
 }
 
 fn opens(segment: &[u8]) -> bool {
-    opens_connection(segment, segment.len() as u32, MAX_SIZE, Sender::Client, &mut Tape::new())
+    is_kafka_connection(segment, segment.len() as u32, MAX_SIZE, SenderRole::Client, &mut Tape::new())
 }
 
 // What is made up of random bytes.
@@ -383,7 +383,7 @@ fn zero_body(registration: &Registration, mut bytes: Vec<u8>, _: &mut Random) ->
 
 fn huge_count(registration: &Registration, bytes: Vec<u8>, random: &mut Random) -> Option<Vec<u8>> {
     let counts = prefixes(registration, |event| match *event {
-        Event::Open { at, prefix, .. } if prefix > 0 => Some((at, prefix)),
+        TapeEvent::Open { at, prefix, .. } if prefix > 0 => Some((at, prefix)),
         _ => None,
     });
     replace(bytes, &counts, random, &[0xff, 0xff, 0xff, 0xff, 0x0f])
@@ -394,7 +394,7 @@ fn null(registration: &Registration, bytes: Vec<u8>, random: &mut Random) -> Opt
     let request = &BROKER_REGISTRATION_REQUEST;
     let rack = request.field_id(request.ord("Rack"));
     let texts = prefixes(registration, |event| match *event {
-        Event::Leaf { field, at, value: Value::Text { prefix }, .. } if field != rack => Some((at, prefix)),
+        TapeEvent::Leaf { field, at, value: FieldValue::Text { prefix }, .. } if field != rack => Some((at, prefix)),
         _ => None,
     });
     replace(bytes, &texts, random, &[0])
@@ -409,7 +409,7 @@ fn little_endian(_: &Registration, mut bytes: Vec<u8>, _: &mut Random) -> Option
 }
 
 /// Length prefixes in the body.
-fn prefixes(registration: &Registration, of: impl Fn(&Event) -> Option<(u32, u8)>) -> Vec<(usize, usize)> {
+fn prefixes(registration: &Registration, of: impl Fn(&TapeEvent) -> Option<(u32, u8)>) -> Vec<(usize, usize)> {
     let prefixes = registration.tape.events().iter().filter_map(of);
     let places = prefixes.map(|(at, prefix)| (at as usize, usize::from(prefix)));
     places.filter(|&(at, _)| at >= registration.body).collect()
@@ -431,12 +431,12 @@ fn registrations() -> Vec<Registration> {
 fn registration(bytes: Vec<u8>) -> Option<Registration> {
     let request = &BROKER_REGISTRATION_REQUEST;
     let mut tape = Tape::new();
-    let mut reader = Reader::new(&bytes, bytes.len() as u32);
+    let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
     let version = match reader.array::<8>() {
         Ok([_, _, _, _, 0, 62, v0, v1]) => i16::from_be_bytes([v0, v1]),
         _ => return None,
     };
-    let mut reader = Reader::new(&bytes, bytes.len() as u32);
+    let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
     reader.array::<4>().ok()?;
     decode(&REQUEST_HEADER, header::request_version(62, version), &mut reader, &mut tape).ok()?;
     let body = reader.pos() as usize;

@@ -1,4 +1,4 @@
-//! Tests how responses find their requests. The calls of a single connection are tested in `src/net/call.rs`.
+//! Tests how responses find their requests. The calls of a single connection are tested in `src/net/correlation.rs`.
 
 use kraft::internals::analysis::{Analysis, Pass};
 use kraft::internals::bytes::pdu::{ConnectionId, PduId};
@@ -29,7 +29,7 @@ fn answers(analysis: &mut Analysis, connection: ConnectionId, correlation_id: i3
 #[test]
 fn the_same_id_on_another_connection_is_another_call() {
     let mut analysis = Analysis::new();
-    let [one, other] = [analysis.state.connect(None), analysis.state.connect(None)];
+    let [one, other] = [analysis.state.add_connection(None), analysis.state.add_connection(None)];
     let asked = asks(&mut analysis, one, 1, 3);
     let said = [other, one].map(|connection| answers(&mut analysis, connection, 1));
     assert_eq!(said.map(|id| analysis.state.pdus.partner_id(id)), [None, Some(asked)]);
@@ -38,7 +38,7 @@ fn the_same_id_on_another_connection_is_another_call() {
 #[test]
 fn a_truncated_response_does_not_take_the_request_of_another() {
     let mut analysis = Analysis::new();
-    let connection = analysis.state.connect(None);
+    let connection = analysis.state.add_connection(None);
     let asked = asks(&mut analysis, connection, 0x102, 3);
     let foreign = [&[][..], &[1], &[0, 0, 2]].map(|bytes| say(&mut analysis, connection, Side::B, bytes));
     let part = say(&mut analysis, connection, Side::B, &[0, 0, 1]);
@@ -52,7 +52,7 @@ fn a_truncated_response_does_not_take_the_request_of_another() {
 #[test]
 fn a_response_is_about_the_broker_of_its_request_if_that_is_among_the_first_thousand() {
     let mut analysis = Analysis::new();
-    let connection = analysis.state.connect(None);
+    let connection = analysis.state.add_connection(None);
     let mut named = |broker| {
         let said = [asks(&mut analysis, connection, broker, broker), answers(&mut analysis, connection, broker)];
         said.map(|id| analysis.state.pdus.named_broker(id))

@@ -14,11 +14,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Encodable, StrBytes};
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::pdu::ConnectionId;
-use kraft::internals::bytes::reader::Reader;
-use kraft::internals::bytes::tape::{Event, FieldId, Tape};
+use kraft::internals::bytes::reader::ByteReader;
+use kraft::internals::bytes::tape::{FieldId, Tape, TapeEvent};
 use kraft::internals::decode::message::{Stopped, decode};
 use kraft::internals::net::recognize::Side;
-use kraft::internals::schema::{self, Api, Direction, Message, header};
+use kraft::internals::schema::{self, Api, Direction, MessageSpec, header};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 
@@ -97,36 +97,40 @@ fn every_api_has_its_name_and_the_versions_that_kafka_gives_it() {
     for api in ApiKey::iter() {
         let (known, kafka) = (schema::api(api as i16).expect("a known key"), api.valid_versions());
         assert_eq!(known.name, format!("{api:?}"));
-        assert!(known.versions().has(kafka.min) && known.versions().has(kafka.max), "{api:?}: {:?}", known.versions());
+        assert!(
+            known.versions().contains(kafka.min) && known.versions().contains(kafka.max),
+            "{api:?}: {:?}",
+            known.versions()
+        );
     }
 }
 
 /// The newest version that kafka-protocol encodes. What is newer is held against real brokers (`captures.rs`).
-fn known_to_the_encoder(api: &Api, message: &Message) -> i16 {
+fn known_to_the_encoder(api: &Api, message: &MessageSpec) -> i16 {
     let encoder = ApiKey::try_from(api.request.key).expect("a key that kafka-protocol knows").valid_versions();
     message.versions.last.min(encoder.max)
 }
 
 /// Decoding takes a message as a whole, meets every field of its version, and stops in every shorter one.
-fn reads_to_the_last_byte(message: &'static Message, version: i16, bytes: &[u8]) {
+fn reads_to_the_last_byte(message: &'static MessageSpec, version: i16, bytes: &[u8]) {
     let mut tape = Tape::new();
-    let mut reader = Reader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     assert_eq!(decode(message, version, &mut reader, &mut tape), Ok(()), "{} v{version}", message.root.name);
-    assert_eq!(reader.left(), 0, "{} v{version}", message.root.name);
+    assert_eq!(reader.remaining(), 0, "{} v{version}", message.root.name);
     message.walk(&mut |ord, above, field| {
-        let is_there = above.iter().chain([&field]).all(|field| field.versions.has(version));
+        let is_there = above.iter().chain([&field]).all(|field| field.versions.contains(version));
         let is_met = tape.events().iter().any(|event| is_about(event, message.field_id(ord)));
         assert_eq!(is_met, is_there, "{} v{version}: {}", message.root.name, field.name);
     });
     for len in 0..bytes.len() {
-        let mut reader = Reader::new(&bytes[..len], len as u32);
+        let mut reader = ByteReader::new(&bytes[..len], len as u32);
         tape.clear();
         assert_eq!(decode(message, version, &mut reader, &mut tape), Err(Stopped), "{} v{version}", message.root.name);
     }
 }
 
-fn is_about(event: &Event, id: FieldId) -> bool {
-    matches!(*event, Event::Open { field, .. } | Event::Leaf { field, .. } if field == id)
+fn is_about(event: &TapeEvent, id: FieldId) -> bool {
+    matches!(*event, TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. } if field == id)
 }
 
 /// A message without anything empty or null. Each API has one; an API that has none here fails its test.
@@ -210,7 +214,7 @@ struct Talk {
 impl Talk {
     fn new() -> Talk {
         let mut analysis = Analysis::new();
-        let mut talk = Talk { connection: analysis.state.connect(None), analysis, frame: 0 };
+        let mut talk = Talk { connection: analysis.state.add_connection(None), analysis, frame: 0 };
         let hello = RequestHeader::default().with_request_api_key(KEY).with_client_id(Some("client".into()));
         talk.said(Side::A, &frame(&hello, REQUEST_HEADER, &BrokerRegistrationRequest::default(), 0));
         talk
@@ -224,7 +228,7 @@ impl Talk {
         self.analysis.dissect(&pdu, Pass::First, &mut tape);
         assert_eq!(tiled(tape.events()), pdu.length);
         assert_eq!(tape.stop(), None);
-        assert!(!tape.events().iter().any(|event| matches!(event, Event::Note { .. })), "{:?}", tape.events());
+        assert!(!tape.events().iter().any(|event| matches!(event, TapeEvent::Fault { .. })), "{:?}", tape.events());
         rows(&tape, captured).into_iter().map(|Row { path, is, .. }| (path, is)).collect()
     }
 }

@@ -1,23 +1,23 @@
 //! Compares the state of the quorum at the end of a recording with its messages.
 
-use kraft::internals::state::quorum::Role;
+use kraft::internals::state::quorum::QuorumRole;
 
 use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{captures, name};
 
 /// A node: its id, what it does, the end of its log, its lag.
-type Node = (i32, Role, Option<i64>, Option<i64>);
+type Node = (i32, QuorumRole, Option<i64>, Option<i64>);
 
 /// What is known of the only cluster of a capture: leaders by epoch, voters, nodes.
 fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
     let path = captures().into_iter().find(|path| name(path) == capture).expect("the capture is there");
     let Conversation { analysis, .. } = conversation(&path);
     let quorums = &analysis.state.quorums;
-    let cluster = quorums.only().expect("there is one cluster");
+    let cluster = quorums.only_cluster().expect("there is one cluster");
     assert_eq!(analysis.state.names.bytes(cluster).len(), 22, "{capture} names its cluster");
-    let quorum = quorums.of(cluster).expect("it is known");
-    let node = |(id, node): (i32, &kraft::internals::state::quorum::Node)| {
-        (id, quorums.role(cluster, id), node.end, node.lag())
+    let quorum = quorums.get(cluster).expect("it is known");
+    let node = |(id, node): (i32, &kraft::internals::state::quorum::NodeState)| {
+        (id, quorums.role(cluster, id), node.log_end_offset, node.lag())
     };
     let nodes = (0..4000).filter_map(|id| Some((id, quorums.node(cluster, id)?))).map(node).collect();
     let leaders = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
@@ -32,11 +32,11 @@ fn leaders_change_in_a_failover() {
     assert_eq!(
         nodes,
         [
-            (1, Role::Observer, end, Some(0)),
-            (3000, Role::Voter, end, Some(0)),
+            (1, QuorumRole::Observer, end, Some(0)),
+            (3000, QuorumRole::Voter, end, Some(0)),
             // It has lost the election of epoch 2, has won the next one, and was shut down at the end.
-            (3001, Role::Resigned, end, Some(0)),
-            (3002, Role::Voter, end, Some(0)),
+            (3001, QuorumRole::Resigned, end, Some(0)),
+            (3002, QuorumRole::Voter, end, Some(0)),
         ]
     );
 }
@@ -44,14 +44,14 @@ fn leaders_change_in_a_failover() {
 #[test]
 fn nobody_leads_without_a_majority() {
     for (capture, of_leader) in [
-        ("trouble-no-majority.pcap", Role::Resigned),
-        ("trouble-no-majority-3.9.pcap", Role::Resigned),
-        ("trouble-no-majority-3.3.pcap", Role::Voter),
+        ("trouble-no-majority.pcap", QuorumRole::Resigned),
+        ("trouble-no-majority-3.9.pcap", QuorumRole::Resigned),
+        ("trouble-no-majority-3.3.pcap", QuorumRole::Voter),
     ] {
         let (.., nodes) = known(capture);
-        let voters: Vec<(i32, Role)> =
+        let voters: Vec<(i32, QuorumRole)> =
             nodes.iter().map(|node| (node.0, node.1)).filter(|(id, _)| *id >= 3000).collect();
-        assert_eq!(voters, [(3000, of_leader), (3001, Role::Voter), (3002, Role::Voter)], "{capture}");
+        assert_eq!(voters, [(3000, of_leader), (3001, QuorumRole::Voter), (3002, QuorumRole::Voter)], "{capture}");
     }
 }
 
@@ -59,8 +59,8 @@ fn nobody_leads_without_a_majority() {
 fn a_removed_voter_is_no_voter() {
     let (leaders, voters, nodes) = known("controllers-kafka-4.4.pcap");
     assert_eq!((leaders, voters), (vec![(1, 3000)], vec![3000]));
-    let roles: Vec<(i32, Role)> = nodes.iter().map(|node| (node.0, node.1)).collect();
-    assert_eq!(roles, [(1, Role::Observer), (3000, Role::Leader), (3001, Role::Observer)]);
+    let roles: Vec<(i32, QuorumRole)> = nodes.iter().map(|node| (node.0, node.1)).collect();
+    assert_eq!(roles, [(1, QuorumRole::Observer), (3000, QuorumRole::Leader), (3001, QuorumRole::Observer)]);
 }
 
 #[test]

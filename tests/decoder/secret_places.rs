@@ -12,12 +12,14 @@ use crate::support::told::told;
 use data_encoding::HEXLOWER;
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::pdu::ConnectionId;
-use kraft::internals::bytes::tape::{Event, Tape, Value, View, hides, node};
-use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, Wanted};
+use kraft::internals::bytes::tape::{FieldValue, StructView, Tape, TapeEvent, contains_hidden, node_events};
+use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID, RecordsWanted};
 use kraft::internals::net::recognize::Side;
 use kraft::internals::report::message::Message;
 use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::internals::schema::{self, APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, Style, header};
+use kraft::internals::schema::{
+    self, APIS, Api, Direction, FieldContent, FieldSpec, FieldStyle, FieldType, METADATA_RECORDS, header,
+};
 use kraft::internals::summary;
 
 const SECRET: &str = "hunter2qz";
@@ -62,15 +64,15 @@ struct Filling<'f> {
 }
 
 impl Filling<'_> {
-    fn choose(&self, field: &'static Field) -> Option<Vec<u8>> {
+    fn choose(&self, field: &'static FieldSpec) -> Option<Vec<u8>> {
         let text = |text: &str| Some(text.as_bytes().to_vec());
-        match (field.name, field.holds) {
-            _ if matches!(field.style, Style::Secret | Style::Config) => text(SECRET),
-            _ if matches!(field.kind, Kind::Records) => Some(self.records.to_vec()),
-            (_, Holds::TopicName) => Some(METADATA_TOPIC.to_vec()),
-            (_, Holds::TopicId) => Some(METADATA_TOPIC_ID.to_vec()),
-            (_, Holds::Request) => Some(self.inner(Direction::Request)),
-            (_, Holds::Response) => Some(self.inner(Direction::Response)),
+        match (field.name, field.content) {
+            _ if matches!(field.style, FieldStyle::Secret | FieldStyle::Config) => text(SECRET),
+            _ if matches!(field.kind, FieldType::Records) => Some(self.records.to_vec()),
+            (_, FieldContent::TopicName) => Some(METADATA_TOPIC.to_vec()),
+            (_, FieldContent::TopicId) => Some(METADATA_TOPIC_ID.to_vec()),
+            (_, FieldContent::Request) => Some(self.inner(Direction::Request)),
+            (_, FieldContent::Response) => Some(self.inner(Direction::Response)),
             ("Name", _) => text(self.config),
             ("IsSensitive", _) => Some(vec![u8::from(self.config == ORDINARY)]),
             _ => None,
@@ -91,7 +93,7 @@ impl Filling<'_> {
             Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
             Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
         };
-        let of_header = |field: &'static Field| match field.name {
+        let of_header = |field: &'static FieldSpec| match field.name {
             "RequestApiKey" => Some(api.request.key.to_be_bytes().to_vec()),
             "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
             _ => None,
@@ -287,16 +289,16 @@ pub fn everything() -> Vec<Case> {
 /// The first connection of a capture.
 const CONNECTION: ConnectionId = ConnectionId(0);
 
-fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> Wanted) -> Pdu<'_> {
-    Pdu { length: length as u32, records, ..alone::pdu(bytes, CONNECTION, sender, frame) }
+fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> RecordsWanted) -> Pdu<'_> {
+    Pdu { length: length as u32, wanted_records: records, ..alone::pdu(bytes, CONNECTION, sender, frame) }
 }
 
 /// All texts about a message: the object tree, the Info column, the labels and values in the tree, the findings, and
 /// the message of the library.
-fn texts(case: &Case, captured: usize, records: fn() -> Wanted) -> String {
+fn texts(case: &Case, captured: usize, records: fn() -> RecordsWanted) -> String {
     let (mut analysis, mut tape, mut out) = (Analysis::new(), Tape::new(), String::new());
-    assert_eq!(analysis.state.connect(None), CONNECTION);
-    analysis.state.connection_mut(CONNECTION).expected = Some(Side::A);
+    assert_eq!(analysis.state.add_connection(None), CONNECTION);
+    analysis.state.connection_mut(CONNECTION).expected_client = Some(Side::A);
     if let Some(asked) = &case.asked {
         analysis.dissect(&pdu(asked, asked.len(), Side::A, 1, records), Pass::First, &mut tape);
     }
@@ -307,7 +309,7 @@ fn texts(case: &Case, captured: usize, records: fn() -> Wanted) -> String {
     items(&tape, pdu.captured, &analysis, &mut out);
     let findings = found.id.map(|id| told(&analysis, id)).unwrap_or_default();
     findings.iter().for_each(|finding| out.push_str(&finding.text));
-    out += &format!("\n{:#}", Message::of(&found, &pdu, &tape, &analysis));
+    out += &format!("\n{:#}", Message::from_pdu(&found, &pdu, &tape, &analysis));
     out
 }
 
@@ -317,26 +319,27 @@ fn items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
     let hex = |bytes: &[u8], at: u32, len: u32| HEXLOWER.encode(&bytes[at as usize..(at + len) as usize]);
     for (i, event) in tape.events().iter().enumerate() {
         match *event {
-            Event::Open { field, at, len, .. } => {
+            TapeEvent::Open { field, at, len, .. } => {
                 let here = *bytes.last().expect("the PDU is open");
-                let view = View::new(node(&tape.events()[i..]), here, field.message);
+                let view = StructView::new(node_events(&tape.events()[i..]), here, field.message);
                 if !summary::records::write_item(field, &view, &analysis.state, out) {
                     summary::write_label(field, &view, None, out);
                 }
                 out.push('\n');
-                let is_value = schema::field(field).is_some_and(|of| matches!(of.kind, Kind::Bytes | Kind::Records));
-                if is_value && !hides(&tape.events()[i..]) {
+                let is_value =
+                    schema::field(field).is_some_and(|of| matches!(of.kind, FieldType::Bytes | FieldType::Records));
+                if is_value && !contains_hidden(&tape.events()[i..]) {
                     out.push_str(&hex(here, at, len));
                 }
                 bytes.push(here);
             }
-            Event::Buffer { number, .. } => *bytes.last_mut().expect("the PDU is open") = tape.buffer(number),
-            Event::Close => drop(bytes.pop()),
-            Event::Leaf { at, len, value: Value::Text { .. } | Value::Bytes { .. }, .. } => {
+            TapeEvent::Buffer { number, .. } => *bytes.last_mut().expect("the PDU is open") = tape.buffer(number),
+            TapeEvent::Close => drop(bytes.pop()),
+            TapeEvent::Leaf { at, len, value: FieldValue::Text { .. } | FieldValue::Bytes { .. }, .. } => {
                 out.push_str(&hex(bytes.last().expect("the PDU is open"), at, len));
                 out.push('\n');
             }
-            Event::Leaf { .. } | Event::Note { .. } => {}
+            TapeEvent::Leaf { .. } | TapeEvent::Fault { .. } => {}
         }
     }
 }
@@ -352,11 +355,11 @@ fn no_text_contains_a_secret() {
     for case in everything() {
         let whole = case.bytes.len();
         // With all records decoded, without any, and with a part of the message that was not captured.
-        let looks: [(usize, fn() -> Wanted); 4] = [
-            (whole, || Wanted::All),
-            (whole, || Wanted::Nothing),
-            (whole - 1, || Wanted::All),
-            (whole / 2, || Wanted::All),
+        let looks: [(usize, fn() -> RecordsWanted); 4] = [
+            (whole, || RecordsWanted::All),
+            (whole, || RecordsWanted::Nothing),
+            (whole - 1, || RecordsWanted::All),
+            (whole / 2, || RecordsWanted::All),
         ];
         for (captured, records) in looks {
             let text = texts(&case, captured, records);
@@ -369,7 +372,7 @@ fn no_text_contains_a_secret() {
 #[test]
 fn whole_messages_are_decoded_to_their_end() {
     for case in everything().iter().filter(|case| case.about.ends_with("whole") && !case.about.contains("Fetch")) {
-        let text = texts(case, case.bytes.len(), || Wanted::All);
+        let text = texts(case, case.bytes.len(), || RecordsWanted::All);
         assert!(!text.contains("! ") && !text.contains("undecoded"), "{}\n{text}", case.about);
         assert!(text.contains(&format!("{} bytes, not shown", SECRET.len())), "{}\n{text}", case.about);
     }

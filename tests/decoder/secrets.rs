@@ -67,7 +67,7 @@ fn pdu(bytes: &[u8]) -> Pdu<'_> {
 
 fn dumped(pdu: &Pdu) -> String {
     let (mut analysis, mut tape, mut out) = (Analysis::new(), Tape::new(), String::new());
-    analysis.state.connect(None);
+    analysis.state.add_connection(None);
     let summary = analysis.dissect(pdu, Pass::First, &mut tape);
     dump::tree(pdu, &tape, &summary, &mut out);
     out
@@ -90,7 +90,7 @@ fn bytes_of_no_known_message_are_not_shown() {
     let behind = |beginning: &[u8]| [beginning, PASSWORD.as_bytes()].concat();
     let (rest, unframed) = (behind(b"r\0"), behind(&[0x7f; 8]));
     let answer = behind(&[0, 0, 0, 4 + PASSWORD.len() as u8, 0, 0, 0, 1]);
-    for pdu in [Pdu { stray: true, ..pdu(&rest) }, pdu(&unframed), Pdu { sender: Side::B, ..pdu(&answer) }] {
+    for pdu in [Pdu { is_stray: true, ..pdu(&rest) }, pdu(&unframed), Pdu { sender: Side::B, ..pdu(&answer) }] {
         let text = dumped(&pdu);
         assert!(text.contains("bytes, not shown") && !text.contains(&hex(PASSWORD)), "{text}");
     }

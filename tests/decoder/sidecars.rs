@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use kraft::internals::bytes::expert::Severity;
 use kraft::internals::bytes::fault::Fault;
-use kraft::internals::bytes::tape::Event;
+use kraft::internals::bytes::tape::TapeEvent;
 use kraft::internals::schema::Direction;
 use serde_json::Value;
 
@@ -93,7 +93,7 @@ fn errors_are_reported_only_where_kafka_rejects_a_message() {
 fn bytes_after_the_end_of_a_message_are_counted() {
     hold(|&Case { want, said, .. }| {
         let count = said.tape.events().iter().find_map(|event| match event {
-            Event::Note { fault: Fault::TrailingBytes { count }, .. } => Some(*count),
+            TapeEvent::Fault { fault: Fault::TrailingBytes { count }, .. } => Some(*count),
             _ => None,
         });
         let wanted = want.get("trailing").map(|_| number(&want["pdu_length"]) - end_of_fields(want));
@@ -283,8 +283,8 @@ fn severity(want: &Value) -> Option<&str> {
 
 /// Where the things are that Kafka rejects.
 fn errors(said: &Dissected) -> Vec<u32> {
-    let error = |event: &Event| match event {
-        Event::Note { at, fault, .. } if fault.rule().severity == Severity::Error => Some(*at),
+    let error = |event: &TapeEvent| match event {
+        TapeEvent::Fault { at, fault, .. } if fault.expert_info().severity == Severity::Error => Some(*at),
         _ => None,
     };
     said.tape.events().iter().filter_map(error).collect()
@@ -292,7 +292,7 @@ fn errors(said: &Dissected) -> Vec<u32> {
 
 /// Kafka rejects a version that it does not know. Here it may just be newer than the schema, which is worth a warning.
 fn is_unknown_version(said: &Dissected) -> bool {
-    let is_so = |event: &Event| matches!(event, Event::Note { fault: Fault::UnknownVersion { .. }, .. });
+    let is_so = |event: &TapeEvent| matches!(event, TapeEvent::Fault { fault: Fault::UnknownVersion { .. }, .. });
     said.tape.events().iter().any(is_so)
 }
 

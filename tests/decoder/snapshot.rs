@@ -10,9 +10,9 @@ use kafka_protocol::messages::fetch_snapshot_response::{PartitionSnapshot, Snaps
 use kafka_protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
 use kafka_protocol::protocol::StrBytes;
 use kraft::internals::analysis::{Analysis, Pass};
-use kraft::internals::bytes::fault::{Fault, Part};
+use kraft::internals::bytes::fault::{BatchPart, Fault};
 use kraft::internals::bytes::pdu::{ConnectionId, PduId};
-use kraft::internals::bytes::tape::{self, Event, Tape};
+use kraft::internals::bytes::tape::{self, Tape, TapeEvent};
 use kraft::internals::decode::crc;
 use kraft::internals::decode::records::RECORD_BATCH;
 use kraft::internals::schema;
@@ -81,20 +81,22 @@ fn batches(tape: &Tape) -> Vec<(i64, usize)> {
     let mut found: Vec<(i64, usize)> = Vec::new();
     for event in tape.events() {
         match *event {
-            Event::Leaf { field, value: tape::Value::Int(base), .. } if name(field) == "BaseOffset" => {
+            TapeEvent::Leaf { field, value: tape::FieldValue::Int(base), .. } if name(field) == "BaseOffset" => {
                 found.push((base, 0))
             }
-            Event::Open { field, .. } if name(field) == "MetadataRecord" => found.last_mut().expect("a batch").1 += 1,
-            Event::Note { fault: Fault::WrongCrc { .. } | Fault::CutBatch, .. } => panic!("{event:?}"),
+            TapeEvent::Open { field, .. } if name(field) == "MetadataRecord" => {
+                found.last_mut().expect("a batch").1 += 1
+            }
+            TapeEvent::Fault { fault: Fault::WrongCrc { .. } | Fault::CutBatch, .. } => panic!("{event:?}"),
             _ => {}
         }
     }
     found
 }
 
-fn parts(tape: &Tape) -> Vec<Part> {
-    let part = |event: &Event| match *event {
-        Event::Note { fault: Fault::PartOfBatch { part }, .. } => Some(part),
+fn parts(tape: &Tape) -> Vec<BatchPart> {
+    let part = |event: &TapeEvent| match *event {
+        TapeEvent::Fault { fault: Fault::PartOfBatch { part }, .. } => Some(part),
         _ => None,
     };
     tape.events().iter().filter_map(part).collect()
@@ -140,7 +142,7 @@ fn later_looks_in_any_order_show_the_same() {
     for (i, chunk) in whole.chunks(50).enumerate() {
         fetch(&mut talk, line, 1, i * 50, chunk, whole.len());
     }
-    let first: Vec<Vec<Event>> = talk.said.iter().map(|said| said.tape.events().to_vec()).collect();
+    let first: Vec<Vec<TapeEvent>> = talk.said.iter().map(|said| said.tape.events().to_vec()).collect();
     for index in (0..talk.said.len()).rev() {
         assert_eq!(talk.look_again(index).events(), first[index], "message {index}");
     }
@@ -152,12 +154,12 @@ fn a_chunk_without_its_beginning_is_shown_as_bytes() {
     let mut talk = Talk::new();
     let line = talk.connect(HOST_1);
     fetch(&mut talk, line, 1, 30, &whole[30..], whole.len());
-    assert_eq!((shown(&talk), parts(&talk.last().tape)), (vec![], vec![Part::Unknown]));
+    assert_eq!((shown(&talk), parts(&talk.last().tape)), (vec![], vec![BatchPart::Unknown]));
     // One is missing in the midst.
     fetch(&mut talk, line, 1, 0, &whole[..30], whole.len());
-    assert_eq!(parts(&talk.last().tape), [Part::Beginning]);
+    assert_eq!(parts(&talk.last().tape), [BatchPart::Start]);
     fetch(&mut talk, line, 1, 40, &whole[40..], whole.len());
-    assert_eq!((shown(&talk), parts(&talk.last().tape)), (vec![], vec![Part::Unknown]));
+    assert_eq!((shown(&talk), parts(&talk.last().tape)), (vec![], vec![BatchPart::Unknown]));
 }
 
 #[test]
@@ -190,7 +192,7 @@ fn snapshots_of_two_replicas_do_not_mix() {
     assert_eq!(batches(&talk.last().tape), ALL[2..]);
     // One that came before that.
     fetch(&mut talk, lines[0], 1, 70, &whole[70..140], whole.len());
-    assert_eq!(parts(&talk.last().tape), [Part::Unknown]);
+    assert_eq!(parts(&talk.last().tape), [BatchPart::Unknown]);
     fetch(&mut talk, lines[0], 1, 0, &whole, whole.len());
     assert_eq!(batches(&talk.last().tape), ALL);
 }
@@ -203,11 +205,11 @@ fn reassembled_snapshots_have_their_own_buffer() {
     fetch(&mut talk, line, 1, 0, &whole[..10], whole.len());
     fetch(&mut talk, line, 1, 10, &whole[10..], whole.len());
     let events = talk.last().tape.events();
-    let at = events.iter().position(|event| matches!(event, Event::Open { field, .. } if *field == RECORD_BATCH));
+    let at = events.iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == RECORD_BATCH));
     let at = at.expect("a batch");
     let first = batch(0, 2).len() as u32;
-    assert!(matches!(events[at], Event::Open { len, .. } if len == first - 10), "{:?}", events[at]);
-    assert!(matches!(events[at + 1], Event::Buffer { len, .. } if len == first), "{:?}", events[at + 1]);
+    assert!(matches!(events[at], TapeEvent::Open { len, .. } if len == first - 10), "{:?}", events[at]);
+    assert!(matches!(events[at + 1], TapeEvent::Buffer { len, .. } if len == first), "{:?}", events[at + 1]);
     assert_eq!(talk.last().tape.buffer(0), batch(0, 2));
 }
 
@@ -222,9 +224,9 @@ fn known(analysis: &Analysis, connection: ConnectionId) -> Known {
     let cluster = register.cluster_of_log(connection);
     let Some(log) = register.log(cluster) else { return Known::default() };
     let name = |text| String::from_utf8(register.names.bytes(text).to_vec()).expect("a feature is text");
-    let levels = log.levels.iter().map(|(feature, known)| (name(feature), *known));
+    let levels = log.feature_levels.iter().map(|(feature, known)| (name(feature), *known));
     let brokers = log.brokers.iter().filter(|(_, logged)| !logged.unregistered);
-    let brokers = brokers.map(|(broker, logged)| (broker, (logged.epoch, logged.seen)));
+    let brokers = brokers.map(|(broker, logged)| (broker, (logged.epoch, logged.pdu)));
     (levels.collect(), brokers.collect())
 }
 
@@ -308,7 +310,7 @@ fn captures() -> PathBuf {
 /// Broker 2 comes late: all that the connection over which it fetches the snapshot tells of the past is in that.
 #[test]
 fn a_real_snapshot_is_read_as_kafka_reads_it() {
-    let is_snapshot = |body: Option<&schema::Message>| body.is_some_and(|of| of.id == FETCH_SNAPSHOT_RESPONSE.id);
+    let is_snapshot = |body: Option<&schema::MessageSpec>| body.is_some_and(|of| of.id == FETCH_SNAPSHOT_RESPONSE.id);
     for (name, brokers, topics) in [("snapshot-kafka-3.9", 1, 12), ("snapshot-kafka-4.4", 1, 12)] {
         let all = pdus_of(&captures().join(format!("{name}.pcap")));
         let last = all.iter().rfind(|said| is_snapshot(said.summary.body)).expect("a snapshot");
@@ -327,7 +329,8 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
                 "REGISTER_BROKER_RECORD" => drop(told.1.insert(number("brokerId"), number("brokerEpoch"))),
                 "TOPIC_RECORD" => {
                     let id = BASE64URL_NOPAD.decode(text("topicId").as_bytes()).expect("an id");
-                    let known = analysis.state.names.topic(id.try_into().expect("16 bytes")).expect("a known topic");
+                    let known =
+                        analysis.state.names.topic_name(id.try_into().expect("16 bytes")).expect("a known topic");
                     assert_eq!(&*analysis.state.names.bytes(known.0), text("name").as_bytes());
                     told_topics += 1;
                 }

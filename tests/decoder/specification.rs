@@ -33,7 +33,7 @@ fn object_tree(captured: &[u8], sender: Side, frame: u32, connection: Connection
 #[test]
 fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
     let mut analysis = Analysis::new();
-    let connection = analysis.state.connect(None);
+    let connection = analysis.state.add_connection(None);
     let request = object_tree(&bytes(REQUEST), Side::A, 1, connection, &mut analysis);
     let response = object_tree(&bytes(RESPONSE), Side::B, 2, connection, &mut analysis);
     assert_eq!(request, without_descriptions(include_str!("specification/request.txt")));

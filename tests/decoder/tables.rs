@@ -9,8 +9,8 @@ use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::pdu::PduId;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::report::Report;
-use kraft::internals::report::listeners::{Listener, Listeners, STORY};
 use kraft::internals::report::rows::Cell;
+use kraft::internals::report::taps::{REPORT_TAP, Tap, Taps};
 use kraft::internals::state::changes::Change;
 
 use super::findings::group::reads;
@@ -29,7 +29,7 @@ fn rows(talk: &Talk, name: &str, passes: impl Fn(u32) -> bool) -> Vec<Row> {
 
 /// The report of all messages, without tables.
 pub fn report(talk: &Talk) -> Report {
-    listener(talk, STORY, |_| true).report(&talk.analysis)
+    listener(talk, REPORT_TAP, |_| true).report(&talk.analysis)
 }
 
 /// A cell in the first row of a table.
@@ -48,18 +48,18 @@ pub fn story(talk: &Talk) -> Vec<String> {
 }
 
 /// A listener that has counted the messages that `passes` chooses.
-fn listener(talk: &Talk, number: usize, passes: impl Fn(u32) -> bool) -> Listener {
-    let mut listeners = Listeners::default();
+fn listener(talk: &Talk, number: usize, passes: impl Fn(u32) -> bool) -> Tap {
+    let mut listeners = Taps::default();
     for said in &talk.said {
         let seen = talk.seen(said);
-        let frame = seen.at.frame;
+        let frame = seen.frame_ref.frame;
         listeners.begin_packet();
-        listeners.add(seen, &talk.analysis);
+        listeners.add_pdu(seen, &talk.analysis);
         if passes(frame) {
-            listeners.count(number, frame, &talk.analysis);
+            listeners.on_filter_match(number, frame, &talk.analysis);
         }
     }
-    let mut listener = Listener::new(number);
+    let mut listener = Tap::new(number);
     if let Some(counted) = listeners.get_mut(number) {
         std::mem::swap(counted, &mut listener);
     }
@@ -67,7 +67,7 @@ fn listener(talk: &Talk, number: usize, passes: impl Fn(u32) -> bool) -> Listene
 }
 
 fn rows_of_section(talk: &Talk, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
-    let number = (0..=STORY).find(|number| Listener::new(*number).names().0 == name).expect("there is such a table");
+    let number = (0..=REPORT_TAP).find(|number| Tap::new(*number).names().0 == name).expect("there is such a table");
     let section = listener(talk, number, passes).sections(&talk.analysis).swap_remove(section);
     let shown = |cell: Cell| match cell {
         Cell::Unknown => String::new(),
@@ -325,12 +325,12 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
 fn the_report_says_how_many_changes_are_missing() {
     let mut analysis = Analysis::new();
     for node in 0.. {
-        analysis.state.changes.note(PduId(node as u32), Some(Change::Fetches { node, offset: 0 }));
-        if analysis.state.changes.forgotten() == 3 {
+        analysis.state.changes.record(PduId(node as u32), Some(Change::FetchStarted { node, offset: 0 }));
+        if analysis.state.changes.evicted() == 3 {
             break;
         }
     }
-    let not_read = Listener::new(STORY).report(&analysis).not_read;
+    let not_read = Tap::new(REPORT_TAP).report(&analysis).not_read;
     assert!(matches!(&not_read[..], [only] if only.count == 3 && only.text.text.contains("events")), "{not_read:?}");
 }
 

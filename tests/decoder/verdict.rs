@@ -5,7 +5,7 @@ use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kraft::internals::findings::sentence::Certainty;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::seen;
-use kraft::internals::report::{Reason, Report, Verdict};
+use kraft::internals::report::{NotReadReason, Report, Verdict};
 
 use super::findings::messages::{accepted, registration};
 use super::tables::report;
@@ -98,5 +98,5 @@ fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
     let report = report(&talk);
     assert!(report.troubles.iter().any(|entry| entry.text.text.ends_with("topic 11009")));
     let limit = report.not_read.iter().find(|it| it.text.text.contains("more troubles")).expect("it is said");
-    assert_eq!((limit.reason, limit.count), (Reason::Limit, 10));
+    assert_eq!((limit.reason, limit.count), (NotReadReason::Limit, 10));
 }

@@ -6,20 +6,21 @@ use crate::support::conversation::{pdus_of, remembering_nothing_of};
 use crate::support::corpus::{captures, name};
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::tape::Tape;
-use kraft::internals::decode::message::Wanted;
-use kraft::internals::findings::trouble::Finding;
+use kraft::internals::decode::message::RecordsWanted;
+use kraft::internals::findings::problem::Finding;
 
 #[test]
 fn lines_and_findings_are_the_same_whoever_looks() {
     let mut fewer = 0;
     for path in captures() {
         let pdus = || pdus_of(&path).iter().map(|said| &said.read);
-        let looks: [fn() -> Wanted; 3] = [|| Wanted::All, || Wanted::Faults, || Wanted::Metadata];
+        let looks: [fn() -> RecordsWanted; 3] =
+            [|| RecordsWanted::All, || RecordsWanted::Faults, || RecordsWanted::Metadata];
         let mut memories = looks.map(|_| remembering_nothing_of(pdus()));
         for read in pdus() {
             let mut shown = Vec::new();
             for (records, analysis) in looks.into_iter().zip(&mut memories) {
-                shown.push(look(&Pdu { records, ..as_sent(read) }, analysis));
+                shown.push(look(&Pdu { wanted_records: records, ..as_sent(read) }, analysis));
             }
             let [(line, findings, events), others @ ..] = &shown[..] else { unreachable!() };
             for (other_line, other_findings, other_events) in others {

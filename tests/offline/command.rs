@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, Command, Stdio};
 
-use kraft::{Reason, Report, Verdict};
+use kraft::{NotReadReason, Report, Verdict};
 
 const TROUBLE: &str = "captures/ok/trouble-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
@@ -148,7 +148,7 @@ fn follow_leaves_json_alone() {
 fn secrets_that_cannot_be_used_get_the_remedy() {
     for (files, words) in [(&[WITH_SECRETS][..], "Install it with the plugin"), (&[WITH_SECRETS; 2], "mergecap")] {
         let report = Report::from_json(run(&[&["--json"], files].concat()).1.as_bytes()).expect("it is JSON");
-        assert_eq!((report.verdict, report.not_read[0].reason), (Verdict::Incomplete, Reason::Encrypted));
+        assert_eq!((report.verdict, report.not_read[0].reason), (Verdict::Incomplete, NotReadReason::Encrypted));
         assert!(report.not_read[0].remedy.contains(words), "{report}");
     }
 }

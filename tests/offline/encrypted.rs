@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kraft::{Certainty, Reason, Report, Verdict, report_from};
+use kraft::{Certainty, NotReadReason, Report, Verdict, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::encrypted::{call, handshake, hello, record, refused_login};
@@ -69,7 +69,7 @@ fn connections_without_an_answer_are_not_read_either() {
             (0..5).for_each(|_| _ = writer.send(&mut connection, from, &record(23, &[0; 300])));
         });
         let unread: Vec<_> = report.not_read.iter().map(|entry| (entry.reason, entry.count)).collect();
-        assert_eq!((report.verdict, unread), (Verdict::Incomplete, vec![(Reason::Encrypted, 1)]), "{report}");
+        assert_eq!((report.verdict, unread), (Verdict::Incomplete, vec![(NotReadReason::Encrypted, 1)]), "{report}");
     }
     assert_eq!(report(|writer| _ = handshake(writer, (40_000, 9094), None)).verdict, Verdict::NoKafka);
 }
@@ -79,7 +79,7 @@ fn healthy_connections_are_only_not_read() {
     let report = recorded("healthy");
     assert!(report.verdict == Verdict::Incomplete && report.earlier.is_empty() && report.notes.is_empty(), "{report}");
     let unread = &report.not_read[0];
-    assert!(unread.reason == Reason::Encrypted && unread.text.contains("kafka.lab.test:9096"), "{report}");
+    assert!(unread.reason == NotReadReason::Encrypted && unread.text.contains("kafka.lab.test:9096"), "{report}");
 }
 
 #[test]

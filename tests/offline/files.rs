@@ -8,7 +8,7 @@ use std::time::Duration;
 use etherparse::{IpNumber, PacketBuilder};
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use kraft::{Reader, Reason, Report, Verdict, report, report_from};
+use kraft::{NotReadReason, Reader, Report, Verdict, report, report_from};
 use pcap_file::DataLink;
 
 use crate::support::capture_writer::{CaptureWriter, End};
@@ -28,7 +28,7 @@ fn expected() -> Report {
     expected
 }
 
-fn reasons(report: &Report) -> Vec<Reason> {
+fn reasons(report: &Report) -> Vec<NotReadReason> {
     report.not_read.iter().map(|it| it.reason).collect()
 }
 
@@ -82,7 +82,7 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
 #[test]
 fn an_unknown_link_type_is_not_called_free_of_kafka() {
     let report = of(&pcap_of(DataLink::IEEE802_11, &frames(HEALTHY), <[u8]>::to_vec));
-    assert_eq!((report.verdict, reasons(&report)), (Verdict::Incomplete, vec![Reason::Undecoded]));
+    assert_eq!((report.verdict, reasons(&report)), (Verdict::Incomplete, vec![NotReadReason::Undecoded]));
 }
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {
@@ -96,7 +96,7 @@ fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
     let (whole, parts) = (gzip(&plain), plain.chunks(1000).flat_map(gzip).collect::<Vec<u8>>());
     assert_eq!((of(&whole), of(&parts)), (expected.clone(), expected.clone()));
     let cut = of(&whole[..whole.len() - 200]);
-    assert_eq!((&cut.troubles[0].text, reasons(&cut)), (&expected.troubles[0].text, vec![Reason::FileDamaged]));
+    assert_eq!((&cut.troubles[0].text, reasons(&cut)), (&expected.troubles[0].text, vec![NotReadReason::FileDamaged]));
 }
 
 #[test]
@@ -108,7 +108,9 @@ fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
             assert!((frames..=frames + 1).contains(&report.capture.frames));
             match reasons(&report)[..] {
                 [] => clean_ends += 1,
-                [Reason::FileDamaged] => assert!(report.capture.frames == frames && report.verdict != Verdict::Healthy),
+                [NotReadReason::FileDamaged] => {
+                    assert!(report.capture.frames == frames && report.verdict != Verdict::Healthy)
+                }
                 _ => panic!("{report}"),
             }
             frames = report.capture.frames;
@@ -123,7 +125,7 @@ fn damage_does_not_become_a_packet() {
     let endless = [&whole[24..32], &[0xff, 0xff, 0xff, 0x7f, 1, 0, 0, 0], &[7; 1 << 20]].concat();
     for tail in [&[0; 4096][..], &[0xff; 4096], &endless] {
         let report = of(&[&whole, tail].concat());
-        assert_eq!((report.capture, reasons(&report)), (expected.capture, vec![Reason::FileDamaged]));
+        assert_eq!((report.capture, reasons(&report)), (expected.capture, vec![NotReadReason::FileDamaged]));
     }
 }
 
@@ -186,7 +188,7 @@ fn an_empty_file_of_a_ring_buffer_does_not_end_the_story() {
     let empty = Path::new(env!("CARGO_TARGET_TMPDIR")).join("empty.pcap");
     fs::write(&empty, []).expect("the folder of the build can be written");
     let report = Reader::new().file(TROUBLE).file(empty).report().expect("one is a capture");
-    assert_eq!((reasons(&report), report.troubles), (vec![Reason::FileDamaged], expected().troubles));
+    assert_eq!((reasons(&report), report.troubles), (vec![NotReadReason::FileDamaged], expected().troubles));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use kraft::{Reader, Report, Step, Style};
+use kraft::{ReadStep, Reader, Report, Style};
 
 use crate::support::corpus::{all_captures, cases, in_parallel};
 use crate::support::one_name;
@@ -101,8 +101,8 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
 fn news_have_the_same_numbers_as_the_report_behind_them() {
     let mut reading =
         Reader::new().file("captures/ok/trouble-duplicate-id.pcap").mask().start().expect("it is bundled");
-    while reading.step() != Step::End {}
-    let news = reading.news();
-    assert_eq!(news[0].trouble.text, "Two brokers have node.id 1, change one: host-1:19092 and host-1:19094");
-    assert_eq!(news[0].trouble.text, reading.report().troubles[0].text);
+    while reading.step() != ReadStep::End {}
+    let news = reading.problem_updates();
+    assert_eq!(news[0].problem.text, "Two brokers have node.id 1, change one: host-1:19092 and host-1:19094");
+    assert_eq!(news[0].problem.text, reading.report().troubles[0].text);
 }

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 use std::time::Duration;
 
-use kraft::{Reason, Report, report_from};
+use kraft::{NotReadReason, Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::floods::sized;
@@ -98,7 +98,7 @@ fn requests_that_nobody_answers_have_a_limit() {
             capture.send(&mut connection, End::Server, &response(id, 0));
         }
     });
-    assert_eq!((report.not_read[0].reason, report.troubles[0].first_frame), (Reason::Limit, 3), "{report}");
+    assert_eq!((report.not_read[0].reason, report.troubles[0].first_frame), (NotReadReason::Limit, 3), "{report}");
     assert!(megabytes < 64, "{megabytes} MB");
 }
 
@@ -113,7 +113,7 @@ fn large_messages_that_never_end_make_room_and_the_report_says_so() {
         let bytes = if number < 40 { &first[..] } else { &[0; SEGMENT] };
         capture.send(&mut connections[number as usize % 40], End::Client, bytes);
     });
-    assert_eq!((report.capture.messages, report.not_read[0].reason), (40, Reason::Limit));
+    assert_eq!((report.capture.messages, report.not_read[0].reason), (40, NotReadReason::Limit));
     assert!(megabytes < 128, "{megabytes} MB for 360 MB of messages");
 }
 

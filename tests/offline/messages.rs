@@ -25,7 +25,7 @@ fn a_message_knows_its_place_in_the_capture() {
         (Some("BrokerRegistration"), Some(62), Some(4))
     );
     assert_eq!(response["kraft.response_to"], 57);
-    assert_eq!(response["kraft.time"], (response.time() - request.time()).seconds());
+    assert_eq!(response["kraft.time"], (response.time() - request.time()).as_secs_f64());
     let line = format!("frame 58, 127.0.0.1:9093 > {}: BrokerRegistration v4 Response, epoch 6", request.source());
     assert_eq!(response.to_string(), line);
     let lines = format!("{response:#}");

@@ -106,7 +106,7 @@ fn ten_thousand_clients_fit_and_the_page_says_what_it_leaves_out() {
 #[test]
 fn the_longest_texts_everywhere_give_less_than_2_mb() {
     let mut report = many_clients(400, &"\"".repeat(250));
-    let long = || kraft::Prose::from("\"".repeat(40_000));
+    let long = || kraft::RedactableText::from("\"".repeat(40_000));
     let trouble = kraft::Entry { text: long(), remedy: long(), ..report.troubles[0].clone() };
     [report.troubles, report.earlier, report.notes] = [(); 3].map(|()| vec![trouble.clone(); 60]);
     let text = page(&report);

@@ -32,7 +32,7 @@ fn a_leader_that_was_killed_does_not_lead_until_the_next_one_does() {
     assert_eq!(*new, ("Controller 3002", vec![Follower, Candidate, Leader, Resigned]));
     assert!(broker.1.starts_with(&[Registering, Fenced, Running]) && broker.1.ends_with(&[Gone]), "{broker:?}");
     let [old, new] = [0, 2].map(|lane| report.timeline.lanes[lane].phases[2]);
-    assert!((1.5..2.5).contains(&(new.start - old.end).seconds()), "{old:?} {new:?}");
+    assert!((1.5..2.5).contains(&(new.start - old.end).as_secs_f64()), "{old:?} {new:?}");
 }
 
 #[test]

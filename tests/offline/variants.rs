@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kraft::{Reason, Report, Verdict, report_from};
+use kraft::{NotReadReason, Report, Verdict, report_from};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
 
 use crate::support::capture_writer::{CaptureWriter, End};
@@ -28,12 +28,12 @@ fn goes_to_server((_, bytes): &Frame) -> bool {
 }
 
 /// The variants that keep the time of a trouble, each with what the report has to say of it.
-fn damaged(whole: &[Frame]) -> [(Option<Reason>, Report); 4] {
+fn damaged(whole: &[Frame]) -> [(Option<NotReadReason>, Report); 4] {
     let (all, mut random) = (|| whole.iter().cloned(), Random::new());
     [
-        (Some(Reason::PacketsMissing), report_of(all().filter(|_| random.below(50) > 0), usize::MAX)),
-        (Some(Reason::PacketsCut), report_of(all(), 128)),
-        (Some(Reason::OneDirection), report_of(all().filter(goes_to_server), usize::MAX)),
+        (Some(NotReadReason::PacketsMissing), report_of(all().filter(|_| random.below(50) > 0), usize::MAX)),
+        (Some(NotReadReason::PacketsCut), report_of(all(), 128)),
+        (Some(NotReadReason::OneDirection), report_of(all().filter(goes_to_server), usize::MAX)),
         (None, report_of(all().flat_map(|frame| [frame.clone(), frame]), usize::MAX)),
     ]
 }
@@ -67,7 +67,7 @@ fn no_variant_of_a_recording_invents_a_trouble_or_calls_one_fine() {
 #[test]
 fn the_report_says_what_a_busy_capture_lacks_and_nothing_else() {
     for (reason, report) in damaged(&frames("captures/cases/busy-client.pcap")) {
-        let reasons: Vec<Reason> = report.not_read.iter().map(|entry| entry.reason).collect();
+        let reasons: Vec<NotReadReason> = report.not_read.iter().map(|entry| entry.reason).collect();
         assert_eq!((reasons, &report.troubles), (Vec::from_iter(reason), &Vec::new()), "{report}");
     }
 }
@@ -86,7 +86,11 @@ fn a_last_answer_that_is_only_acknowledged_is_missing() {
         }
         let report = report_from(&writer.finish()[..]).expect("it is a capture");
         let unread: Vec<_> = report.not_read.iter().map(|entry| (entry.reason, entry.count)).collect();
-        assert_eq!((report.verdict, unread), (Verdict::Incomplete, vec![(Reason::PacketsMissing, 1)]), "{report}");
+        assert_eq!(
+            (report.verdict, unread),
+            (Verdict::Incomplete, vec![(NotReadReason::PacketsMissing, 1)]),
+            "{report}"
+        );
     }
 }
 

@@ -2,7 +2,7 @@
 
 use data_encoding::HEXLOWER;
 use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::internals::schema::{APIS, Direction, Field, Kind, header};
+use kraft::internals::schema::{APIS, Direction, FieldSpec, FieldType, header};
 
 use crate::support::batches::{batch, counted, keyed};
 use crate::support::bombs::Form;
@@ -106,10 +106,10 @@ fn sized(bytes: &[u8]) -> Vec<u8> {
 
 /// A request and its response, without their sizes. One of them has these records.
 fn call((key, version): (i16, i16), records: &[u8]) -> [Vec<u8>; 2] {
-    let choose = |field: &'static Field| match field.name {
+    let choose = |field: &'static FieldSpec| match field.name {
         "RequestApiKey" => Some(key.to_be_bytes().to_vec()),
         "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
-        _ => matches!(field.kind, Kind::Records).then(|| records.to_vec()),
+        _ => matches!(field.kind, FieldType::Records).then(|| records.to_vec()),
     };
     let headers = [
         (Direction::Request, &REQUEST_HEADER, header::request_version(key, version)),

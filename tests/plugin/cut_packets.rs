@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-use kraft::internals::schema::{FIELDS, Kind};
+use kraft::internals::schema::{FIELDS, FieldType};
 
 use crate::support::corpus::{captures, in_parallel, name, some_of};
 use crate::support::pdml::{self, Item, Pdus};
@@ -140,7 +140,7 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
 /// Whether an item has all batches of a partition.
 fn is_records(item: &Item) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-        let fields = FIELDS.iter().filter(|field| matches!(field.kind, Kind::Records));
+        let fields = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
         fields.filter_map(|field| field.filter()?.name.to_str().ok()).collect()
     });
     NAMES.contains(&&*item.filter)

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use etherparse::PacketBuilder;
 use kraft::internals::analysis::Summary;
-use kraft::internals::bytes::tape::{Event, FieldId, Value};
+use kraft::internals::bytes::tape::{FieldId, FieldValue, TapeEvent};
 use kraft::internals::schema::Direction;
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 use pcap_file::pcap::{PcapHeader, PcapPacket, PcapWriter};
@@ -63,7 +63,7 @@ fn captures() -> Vec<PathBuf> {
 fn exchanges(talk: &[Dissected], codec: i64) -> Vec<Exchange<'_>> {
     let has = |said: &Dissected| {
         said.tape.events().iter().any(|event| {
-            matches!(event, Event::Leaf { field, value: Value::Int(of), .. } if *of == codec && CODEC_OF.contains(field))
+            matches!(event, TapeEvent::Leaf { field, value: FieldValue::Int(of), .. } if *of == codec && CODEC_OF.contains(field))
         })
     };
     let find =

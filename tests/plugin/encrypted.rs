@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kraft::{Reason, Report, Verdict};
+use kraft::{NotReadReason, Report, Verdict};
 
 use crate::support::capture_writer::CaptureWriter;
 use crate::support::encrypted::refused_login;
@@ -33,7 +33,7 @@ fn decryption_that_stops_at_a_gap_is_not_read() {
     let stopped = |capture: &str| {
         let report = report(json_of(Path::new(capture)));
         assert!(report.troubles.is_empty(), "{report}");
-        report.not_read.iter().find(|it| it.reason == Reason::DecryptionStopped).map(|it| it.count)
+        report.not_read.iter().find(|it| it.reason == NotReadReason::DecryptionStopped).map(|it| it.count)
     };
     assert_eq!(stopped("captures/cases/tls-keys-packet-missing.pcapng"), Some(1));
     assert_eq!(stopped("captures/ok/tls13-kafka-4.4.pcapng"), None);

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use expect_test::expect_file;
 use kraft::internals::report::Report;
-use kraft::internals::report::listeners::{Listener, STORY};
+use kraft::internals::report::taps::{REPORT_TAP, Tap};
 
 use super::report::read_back;
 use super::text::table_of;
@@ -70,7 +70,7 @@ fn story(capture: &Path) -> String {
 /// The tables of the plugin, without the spaces that align them: a longer cell changes only its line.
 fn tables(capture: &Path) -> String {
     let mut text = String::new();
-    for title in (0..STORY).rev().map(|number| Listener::new(number).names().1) {
+    for title in (0..REPORT_TAP).rev().map(|number| Tap::new(number).names().1) {
         text += &format!("\n{title}:\n");
         for line in table(&totals(capture).statistics, title) {
             text += &format!("{}\n", line.split_whitespace().collect::<Vec<_>>().join(" "));

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use kraft::{Reason, Report};
+use kraft::{NotReadReason, Report};
 
 use super::report::read;
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
@@ -35,7 +35,7 @@ fn json(report: &Report) -> String {
 fn both_hosts_give_the_same_report_unless_there_are_secrets() {
     let compared = in_parallel(&[all_captures(), cases()].concat(), |capture| {
         let mut reading = kraft::Reader::new().file(capture).start().expect("it is bundled");
-        while reading.step() != kraft::Step::End {}
+        while reading.step() != kraft::ReadStep::End {}
         let (has_secrets, ours, theirs) = (reading.has_secrets(), reading.report(), of_tshark(capture));
         if READ_BETTER.contains(&name(capture)) {
             assert!(ours.capture.messages > theirs.capture.messages);
@@ -111,7 +111,10 @@ fn the_command_asks_tshark_for_a_file_with_secrets() {
     assert!(expected.capture.messages > 300);
     assert_eq!(of_command(&[&tshark().readable(capture)]), expected);
     let cut = of_command(&[&tshark().write("cut-with-secrets.pcapng", &whole[..whole.len() * 3 / 4 + 1])]);
-    assert!(cut.capture.messages > 100 && cut.not_read.iter().any(|it| it.reason == Reason::FileDamaged), "{cut}");
+    assert!(
+        cut.capture.messages > 100 && cut.not_read.iter().any(|it| it.reason == NotReadReason::FileDamaged),
+        "{cut}"
+    );
 }
 
 /// Writes a capture without its secrets, and the secrets as a key log. Returns both paths.

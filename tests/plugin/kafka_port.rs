@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use kraft::internals::report::diagnosis_table;
 use kraft::internals::report::rows::Cell;
-use kraft::internals::report::story;
 use serde_json::{Value, json};
 
 use super::report::read;
@@ -49,7 +49,7 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
 
 /// The sections and rows that a window would show of tshark's report.
 fn story_of_tshark(file: &str) -> String {
-    let sections = story::sections(read(&["-r", file, "-z", "kraft,json"]));
+    let sections = diagnosis_table::sections(read(&["-r", file, "-z", "kraft,json"]));
     let texts = sections.iter().filter(|section| !section.rows.is_empty()).flat_map(|section| {
         [section.title.to_owned()].into_iter().chain(section.rows.iter().flatten().map(Cell::to_string))
     });

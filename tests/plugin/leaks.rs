@@ -11,9 +11,9 @@ use crate::support::tshark::{statistics, tshark};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::bytes::tape::{Event, Value};
+use kraft::internals::bytes::tape::{FieldValue, TapeEvent};
 use kraft::internals::schema;
-use kraft::internals::schema::values::Names;
+use kraft::internals::schema::values::ValueNames;
 
 /// Only leaks are read of its report, so it need not follow undefined values.
 const VALGRIND: &[&str] = &[
@@ -112,11 +112,11 @@ fn exchanges() -> Vec<Exchange> {
 
 /// Items of a message in the tree, roughly.
 fn items(said: &Dissected) -> usize {
-    let count = |event: &Event| match event {
-        Event::Close | Event::Buffer { .. } => 0,
-        Event::Leaf { value: Value::Uuid, .. } => 4,
-        Event::Note { .. } => 6,
-        Event::Open { .. } | Event::Leaf { .. } => 1,
+    let count = |event: &TapeEvent| match event {
+        TapeEvent::Close | TapeEvent::Buffer { .. } => 0,
+        TapeEvent::Leaf { value: FieldValue::Uuid, .. } => 4,
+        TapeEvent::Fault { .. } => 6,
+        TapeEvent::Open { .. } | TapeEvent::Leaf { .. } => 1,
     };
     said.tape.events().iter().map(count).sum()
 }
@@ -143,8 +143,8 @@ fn swept(exchanges: &[Exchange]) -> Vec<u8> {
 fn names_of_topics(exchanges: &[Exchange]) -> Vec<u8> {
     let ids = exchanges.iter().flatten().flat_map(|said| {
         said.tape.events().iter().filter_map(|event| match *event {
-            Event::Leaf { field, at, value: Value::Uuid, .. }
-                if schema::field(field).is_some_and(|field| field.names == Names::TopicIds) =>
+            TapeEvent::Leaf { field, at, value: FieldValue::Uuid, .. }
+                if schema::field(field).is_some_and(|field| field.names == ValueNames::TopicIds) =>
             {
                 said.read.bytes.get(at as usize..at as usize + 16)
             }

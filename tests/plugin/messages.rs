@@ -25,7 +25,8 @@ fn messages_have_the_fields_of_the_protocol_tree() {
     in_parallel(&read_alike(), |capture| {
         // The shared trees are those of a second pass, so the messages are, too.
         let Conversation { talk, analysis } = conversation(capture);
-        let ours = talk.iter().map(|said| Message::of(&said.summary, &as_sent(&said.read), &said.tape, &analysis));
+        let ours =
+            talk.iter().map(|said| Message::from_pdu(&said.summary, &as_sent(&said.read), &said.tape, &analysis));
         compare(name(capture), ours, &in_two_passes(capture), &[&ASKED_FOR[..], &LATER].concat());
     });
 }

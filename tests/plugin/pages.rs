@@ -10,11 +10,11 @@ use std::sync::Once;
 use std::{env, fs, iter};
 
 use kraft::internals::bytes::expert::ExpertInfo;
-use kraft::internals::bytes::expert::{Group, Severity};
+use kraft::internals::bytes::expert::{ExpertGroup, Severity};
 use kraft::internals::bytes::fault;
-use kraft::internals::report::entry::{Entry, bare};
-use kraft::internals::schema::model::Filter;
-use kraft::internals::schema::{self, Class, Message, Versions, header};
+use kraft::internals::report::entry::{Entry, strip_prefixes};
+use kraft::internals::schema::model::FilterSpec;
+use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
 
 use super::report::read_back;
 use crate::decoder::findings::pairs;
@@ -254,14 +254,14 @@ fn fields(out: &mut String) {
     let mut registered = registered();
     registered.retain(|name, _| !name.starts_with("kraft.expert."));
     let around: Vec<_> =
-        schema::MESSAGES.iter().filter(|message| header::is_around(message.id)).map(|m| ("", *m)).collect();
+        schema::MESSAGES.iter().filter(|message| header::is_framing(message.id)).map(|m| ("", *m)).collect();
     section("Headers and records", &around, out);
     for api in &schema::APIS {
         let title = format!("{} ({})", api.name, api.request.key);
         section(&title, &[("request ", api.request), ("response ", api.response)], out);
     }
-    let is_of_api = |message: &Message| ["Request", "Response"].iter().any(|end| message.name().ends_with(end));
-    for message in schema::MESSAGES.iter().filter(|m| !header::is_around(m.id) && !is_of_api(m)) {
+    let is_of_api = |message: &MessageSpec| ["Request", "Response"].iter().any(|end| message.name().ends_with(end));
+    for message in schema::MESSAGES.iter().filter(|m| !header::is_framing(m.id) && !is_of_api(m)) {
         let number = if message.key < 0 { String::new() } else { format!(" (metadata record {})", message.key) };
         section(&format!("{}{number}", message.name()), &[("", *message)], out);
     }
@@ -278,8 +278,8 @@ fn fields(out: &mut String) {
 }
 
 /// What messages have: filter, type, and the versions that have it.
-fn section(title: &str, messages: &[(&str, &Message)], out: &mut String) {
-    let mut rows: Vec<(&Filter, Vec<String>)> = Vec::new();
+fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
+    let mut rows: Vec<(&FilterSpec, Vec<String>)> = Vec::new();
     for (direction, message) in messages {
         for field in message.fields() {
             let Some(filter) = field.filter() else { continue };
@@ -309,20 +309,20 @@ fn versions(field: Versions, message: Versions) -> String {
 }
 
 /// What a field holds.
-fn kind(filter: &Filter) -> String {
-    let kind = match filter.class {
-        Class::None => "none",
-        Class::Bool => "boolean",
-        Class::Int8 => "int8",
-        Class::Int16 => "int16",
-        Class::Uint16 => "uint16",
-        Class::Int32 => "int32",
-        Class::Uint32 | Class::Crc => "uint32",
-        Class::Int64 => "int64",
-        Class::Float64 => "double",
-        Class::Uuid => "UUID",
-        Class::String => "string",
-        Class::Bytes => "bytes",
+fn kind(filter: &FilterSpec) -> String {
+    let kind = match filter.filter_type {
+        FilterType::None => "none",
+        FilterType::Bool => "boolean",
+        FilterType::Int8 => "int8",
+        FilterType::Int16 => "int16",
+        FilterType::Uint16 => "uint16",
+        FilterType::Int32 => "int32",
+        FilterType::Uint32 | FilterType::Crc => "uint32",
+        FilterType::Int64 => "int64",
+        FilterType::Float64 => "double",
+        FilterType::Uuid => "UUID",
+        FilterType::String => "string",
+        FilterType::Bytes => "bytes",
     };
     let named = if filter.names.all().next().is_some() { ", named" } else { "" };
     format!("{kind}{named}")
@@ -376,9 +376,7 @@ fn findings(out: &mut String) {
 /// The rules for the end of the capture.
 fn conclusions(out: &mut String) {
     head(out, &["rule", "meaning"]);
-    kraft::internals::rules::AT_THE_END
-        .iter()
-        .for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
+    kraft::internals::rules::END_RULES.iter().for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
 }
 
 fn filter(rule: &ExpertInfo) -> String {
@@ -390,10 +388,13 @@ fn rules() -> Vec<&'static ExpertInfo> {
     static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
         "internal_error",
         Severity::Error,
-        Group::Undecoded,
+        ExpertGroup::Undecoded,
         "A bug of this dissector: please report it with the capture",
     );
-    let all = kraft::internals::rules::rules().map(|rule| &rule.info).chain(&fault::RULES).chain([&INTERNAL_ERROR]);
+    let all = kraft::internals::rules::rules()
+        .map(|rule| &rule.info)
+        .chain(&fault::FAULT_EXPERT_INFOS)
+        .chain([&INTERNAL_ERROR]);
     // Some rules are about several messages.
     let mut names = BTreeSet::new();
     let rules: Vec<&ExpertInfo> = all.filter(|rule| names.insert(filter(rule))).collect();
@@ -419,7 +420,7 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     let golden = corpus::files().into_iter().filter(|path| has_golden_text(path) && !is_extreme(path));
     let troubles = golden.flat_map(|capture| troubles_in(&capture));
     // The tests of rules have a text for each, but with addresses that nobody has. What is said of bytes stands behind a field's name.
-    let of_messages = pairs().filter(|pair| fault::RULES.iter().all(|rule| rule.name != pair.rule));
+    let of_messages = pairs().filter(|pair| fault::FAULT_EXPERT_INFOS.iter().all(|rule| rule.name != pair.rule));
     let of_tests = of_messages.map(|pair| (pair.rule.to_owned(), pair.says.replace("[::]", "10.0.0.1")));
     for (name, text) in troubles.chain(of_tests) {
         if let Some(rule) = rules.iter().find(|rule| rule.name == name) {
@@ -440,7 +441,7 @@ fn troubles_in(capture: &Path) -> Vec<(String, String)> {
     let entries = [report.troubles, report.earlier, report.notes].into_iter().flatten();
     let trouble = |entry: Entry| {
         let text = entry.to_string();
-        (entry.rule, bare(&text).trim_end_matches('.').to_owned())
+        (entry.rule, strip_prefixes(&text).trim_end_matches('.').to_owned())
     };
     entries.filter(|entry| entry.severity > Severity::Note).map(trouble).collect()
 }
@@ -558,7 +559,7 @@ fn the_way_from_an_exception_leads_to_rules_that_exist() {
     let rows = section.lines().filter(|line| line.starts_with("| `"));
     let named: Vec<&str> =
         rows.flat_map(|row| row.rsplit('|').nth(1).unwrap_or_default().split('`').skip(1).step_by(2)).collect();
-    let at_the_end = kraft::internals::rules::AT_THE_END.iter().map(|check| check.rule.name);
+    let at_the_end = kraft::internals::rules::END_RULES.iter().map(|check| check.rule.name);
     let known: Vec<&str> = rules().iter().map(|rule| rule.name).chain(at_the_end).collect();
     assert!(named.len() > 50, "{named:?}");
     named.iter().for_each(|name| assert!(known.contains(name), "no rule is called {name}"));
@@ -566,7 +567,7 @@ fn the_way_from_an_exception_leads_to_rules_that_exist() {
 
 #[test]
 fn no_two_findings_have_names_that_differ_by_a_letter() {
-    let at_the_end = kraft::internals::rules::AT_THE_END.iter().map(|check| check.rule.name);
+    let at_the_end = kraft::internals::rules::END_RULES.iter().map(|check| check.rule.name);
     let names: BTreeSet<&str> = rules().iter().map(|rule| rule.name).chain(at_the_end).collect();
     let mut owners = std::collections::BTreeMap::new();
     for name in names {

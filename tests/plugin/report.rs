@@ -7,8 +7,8 @@ use std::path::Path;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::{Encodable, StrBytes};
-use kraft::internals::report::rows::{Cell, Section};
-use kraft::internals::report::{Report, story};
+use kraft::internals::report::rows::{Cell, TableSection};
+use kraft::internals::report::{Report, diagnosis_table};
 use serde_json::{Value, json};
 
 use crate::support::batches::counted;
@@ -118,7 +118,7 @@ fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
 #[test]
 fn the_window_of_the_story_says_what_the_report_says() {
     in_parallel(&all_captures(), |capture| {
-        let (report, story) = (report(capture), story::sections(read_back(capture)));
+        let (report, story) = (report(capture), diagnosis_table::sections(read_back(capture)));
         for (part, title) in LISTS {
             // The line that says that there is no trouble has no filter.
             let rows: Vec<_> = section(&story, title).filter(|row| !row[5].is_empty()).collect();
@@ -232,7 +232,7 @@ fn entries(report: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// The rows of a section of a window.
-fn section(all: &[Section], title: &str) -> impl Iterator<Item = Vec<String>> {
+fn section(all: &[TableSection], title: &str) -> impl Iterator<Item = Vec<String>> {
     let section = all.iter().find(|section| section.title == title).expect("there is such a section");
     section.rows.iter().map(|row| row.iter().map(Cell::to_string).collect())
 }

@@ -10,11 +10,11 @@ use std::sync::LazyLock;
 
 use expect_test::expect_file;
 use kraft::internals::bytes::fault;
-use kraft::internals::rules::OF_EVENTS;
+use kraft::internals::rules::EVENT_RULES;
 use kraft::internals::rules::network::protocol::FOREIGN;
 use kraft::internals::schema;
-use kraft::internals::schema::errors::is_ordinary;
-use kraft::internals::schema::values::Names;
+use kraft::internals::schema::errors::is_routine;
+use kraft::internals::schema::values::ValueNames;
 
 use crate::support::corpus::{all_captures, captures, in_parallel, name};
 use crate::support::pdml::Item;
@@ -264,7 +264,7 @@ impl Pdu {
     fn errors(&self) -> BTreeSet<i64> {
         let codes = self.items.iter().filter(|item| ERROR_FILTERS.contains(&*item.filter));
         let codes = codes.filter_map(|item| item.show.parse().ok()).filter(|code| *code != 0);
-        codes.filter(|code| !is_ordinary(self.number("kraft.api_key").unwrap_or(-1), *code)).collect()
+        codes.filter(|code| !is_routine(self.number("kraft.api_key").unwrap_or(-1), *code)).collect()
     }
 
     /// What names a request: its frame and its correlation id.
@@ -280,7 +280,7 @@ impl Pdu {
 
 /// The filters of error codes.
 static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
-    let filters = schema::FILTERS.iter().filter(|filter| filter.names == Names::ErrorCodes);
+    let filters = schema::FILTERS.iter().filter(|filter| filter.names == ValueNames::ErrorCodes);
     filters.filter_map(|filter| filter.name.to_str().ok()).collect()
 });
 
@@ -289,7 +289,7 @@ fn shown(capture: &Path) -> Vec<Pdu> {
     let frames = printed(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
     // What is said of connections stands in frames without messages. Only an answer in another protocol is a PDU.
-    let rules = OF_EVENTS.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
+    let rules = EVENT_RULES.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
     let of_connections: Vec<&str> = rules.map(|rule| rule.name).collect();
     pdus.filter(|pdu| !pdu.rules().any(|rule| of_connections.contains(&rule))).collect()
 }
@@ -300,7 +300,7 @@ fn api(key: i16) -> &'static str {
 
 /// Errors that Kafka may come to give have a row each.
 fn error(code: i64) -> String {
-    match Names::ErrorCodes.of(code) {
+    match ValueNames::ErrorCodes.name_of(code) {
         Some(name) => format!("{name} ({code})"),
         None if (0..=255).contains(&code) => format!("error {code}"),
         None => "unknown error".to_owned(),
@@ -321,7 +321,7 @@ fn expected(shown: &[Pdu]) -> (BTreeMap<String, u32>, u32) {
             without_api += 1;
             continue;
         };
-        let is_known = schema::api(key).is_some_and(|api| api.versions().has(version));
+        let is_known = schema::api(key).is_some_and(|api| api.versions().contains(version));
         let version = if is_known { format!("v{version}") } else { "unknown version".to_owned() };
         let api = api(key);
         let broker = brokers.get(&pdu.call()).map(|id| format!("Broker {id}"));
@@ -400,7 +400,7 @@ fn findings() -> HashMap<&'static str, (&'static str, &'static str)> {
     };
     kraft::internals::rules::rules()
         .map(|rule| &rule.info)
-        .chain(&fault::RULES)
+        .chain(&fault::FAULT_EXPERT_INFOS)
         .map(|rule| (rule.name, (named(rule), rule.summary)))
         .collect()
 }

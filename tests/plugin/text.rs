@@ -4,9 +4,9 @@ use std::io;
 use std::path::Path;
 
 use expect_test::expect;
-use kraft::internals::bytes::time::Span;
+use kraft::internals::bytes::time::TimeDelta;
 use kraft::internals::report::entry::Entry;
-use kraft::internals::report::listeners::{Listener, STORY};
+use kraft::internals::report::taps::{REPORT_TAP, Tap};
 use kraft::internals::report::text::Style;
 use kraft::internals::report::{Report, Verdict};
 
@@ -110,7 +110,7 @@ fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
 fn times_have_a_date_if_the_capture_goes_past_midnight() {
     let mut report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
     assert!(report.to_string().contains("\n  21:04:36 to 21:04:42, 4 times, first in frame 123."), "{report}");
-    report.capture.end = report.capture.end.map(|end| end + Span::secs(86_400));
+    report.capture.end = report.capture.end.map(|end| end + TimeDelta::from_secs(86_400));
     for part in ["21:04:30 to 2026-12-01 21:04:42 UTC", "\n  2026-11-30 21:04:36 to 2026-11-30 21:04:42, 4 times"] {
         assert!(report.to_string().contains(part), "{report}");
     }
@@ -120,7 +120,8 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
 fn news_say_when_a_trouble_begins_and_that_it_is_over() {
     let trouble = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap")).troubles.remove(0);
     let trouble = Entry { text: "It fails".to_owned().into(), remedy: "Mend it".to_owned().into(), ..trouble };
-    let news = [None, Some(trouble.last_time)].map(|ended| kraft::News { trouble: trouble.clone(), ended });
+    let news = [None, Some(trouble.last_time)]
+        .map(|ended| kraft::ProblemUpdate { problem: trouble.clone(), resolved_at: ended });
     let news = news.map(|news| written(|out| news.write_text(Style::PLAIN, out)));
     assert_eq!(news, ["Trouble since 21:04:36 UTC: It fails.\n  Mend it.\n", "Over at 21:04:42 UTC: It fails.\n"]);
 }
@@ -134,8 +135,9 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
     let report = Report::from_json(json.as_bytes()).expect("it is a report");
     for style in [Style::PLAIN, SCREEN] {
         let tables = ["brokers", "events"].map(|name| written(|out| report.write_table(name, style, out)));
-        let news =
-            written(|out| kraft::News { trouble: report.troubles[0].clone(), ended: None }.write_text(style, out));
+        let news = written(|out| {
+            kraft::ProblemUpdate { problem: report.troubles[0].clone(), resolved_at: None }.write_text(style, out)
+        });
         for text in tables.into_iter().chain([text_of(&report, style), news]) {
             let is_odd = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
             assert!(text.contains("FORGED") && !text.contains("\nFORGED") && !text.contains(is_odd), "{text:?}");
@@ -163,7 +165,7 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
 fn tables_from_json_have_the_cells_of_those_of_tshark() {
     in_parallel(&all_captures(), |capture| {
         let report = read_back(capture);
-        for (table_name, title) in (0..STORY).map(|number| Listener::new(number).names()) {
+        for (table_name, title) in (0..REPORT_TAP).map(|number| Tap::new(number).names()) {
             let theirs = table(&totals(capture).statistics, title);
             let pipe = table_of(&Report { not_read: Vec::new(), ..report.clone() }, table_name).replace('|', "¦");
             let screen = words(&written(|out| report.write_table(table_name, SCREEN, out))).replace('|', "¦");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kraft::internals::rules::OF_EVENTS;
+use kraft::internals::rules::EVENT_RULES;
 use kraft::internals::rules::network::protocol::FOREIGN;
 
 use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
@@ -17,7 +17,7 @@ use crate::support::tshark::tshark;
 
 /// A filter for all that is said of connections in frames without messages.
 fn filter() -> String {
-    let rules = OF_EVENTS.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
+    let rules = EVENT_RULES.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
     rules.map(|rule| format!("kraft.expert.{}", rule.name)).collect::<Vec<_>>().join(" || ")
 }
 

@@ -6,16 +6,16 @@ use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
 use kraft::internals::analysis::Analysis;
-use kraft::internals::bytes::tape::{Event, FieldId, Place, Value, hides, node, payload};
+use kraft::internals::bytes::tape::{ByteRange, FieldId, FieldValue, TapeEvent, contains_hidden, node_events, payload};
 use kraft::internals::bytes::text;
-use kraft::internals::bytes::time::Span;
+use kraft::internals::bytes::time::TimeDelta;
 use kraft::internals::decode::message::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use kraft::internals::decode::sasl::{self, TokenClaims};
+use kraft::internals::decode::sasl::{self, TokenInfo};
+use kraft::internals::findings::problem::Finding;
 use kraft::internals::findings::rule::Evidence;
-use kraft::internals::findings::trouble::Finding;
 use kraft::internals::net::pdus::NamedBroker;
-use kraft::internals::schema::values::Names;
-use kraft::internals::schema::{self, Class, Direction, Field, Kind, Style};
+use kraft::internals::schema::values::ValueNames;
+use kraft::internals::schema::{self, Direction, FieldSpec, FieldStyle, FieldType, FilterType};
 
 use crate::support::conversation::{BEGINS_WRONG, Conversation, Dissected, conversation};
 use crate::support::corpus::{captures, in_parallel, name, some_of};
@@ -158,27 +158,27 @@ impl<'a> Drawing<'a> {
         let events = said.tape.events();
         for (i, event) in events.iter().enumerate() {
             match *event {
-                Event::Open { field, at, len, prefix, count, .. } => {
+                TapeEvent::Open { field, at, len, prefix, count, .. } => {
                     let field_of = schema::field(field).expect("a field of the schema");
                     if field_of.filter.is_some() {
-                        drawing.opened(field_of, at, len, prefix, count, node(&events[i..]));
-                        drawing.findings_at(Place { at, len });
+                        drawing.opened(field_of, at, len, prefix, count, node_events(&events[i..]));
+                        drawing.findings_at(ByteRange { at, len });
                     }
                     drawing.open.push(drawing.top());
                 }
-                Event::Leaf { field, at, len, value } => {
+                TapeEvent::Leaf { field, at, len, value } => {
                     if drawing.leaf(field, at, len, value) {
-                        drawing.findings_at(Place { at, len });
+                        drawing.findings_at(ByteRange { at, len });
                     }
                 }
-                Event::Note { fault, .. } => {
-                    drawing.add(&format!("kraft.expert.{}", fault.rule().name), 0, 0, String::new());
+                TapeEvent::Fault { fault, .. } => {
+                    drawing.add(&format!("kraft.expert.{}", fault.expert_info().name), 0, 0, String::new());
                 }
-                Event::Buffer { number, .. } => {
+                TapeEvent::Buffer { number, .. } => {
                     *drawing.open.last_mut().expect("it is open") = said.tape.buffer(number);
                     drawing.unpacked.get_or_insert(drawing.open.len());
                 }
-                Event::Close => {
+                TapeEvent::Close => {
                     drawing.open.pop();
                     drawing.unpacked = drawing.unpacked.filter(|depth| *depth <= drawing.open.len());
                 }
@@ -187,7 +187,7 @@ impl<'a> Drawing<'a> {
         drawing.items.extend(generated(said, analysis));
         let links = drawing.findings.iter().filter_map(|finding| link(finding, analysis));
         drawing.items.extend(links.collect::<Vec<_>>());
-        drawing.findings_at(Place::WHOLE);
+        drawing.findings_at(ByteRange::WHOLE_PDU);
         drawing.items
     }
 
@@ -199,68 +199,72 @@ impl<'a> Drawing<'a> {
         self.items.push(Item { unpacked: self.unpacked.is_some(), ..item(filter, at, len, show) });
     }
 
-    fn findings_at(&mut self, place: Place) {
+    fn findings_at(&mut self, place: ByteRange) {
         let at_place = self.findings.iter().filter(|finding| finding.place == place);
         self.items.extend(at_place.flat_map(|finding| found(finding, self.analysis)));
     }
 
-    fn opened(&mut self, field: &Field, at: u32, len: u32, prefix: u8, count: u32, node: &[Event]) {
+    fn opened(&mut self, field: &FieldSpec, at: u32, len: u32, prefix: u8, count: u32, node: &[TapeEvent]) {
         let (len, show) = match field.kind {
-            Kind::Struct(_) => (if field.style == Style::Derived { 0 } else { len }, String::new()),
-            Kind::Bytes | Kind::Records if hides(node) => (len, String::new()),
-            Kind::Bytes | Kind::Records => (len, hex(payload(self.top(), at, len, prefix))),
+            FieldType::Struct(_) => (if field.style == FieldStyle::Derived { 0 } else { len }, String::new()),
+            FieldType::Bytes | FieldType::Records if contains_hidden(node) => (len, String::new()),
+            FieldType::Bytes | FieldType::Records => (len, hex(payload(self.top(), at, len, prefix))),
             _ => (len, count.to_string()),
         };
         self.add(filter_of(field), at, len, show);
     }
 
     /// Whether findings may stand there.
-    fn leaf(&mut self, id: FieldId, at: u32, len: u32, value: Value) -> bool {
+    fn leaf(&mut self, id: FieldId, at: u32, len: u32, value: FieldValue) -> bool {
         let field = schema::field(id).expect("a field of the schema");
         let (filter, pdu) = (filter_of(field), self.top());
-        let len = if field.style == Style::Aspect { 0 } else { len };
+        let len = if field.style == FieldStyle::Aspect { 0 } else { len };
         match value {
-            Value::Int(_) if matches!(field.kind, Kind::Float64) => self.add(filter, at, len, ESCAPED.to_owned()),
-            Value::Int(n) if field.filter().is_some_and(|filter| filter.class == Class::Crc) => {
+            FieldValue::Int(_) if matches!(field.kind, FieldType::Float64) => {
+                self.add(filter, at, len, ESCAPED.to_owned())
+            }
+            FieldValue::Int(n) if field.filter().is_some_and(|filter| filter.filter_type == FilterType::Crc) => {
                 self.add(filter, at, len, format!("{n:#010x}"));
             }
-            Value::Int(n) => self.add(filter, at, len, n.to_string()),
-            Value::Bool(byte) => self.add(filter, at, len, u8::from(byte != 0).to_string()),
-            Value::Null => {
-                let len = if matches!(field.kind, Kind::Records) { 0 } else { len };
+            FieldValue::Int(n) => self.add(filter, at, len, n.to_string()),
+            FieldValue::Bool(byte) => self.add(filter, at, len, u8::from(byte != 0).to_string()),
+            FieldValue::Null => {
+                let len = if matches!(field.kind, FieldType::Records) { 0 } else { len };
                 self.add("kraft.null", at, len, String::new());
             }
-            Value::Text { .. } => self.add(filter, at, len, text(payload_of(pdu, at, len, value))),
-            Value::Bytes { prefix } => {
+            FieldValue::Text { .. } => self.add(filter, at, len, text(payload_of(pdu, at, len, value))),
+            FieldValue::Bytes { prefix } => {
                 let bytes = payload(pdu, at, len, prefix);
-                let len = if bytes.is_empty() && matches!(field.kind, Kind::Records) { 0 } else { len };
+                let len = if bytes.is_empty() && matches!(field.kind, FieldType::Records) { 0 } else { len };
                 self.add(filter, at, len, hex(bytes));
             }
-            Value::Hidden { .. } => {
-                let is_named = field.style == Style::Secret || !matches!(field.kind, Kind::String);
+            FieldValue::Hidden { .. } => {
+                let is_named = field.style == FieldStyle::Secret || !matches!(field.kind, FieldType::String);
                 self.add(if is_named { filter } else { "kraft.secret" }, at, len, String::new());
-                if self.said.summary.token() == Some(id) {
+                if self.said.summary.sasl_token_field() == Some(id) {
                     self.token(payload_of(pdu, at, len, value));
                 }
             }
-            Value::Uuid => self.uuid(field, at, payload_of(pdu, at, len, value)),
+            FieldValue::Uuid => self.uuid(field, at, payload_of(pdu, at, len, value)),
         }
-        field.style != Style::Aspect && field.style != Style::Derived && !(len == 0 && matches!(value, Value::Int(_)))
+        field.style != FieldStyle::Aspect
+            && field.style != FieldStyle::Derived
+            && !(len == 0 && matches!(value, FieldValue::Int(_)))
     }
 
-    fn uuid(&mut self, field: &Field, at: u32, bytes: &[u8]) {
+    fn uuid(&mut self, field: &FieldSpec, at: u32, bytes: &[u8]) {
         let id = bytes.try_into().expect("a UUID has 16 bytes");
         self.add(filter_of(field), at, 16, (*text::rfc4122(id)).into());
         self.add("kraft.uuid", at, 0, (*text::kafka_uuid(id)).into());
-        if field.names != Names::TopicIds {
+        if field.names != ValueNames::TopicIds {
             return;
         }
         let names = &self.analysis.state.names;
-        match names.topic(id) {
+        match names.topic_name(id) {
             Some((name, seen)) => {
                 let name = String::from_utf8_lossy(&names.bytes(name)).into_owned();
                 self.add("kraft.topic.name", 0, 0, name);
-                let seen = self.analysis.state.pdus.sighting(seen).expect("it was seen");
+                let seen = self.analysis.state.pdus.frame_ref(seen).expect("it was seen");
                 self.add("kraft.evidence", 0, 0, seen.frame.to_string());
             }
             None if id == METADATA_TOPIC_ID => {
@@ -272,19 +276,19 @@ impl<'a> Drawing<'a> {
 
     /// What a token of SASL tells.
     fn token(&mut self, token: &[u8]) {
-        match sasl::token_claims(token) {
-            Some(TokenClaims::User(user)) => self.add("kraft.sasl.user", 0, 0, text(user)),
-            Some(TokenClaims::Error(error)) => self.add("kraft.sasl.error", 0, 0, text(error)),
+        match sasl::token_info(token) {
+            Some(TokenInfo::User(user)) => self.add("kraft.sasl.user", 0, 0, text(user)),
+            Some(TokenInfo::Error(error)) => self.add("kraft.sasl.error", 0, 0, text(error)),
             None => {}
         }
     }
 }
 
-fn filter_of(field: &Field) -> &'static str {
+fn filter_of(field: &FieldSpec) -> &'static str {
     field.filter().map_or("", |filter| filter.name.to_str().expect("names are ASCII"))
 }
 
-fn payload_of(pdu: &[u8], at: u32, len: u32, value: Value) -> &[u8] {
+fn payload_of(pdu: &[u8], at: u32, len: u32, value: FieldValue) -> &[u8] {
     payload(pdu, at, len, value.prefix())
 }
 
@@ -292,10 +296,10 @@ fn payload_of(pdu: &[u8], at: u32, len: u32, value: Value) -> &[u8] {
 fn found(finding: &Finding, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
     let evidence =
-        finding.evidence.filter(|_| rule.evidence == Evidence::Cause).and_then(|id| analysis.state.pdus.sighting(id));
+        finding.evidence.filter(|_| rule.evidence == Evidence::Cause).and_then(|id| analysis.state.pdus.frame_ref(id));
     let expert = item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new());
     let evidence = evidence.map(|seen| item("kraft.evidence", 0, 0, seen.frame.to_string()));
-    let repeated = analysis.repetitions(finding).map(|streak| {
+    let repeated = analysis.occurrences(finding).map(|streak| {
         [("kraft.occurrences", streak.count), ("kraft.last_occurrence", streak.last.frame)]
             .map(|(name, number)| item(name, 0, 0, number.to_string()))
     });
@@ -309,7 +313,7 @@ fn link(finding: &Finding, analysis: &Analysis) -> Option<Item> {
         Evidence::PreviousRegistration => "kraft.previous_registration",
         Evidence::Cause => return None,
     };
-    Some(item(filter, 0, 0, analysis.state.pdus.sighting(finding.evidence?)?.frame.to_string()))
+    Some(item(filter, 0, 0, analysis.state.pdus.frame_ref(finding.evidence?)?.frame.to_string()))
 }
 
 /// What is not in the bytes of the PDU.
@@ -332,14 +336,14 @@ fn generated(said: &Dissected, analysis: &Analysis) -> Vec<Item> {
         };
         items.push(item(link, 0, 0, partner.frame.to_string()));
     }
-    if let Some(Span(ns)) = summary.time {
+    if let Some(TimeDelta(ns)) = summary.response_time {
         let sign = if ns < 0 { "-" } else { "" };
         let (ns, second) = (ns.unsigned_abs(), 1_000_000_000);
         items.push(item("kraft.time", 0, 0, format!("{sign}{}.{:09}", ns / second, ns % second)));
     }
     if let Some((queue, service)) = analysis.timing_of(summary).and_then(|timing| timing.queue_and_service) {
-        items.push(item("kraft.queue_time", 0, 0, format!("{:.9}", queue.seconds())));
-        items.push(item("kraft.service_time", 0, 0, format!("{:.9}", service.seconds())));
+        items.push(item("kraft.queue_time", 0, 0, format!("{:.9}", queue.as_secs_f64())));
+        items.push(item("kraft.service_time", 0, 0, format!("{:.9}", service.as_secs_f64())));
     }
     items
 }

@@ -46,7 +46,9 @@ impl Form {
 
     /// Its number in the attributes of a batch.
     pub fn number(self) -> u8 {
-        (1..=4).find(|number| Codec::of(u16::from(*number)) == Some(self.codec())).expect("a codec has a number")
+        (1..=4)
+            .find(|number| Codec::from_attributes(u16::from(*number)) == Some(self.codec()))
+            .expect("a codec has a number")
     }
 
     /// So many zeros, in bytes that are not so few that it is suspicious: no less than one of 255.

@@ -3,14 +3,14 @@
 use std::net::SocketAddr;
 
 use kraft::internals::analysis::{Analysis, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, PduId, Sighting};
+use kraft::internals::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
-use kraft::internals::decode::message::Wanted;
+use kraft::internals::decode::message::RecordsWanted;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::offline::feed::Watcher;
+use kraft::internals::offline::dissect::PduObserver;
 use kraft::internals::report::message::address;
-use kraft::{Reader, Step};
+use kraft::{ReadStep, Reader};
 
 /// A PDU that owns its bytes.
 #[derive(Clone, Debug)]
@@ -33,25 +33,26 @@ pub struct Captured {
 /// The PDUs of the first pass, with their ids. Bytes that belong to no PDU are left out.
 struct Collector(Vec<(Captured, Option<PduId>)>);
 
-impl Watcher for Collector {
-    const RECORDS: Wanted = Wanted::All;
-    const LOOKS_BACK: bool = true;
+impl PduObserver for Collector {
+    const RECORDS: RecordsWanted = RecordsWanted::All;
+    const NEEDS_HISTORY: bool = true;
 
-    fn see(&mut self, summary: &Summary, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
-        let Pdu { captured, length, sighting: Sighting { frame, time }, connection, sender, .. } = *pdu;
+    fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
+        let Pdu { captured, length, frame: FrameRef { frame, time }, connection, sender, .. } = *pdu;
         let known = analysis.state.connection(connection);
-        let [source, destination] = [sender, sender.other()].map(|side| address(known.ends[side as usize], analysis));
+        let [source, destination] =
+            [sender, sender.other()].map(|side| address(known.endpoints[side as usize], analysis));
         let (server, bytes) = (pdu.server.or(known.client.map(Side::other)), captured.to_vec());
         let read = Captured { frame, time, connection, source, destination, server, bytes, length };
-        self.0.extend((!pdu.stray).then_some((read, summary.id)));
+        self.0.extend((!pdu.is_stray).then_some((read, summary.id)));
     }
 }
 
 /// Reads captures. Returns their PDUs with the ids for a later look, and the analysis at the end.
 pub fn first_pass(captures: Reader) -> (Vec<(Captured, Option<PduId>)>, Analysis) {
-    let mut run = captures.watch(Collector(Vec::new())).unwrap_or_else(|error| panic!("{error}"));
-    while run.step() != Step::End {}
-    (run.host.sink.watcher.0, run.host.sink.analysis)
+    let mut run = captures.observe(Collector(Vec::new())).unwrap_or_else(|error| panic!("{error}"));
+    while run.step() != ReadStep::End {}
+    (run.processor.sink.observer.0, run.processor.sink.analysis)
 }
 
 /// Only the PDUs.
@@ -64,12 +65,12 @@ pub fn as_sent(read: &Captured) -> Pdu<'_> {
     Pdu {
         captured: &read.bytes,
         length: read.length,
-        sighting: Sighting { frame: read.frame, time: read.time },
+        frame: FrameRef { frame: read.frame, time: read.time },
         connection: read.connection,
         sender: side(read.source, read.destination),
         server: read.server,
-        stray: false,
-        records: || Wanted::All,
+        is_stray: false,
+        wanted_records: || RecordsWanted::All,
     }
 }
 

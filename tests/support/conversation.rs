@@ -12,7 +12,7 @@ use kraft::internals::bytes::pdu::{ConnectionId, PduId};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::wire::{Scale, Tick};
+use kraft::internals::net::tcp_timing::{TcpHeader, WindowScale};
 
 use super::captured::{Captured, as_sent, first_pass, side};
 use super::corpus::{PerCapture, name};
@@ -72,7 +72,14 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
         let (time, bytes, server) = (Timestamp(time.as_nanos() as i64), tcp.payload().to_vec(), Some(Side::A));
         let (length, begin) = (bytes.len() as u32, tcp.sequence_number());
         let (data, acknowledges) = (Some((begin, begin.wrapping_add(length))), Some(tcp.acknowledgment_number()));
-        let tick = Tick { time, sender: side(source, destination), data, acknowledges, window: 1, scale: Scale::Off };
+        let tick = TcpHeader {
+            time,
+            sender: side(source, destination),
+            seq_range: data,
+            ack: acknowledges,
+            window: 1,
+            scale: WindowScale::Off,
+        };
         ticks.extend((!tcp.syn()).then_some((frame, connection, tick)));
         pdus.extend((length > 0).then_some(Captured {
             frame,
@@ -89,7 +96,7 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
     let mut ticks = ticks.into_iter().peekable();
     let first_look = |read: &Captured| {
         while let Some((_, connection, tick)) = ticks.next_if(|(frame, ..)| *frame <= read.frame) {
-            analysis.see_tick(connection, &tick);
+            analysis.on_tcp_header(connection, &tick);
         }
         look(read, Pass::First, &mut analysis, &mut Tape::new()).id
     };
@@ -103,7 +110,7 @@ pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a Captured>) 
     let ends = pdus.into_iter().map(|read| (read.connection.0, in_order(read.source, read.destination)));
     let (ends, mut analysis) = (ends.collect::<BTreeMap<_, _>>(), Analysis::new());
     for number in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
-        analysis.state.connect(ends.get(&number).copied());
+        analysis.state.add_connection(ends.get(&number).copied());
     }
     analysis
 }

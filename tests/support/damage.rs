@@ -1,6 +1,6 @@
 //! Creates damaged copies of PDUs. They are the same in every run.
 
-use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value};
+use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
 use kraft::internals::schema::messages::{BATCHES, MESSAGE_SETS};
 
 use super::random::Random;
@@ -60,12 +60,12 @@ fn blow_up(bytes: &mut Vec<u8>, tape: &Tape, random: &mut Random) {
     }
 }
 
-fn prefix(event: &Event) -> Option<(u32, u8)> {
+fn prefix(event: &TapeEvent) -> Option<(u32, u8)> {
     match *event {
-        Event::Open { at, prefix, .. } if prefix > 0 => Some((at, prefix)),
-        Event::Leaf { at, value, .. } if value.prefix() > 0 => Some((at, value.prefix())),
-        Event::Leaf { field, at, len, .. } if LENGTHS.contains(&field) => Some((at, len as u8)),
-        Event::Leaf { at, len, value: Value::Null, .. } => Some((at, len as u8)),
+        TapeEvent::Open { at, prefix, .. } if prefix > 0 => Some((at, prefix)),
+        TapeEvent::Leaf { at, value, .. } if value.prefix() > 0 => Some((at, value.prefix())),
+        TapeEvent::Leaf { field, at, len, .. } if LENGTHS.contains(&field) => Some((at, len as u8)),
+        TapeEvent::Leaf { at, len, value: FieldValue::Null, .. } => Some((at, len as u8)),
         _ => None,
     }
 }

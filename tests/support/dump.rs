@@ -13,11 +13,11 @@ use std::fmt::Write;
 
 use kraft::internals::analysis::{Pdu, Summary};
 use kraft::internals::bytes::fault::StopReason;
-use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value, node};
+use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, node_events};
 use kraft::internals::bytes::text;
 use kraft::internals::schema::messages::{BATCHES, FRAME, REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
-use kraft::internals::schema::values::{self, Names};
-use kraft::internals::schema::{self, Direction, Field, Kind, Message, header};
+use kraft::internals::schema::values::{self, ValueNames};
+use kraft::internals::schema::{self, Direction, FieldSpec, FieldType, MessageSpec, header};
 
 /// The maximum number of bytes that are shown for raw data. The rest is replaced by three dots.
 const DATA_WIDTH: usize = 32;
@@ -31,7 +31,7 @@ pub fn tree(pdu: &Pdu, tape: &Tape, summary: &Summary, out: &mut String) {
     printer.nodes(tape.events(), false);
     if let Some(stop) = tape.stop() {
         let _ = write!(out, "decoding stopped at 0x{:04x}", stop.at);
-        if let StopReason::NotCaptured { needs } = stop.why {
+        if let StopReason::NotCaptured { needs } = stop.reason {
             let _ = write!(out, ": {needs} bytes were sent, not all of them captured");
         }
         out.push('\n');
@@ -59,7 +59,7 @@ struct Printer<'p> {
     /// For the current node and each of its parents: whether it is the last child.
     last: Vec<bool>,
     /// The message or header that contains the current node, and its version.
-    message: &'static Message,
+    message: &'static MessageSpec,
     version: i16,
     reads: Reads,
 }
@@ -73,70 +73,70 @@ struct Reads {
 
 impl Printer<'_> {
     /// Writes the nodes in `events`, which are siblings. With `numbered`, values are elements of an array.
-    fn nodes(&mut self, mut events: &[Event], numbered: bool) {
+    fn nodes(&mut self, mut events: &[TapeEvent], numbered: bool) {
         let (mut index, outside) = (0, self.pdu);
         while !events.is_empty() {
-            let (node, rest) = events.split_at(node(events).len());
+            let (node, rest) = events.split_at(node_events(events).len());
             self.last.push(rest.is_empty());
             self.node(node, numbered.then_some(index));
             self.last.pop();
-            index += u32::from(!matches!(node[0], Event::Note { .. } | Event::Buffer { .. }));
+            index += u32::from(!matches!(node[0], TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }));
             events = rest;
         }
         self.pdu = outside;
     }
 
-    fn node(&mut self, node: &[Event], index: Option<u32>) {
+    fn node(&mut self, node: &[TapeEvent], index: Option<u32>) {
         match node[0] {
-            Event::Open { field: id, at, len, prefix, count, .. } => {
+            TapeEvent::Open { field: id, at, len, prefix, count, .. } => {
                 let Some(field) = schema::field(id) else { return };
                 let outside = (self.message, self.version);
                 self.enter(id);
                 self.line(&self.open_text(id, field, count), at, len);
                 let below = &node[1..node.len() - 1];
                 match field.kind {
-                    Kind::Bytes => self.inside(below),
-                    Kind::Array(element) => {
+                    FieldType::Bytes => self.inside(below),
+                    FieldType::Array(element) => {
                         self.count_line(at, prefix, count, below.is_empty());
-                        self.nodes(below, !matches!(element.kind, Kind::Struct(_)));
+                        self.nodes(below, !matches!(element.kind, FieldType::Struct(_)));
                     }
                     _ => self.nodes(below, false),
                 }
-                if header::is_of_records(id.message) {
+                if header::is_record_structure(id.message) {
                     (self.message, self.version) = outside;
                 }
             }
-            Event::Leaf { field: id, at, len, value } => {
+            TapeEvent::Leaf { field: id, at, len, value } => {
                 let Some(field) = schema::field(id) else { return };
                 let kind = self.type_name(field, value);
                 let name = index.map_or_else(|| self.name(field), |index| format!("{kind}[{index}]").into());
                 let text = format!("{name} {kind} = {}", self.value(field, at, len, value));
                 self.line(&text, at, len);
             }
-            Event::Note { field: id, at, len, fault } => {
+            TapeEvent::Fault { field: id, at, len, fault } => {
                 let name = schema::field(id).map_or("", |field| field.name);
-                let rule = fault.rule();
+                let rule = fault.expert_info();
                 self.line(&format!("! {:?} {}: {name}: {fault}", rule.severity, rule.name), at, len);
             }
-            Event::Buffer { number, len } => {
+            TapeEvent::Buffer { number, len } => {
                 self.pdu = self.tape.buffer(number);
                 self.line("decompressed bytes", 0, len);
             }
-            Event::Close => {}
+            TapeEvent::Close => {}
         }
     }
 
     /// Writes messages that are nested in bytes.
-    fn inside(&mut self, below: &[Event]) {
+    fn inside(&mut self, below: &[TapeEvent]) {
         let outside = (self.message, self.version, self.reads);
         // In an Envelope, the API determines the version. Otherwise, it is the first number.
         let first = below.iter().find_map(|event| match event {
-            Event::Leaf { value: Value::Int(version), .. } => Some(*version as i16),
+            TapeEvent::Leaf { value: FieldValue::Int(version), .. } => Some(*version as i16),
             _ => None,
         });
         let version = first.unwrap_or(-1);
         self.reads = match (self.summary.inner, below.first()) {
-            (Some(inner), Some(Event::Open { field, .. })) if field.message != VERSIONED.id => {
+            (Some(inner), Some(TapeEvent::Open { field, .. })) if field.message != VERSIONED.id => {
                 Reads { api: inner.api, version: inner.api.1 }
             }
             _ => Reads { version, ..self.reads },
@@ -147,7 +147,7 @@ impl Printer<'_> {
 
     /// Sets the message that the following nodes belong to.
     fn enter(&mut self, id: FieldId) {
-        if id.ord != 0 && !header::is_of_records(id.message) {
+        if id.ord != 0 && !header::is_record_structure(id.message) {
             return;
         }
         let (key, version) = self.reads.api;
@@ -184,29 +184,30 @@ impl Printer<'_> {
     }
 
     fn is_compact(&self) -> bool {
-        self.message.flexible.has(self.version)
+        self.message.flexible.contains(self.version)
     }
 
     fn is_header(&self) -> bool {
-        header::is_around(self.message.id)
+        header::is_framing(self.message.id)
     }
 
     /// Fields of headers have lower-case names on the specification page; fields of messages have their own names.
-    fn name(&self, field: &Field) -> Cow<'static, str> {
+    fn name(&self, field: &FieldSpec) -> Cow<'static, str> {
         if self.is_header() { snake(field.name).into() } else { field.name.into() }
     }
 
-    fn open_text(&self, id: FieldId, field: &Field, count: u32) -> String {
+    fn open_text(&self, id: FieldId, field: &FieldSpec, count: u32) -> String {
         match (id, field.kind) {
             (header::TAGGED_FIELDS, _) => format!("tagged_fields uvarint = {count}"),
             (header::TAGGED_FIELD, _) => format!("tagged_field[{count}]"),
-            (_, Kind::Array(element)) => {
-                let element = if let Kind::Struct(_) = element.kind { element.name } else { kind_name(element.kind) };
+            (_, FieldType::Array(element)) => {
+                let element =
+                    if let FieldType::Struct(_) = element.kind { element.name } else { kind_name(element.kind) };
                 let plural = if count == 1 { "" } else { "s" };
                 format!("{} []{element} = {count} element{plural}", field.name)
             }
-            (_, Kind::Records) => format!("{} records", field.name),
-            (_, Kind::Bytes) => format!("{} bytes, with a message inside", field.name),
+            (_, FieldType::Records) => format!("{} records", field.name),
+            (_, FieldType::Bytes) => format!("{} bytes, with a message inside", field.name),
             (FieldId { ord: 0, .. }, _) if self.message.id == FRAME.id => field.name.to_owned(),
             (FieldId { ord: 0, .. }, _) if self.is_header() => format!("{} v{}", field.name, self.version),
             (FieldId { ord: 0, .. }, _) => format!("{} struct", field.name),
@@ -215,33 +216,35 @@ impl Printer<'_> {
     }
 
     /// The name of a type on the specification page. `nullable_string` stands only for strings with an int16 length.
-    fn type_name(&self, field: &Field, value: Value) -> &'static str {
+    fn type_name(&self, field: &FieldSpec, value: FieldValue) -> &'static str {
         match value {
-            Value::Text { .. } | Value::Null if field.classic => "nullable_string",
+            FieldValue::Text { .. } | FieldValue::Null if field.classic => "nullable_string",
             _ => kind_name(field.kind),
         }
     }
 
-    fn value(&self, field: &Field, at: u32, len: u32, value: Value) -> String {
+    fn value(&self, field: &FieldSpec, at: u32, len: u32, value: FieldValue) -> String {
         let bytes = self.pdu.get(at as usize..(at + len) as usize).unwrap_or_default();
         match value {
-            Value::Hidden { prefix } => format!("{} bytes, not shown", bytes.len().saturating_sub(prefix.into())),
-            Value::Int(bits) if matches!(field.kind, Kind::Float64) => f64::from_bits(bits as u64).to_string(),
-            Value::Int(0) => "0".to_owned(),
-            Value::Int(n) => match field.names.of(n) {
+            FieldValue::Hidden { prefix } => format!("{} bytes, not shown", bytes.len().saturating_sub(prefix.into())),
+            FieldValue::Int(bits) if matches!(field.kind, FieldType::Float64) => {
+                f64::from_bits(bits as u64).to_string()
+            }
+            FieldValue::Int(0) => "0".to_owned(),
+            FieldValue::Int(n) => match field.names.name_of(n) {
                 Some(name) => format!("{n} ({name})"),
                 None => n.to_string(),
             },
-            Value::Bool(byte) => (byte != 0).to_string(),
-            Value::Uuid => uuid_text(field, bytes),
-            Value::Text { prefix } => {
+            FieldValue::Bool(byte) => (byte != 0).to_string(),
+            FieldValue::Uuid => uuid_text(field, bytes),
+            FieldValue::Text { prefix } => {
                 let text = bytes.get(usize::from(prefix)..).unwrap_or_default();
                 format!("{:?} ({})", String::from_utf8_lossy(text), self.length_form(field, text.len() as i64))
             }
-            Value::Bytes { prefix } => hex(bytes.get(usize::from(prefix)..).unwrap_or_default()),
-            Value::Null if self.is_compact() && !field.classic => "null (compact, len+1=0)".to_owned(),
-            Value::Null if self.message.id == BATCHES.id => "null".to_owned(),
-            Value::Null => {
+            FieldValue::Bytes { prefix } => hex(bytes.get(usize::from(prefix)..).unwrap_or_default()),
+            FieldValue::Null if self.is_compact() && !field.classic => "null (compact, len+1=0)".to_owned(),
+            FieldValue::Null if self.message.id == BATCHES.id => "null".to_owned(),
+            FieldValue::Null => {
                 let length = bytes.first_chunk().map_or(-1, |length| i16::from_be_bytes(*length));
                 format!("null ({})", self.length_form(field, length.into()))
             }
@@ -249,7 +252,7 @@ impl Printer<'_> {
     }
 
     /// The encoding of a length.
-    fn length_form(&self, field: &Field, len: i64) -> String {
+    fn length_form(&self, field: &FieldSpec, len: i64) -> String {
         if self.message.id == BATCHES.id {
             format!("varint len={len}")
         } else if self.is_compact() && !field.classic {
@@ -272,36 +275,36 @@ fn snake(name: &str) -> String {
     out
 }
 
-fn kind_name(kind: Kind) -> &'static str {
+fn kind_name(kind: FieldType) -> &'static str {
     match kind {
-        Kind::Bool => "bool",
-        Kind::Int8 => "int8",
-        Kind::Int16 => "int16",
-        Kind::Uint16 => "uint16",
-        Kind::Int32 => "int32",
-        Kind::Uint32 | Kind::Crc => "uint32",
-        Kind::Uvarint | Kind::Tags => "uvarint",
-        Kind::Varint => "varint",
-        Kind::Varlong => "varlong",
-        Kind::Int64 => "int64",
-        Kind::Float64 => "float64",
-        Kind::Uuid => "uuid",
-        Kind::String => "string",
-        Kind::Bytes | Kind::Rest => "bytes",
-        Kind::Records => "records",
-        Kind::Struct(_) => "struct",
-        Kind::Array(_) => "array",
+        FieldType::Bool => "bool",
+        FieldType::Int8 => "int8",
+        FieldType::Int16 => "int16",
+        FieldType::Uint16 => "uint16",
+        FieldType::Int32 => "int32",
+        FieldType::Uint32 | FieldType::Crc => "uint32",
+        FieldType::Uvarint | FieldType::Tags => "uvarint",
+        FieldType::Varint => "varint",
+        FieldType::Varlong => "varlong",
+        FieldType::Int64 => "int64",
+        FieldType::Float64 => "float64",
+        FieldType::Uuid => "uuid",
+        FieldType::String => "string",
+        FieldType::Bytes | FieldType::Rest => "bytes",
+        FieldType::Records => "records",
+        FieldType::Struct(_) => "struct",
+        FieldType::Array(_) => "array",
     }
 }
 
-fn uuid_text(field: &Field, bytes: &[u8]) -> String {
+fn uuid_text(field: &FieldSpec, bytes: &[u8]) -> String {
     let Some(&id) = bytes.first_chunk() else { return String::new() };
     let rfc4122 = &*text::rfc4122(id);
     if id == [0; 16] {
         return rfc4122.into();
     }
     match values::reserved_directory(id) {
-        Some(name) if field.names == Names::DirectoryIds => format!("{rfc4122} ({name})"),
+        Some(name) if field.names == ValueNames::DirectoryIds => format!("{rfc4122} ({name})"),
         _ => format!("{rfc4122} ({})", &*text::kafka_uuid(id)),
     }
 }

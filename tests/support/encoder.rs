@@ -1,17 +1,17 @@
 //! Encodes any message of the schema, in any version, with values that a test chooses.
 
-use kraft::internals::schema::{Field, Kind, Message};
+use kraft::internals::schema::{FieldSpec, FieldType, MessageSpec};
 
 /// Chooses the value of a field: its bytes, for text and bytes without their length. `None` stands for zeros, an empty text,
 /// or an empty list of bytes.
-pub type Choose<'c> = dyn Fn(&'static Field) -> Option<Vec<u8>> + 'c;
+pub type Choose<'c> = dyn Fn(&'static FieldSpec) -> Option<Vec<u8>> + 'c;
 
 /// The bytes of a message. Every array has one element, nothing is null, and all tagged fields are there. `unknown` is the value
 /// of an unknown tagged field in each section.
-pub fn encoded(message: &'static Message, version: i16, choose: &Choose, unknown: &[u8]) -> Vec<u8> {
-    let flexible = message.flexible.has(version);
+pub fn encoded(message: &'static MessageSpec, version: i16, choose: &Choose, unknown: &[u8]) -> Vec<u8> {
+    let flexible = message.flexible.contains(version);
     let mut encoder = Encoder { version, flexible, choose, unknown, out: Vec::new() };
-    encoder.fields(message.root.below());
+    encoder.fields(message.root.children());
     encoder.out
 }
 
@@ -38,9 +38,9 @@ struct Encoder<'e> {
 }
 
 impl Encoder<'_> {
-    fn fields(&mut self, fields: &'static [Field]) {
-        let present = || fields.iter().filter(|field| field.versions.has(self.version));
-        let (plain, mut tagged): (Vec<&Field>, Vec<&Field>) = present().partition(|field| field.tag.is_none());
+    fn fields(&mut self, fields: &'static [FieldSpec]) {
+        let present = || fields.iter().filter(|field| field.versions.contains(self.version));
+        let (plain, mut tagged): (Vec<&FieldSpec>, Vec<&FieldSpec>) = present().partition(|field| field.tag.is_none());
         tagged.sort_by_key(|field| field.tag);
         plain.into_iter().for_each(|field| self.value(field));
         if !self.flexible {
@@ -60,29 +60,34 @@ impl Encoder<'_> {
         self.out.extend([varint(tag), varint(value.len() as u32), value.to_vec()].concat());
     }
 
-    fn value(&mut self, field: &'static Field) {
+    fn value(&mut self, field: &'static FieldSpec) {
         let width = match field.kind {
-            Kind::Bool | Kind::Int8 => 1,
-            Kind::Int16 | Kind::Uint16 => 2,
-            Kind::Int32 | Kind::Uint32 => 4,
-            Kind::Int64 | Kind::Float64 => 8,
-            Kind::Uuid => 16,
-            Kind::String | Kind::Bytes | Kind::Records => {
+            FieldType::Bool | FieldType::Int8 => 1,
+            FieldType::Int16 | FieldType::Uint16 => 2,
+            FieldType::Int32 | FieldType::Uint32 => 4,
+            FieldType::Int64 | FieldType::Float64 => 8,
+            FieldType::Uuid => 16,
+            FieldType::String | FieldType::Bytes | FieldType::Records => {
                 let value = (self.choose)(field).unwrap_or_default();
-                self.length(value.len(), matches!(field.kind, Kind::String), field.classic);
+                self.length(value.len(), matches!(field.kind, FieldType::String), field.classic);
                 return self.out.extend(value);
             }
-            Kind::Array(element) => {
+            FieldType::Array(element) => {
                 self.length(1, false, false);
                 return self.value(element);
             }
-            Kind::Struct(fields) => {
-                if field.nullable.has(self.version) {
+            FieldType::Struct(fields) => {
+                if field.nullable.contains(self.version) {
                     self.out.push(1);
                 }
                 return self.fields(fields);
             }
-            Kind::Crc | Kind::Uvarint | Kind::Varint | Kind::Varlong | Kind::Rest | Kind::Tags => {
+            FieldType::Crc
+            | FieldType::Uvarint
+            | FieldType::Varint
+            | FieldType::Varlong
+            | FieldType::Rest
+            | FieldType::Tags => {
                 panic!("{} is in no message of Kafka", field.name)
             }
         };

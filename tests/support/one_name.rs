@@ -1,7 +1,7 @@
 //! A capture in which every text is the same name.
 
 use kraft::internals::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use kraft::internals::schema::{APIS, Api, Direction, Field, Holds, Kind, METADATA_RECORDS, header};
+use kraft::internals::schema::{APIS, Api, Direction, FieldContent, FieldSpec, FieldType, METADATA_RECORDS, header};
 
 use super::batches;
 use super::capture_writer::{CaptureWriter, End};
@@ -26,15 +26,15 @@ fn message(api: &'static Api, direction: Direction, version: i16, (name, error):
         Direction::Request => (&REQUEST_HEADER, header::request_version(api.request.key, version)),
         Direction::Response => (&RESPONSE_HEADER, header::response_version(api.request.key, version)),
     };
-    let choose = |field: &'static Field| match (field.name, field.kind) {
+    let choose = |field: &'static FieldSpec| match (field.name, field.kind) {
         ("RequestApiKey", _) => Some(api.request.key.to_be_bytes().to_vec()),
         ("RequestApiVersion", _) => Some(version.to_be_bytes().to_vec()),
-        ("ErrorCode", Kind::Int16) => Some(error.to_be_bytes().to_vec()),
+        ("ErrorCode", FieldType::Int16) => Some(error.to_be_bytes().to_vec()),
         ("AuthBytes", _) => Some(format!("\0{name}\0hunter2").into_bytes()),
         // Only the records of a snapshot belong to the metadata log.
-        (_, Kind::Records) if api.name == "FetchSnapshot" => Some(metadata_log(name)),
-        (_, Kind::Records) => Some(batches::batch(0, 0, &[batches::keyed(name.as_bytes(), name.as_bytes())])),
-        _ if api.name == "FetchSnapshot" && field.holds == Holds::TopicName => Some(batches::METADATA.into()),
+        (_, FieldType::Records) if api.name == "FetchSnapshot" => Some(metadata_log(name)),
+        (_, FieldType::Records) => Some(batches::batch(0, 0, &[batches::keyed(name.as_bytes(), name.as_bytes())])),
+        _ if api.name == "FetchSnapshot" && field.content == FieldContent::TopicName => Some(batches::METADATA.into()),
         _ => value(field, name),
     };
     let body = encoded(api.message(direction), version, &choose, b"");
@@ -42,11 +42,11 @@ fn message(api: &'static Api, direction: Direction, version: i16, (name, error):
     [&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()
 }
 
-fn value(field: &Field, name: &str) -> Option<Vec<u8>> {
+fn value(field: &FieldSpec, name: &str) -> Option<Vec<u8>> {
     match field.kind {
-        Kind::String => Some(name.into()),
-        Kind::Uuid => Some(vec![7; 16]),
-        Kind::Bool => Some(vec![1]),
+        FieldType::String => Some(name.into()),
+        FieldType::Uuid => Some(vec![7; 16]),
+        FieldType::Bool => Some(vec![1]),
         _ => None,
     }
 }

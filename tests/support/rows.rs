@@ -1,9 +1,9 @@
 //! Converts a tape to flat rows with the path of each field: `Listeners[0].Port`, `RequestHeader.ClientId`,
 //! `TaggedFields[1].Tag`.
 
-use kraft::internals::bytes::tape::{Event, FieldId, Tape, Value};
+use kraft::internals::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
 use kraft::internals::schema::messages::FRAME;
-use kraft::internals::schema::{self, Field, Kind, header};
+use kraft::internals::schema::{self, FieldSpec, FieldType, header};
 
 /// One value, or the beginning of something that holds values.
 #[derive(Clone, Debug, PartialEq)]
@@ -58,7 +58,7 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
 
     for event in tape.events() {
         match *event {
-            Event::Open { field: id, at, len, prefix, count, .. } => {
+            TapeEvent::Open { field: id, at, len, prefix, count, .. } => {
                 let field = schema::field(id).expect("events are about fields");
                 let (path, is) = (path(&mut levels, id, field), opened(field, count));
                 let numbered = matches!(is, Is::Array(_) | Is::Tags(_)).then_some(0);
@@ -68,7 +68,7 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                     rows.push(Row { path, at, len, prefix, is });
                 }
             }
-            Event::Leaf { field: id, at, len, value } => {
+            TapeEvent::Leaf { field: id, at, len, value } => {
                 let field = schema::field(id).expect("events are about fields");
                 let source = levels.last().map_or(pdu, |level| level.bytes);
                 let bytes = &source[at as usize..(at + len) as usize];
@@ -80,19 +80,19 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                     is: leaf(field, value, bytes),
                 });
             }
-            Event::Close => drop(levels.pop()),
-            Event::Buffer { number, .. } => {
+            TapeEvent::Close => drop(levels.pop()),
+            TapeEvent::Buffer { number, .. } => {
                 levels.last_mut().expect("a buffer stands in something").bytes = tape.buffer(number);
             }
-            Event::Note { .. } => {}
+            TapeEvent::Fault { .. } => {}
         }
     }
     rows
 }
 
 /// The path of the field that comes next; the elements of an array are numbered, a message has no name but a header has.
-fn path(levels: &mut [Level], id: FieldId, field: &Field) -> String {
-    let is_message = !header::is_around(id.message) || id.message == FRAME.id;
+fn path(levels: &mut [Level], id: FieldId, field: &FieldSpec) -> String {
+    let is_message = !header::is_framing(id.message) || id.message == FRAME.id;
     let name = if id.ord == 0 && is_message { "" } else { field.name };
     match levels.last_mut() {
         // A tagged field that the schema knows has no node of its own: its tag, its size and its value follow each other.
@@ -113,30 +113,30 @@ fn path(levels: &mut [Level], id: FieldId, field: &Field) -> String {
     }
 }
 
-fn opened(field: &Field, count: u32) -> Is {
+fn opened(field: &FieldSpec, count: u32) -> Is {
     match field.kind {
-        Kind::Array(_) => Is::Array(count),
-        Kind::Tags => Is::Tags(count),
+        FieldType::Array(_) => Is::Array(count),
+        FieldType::Tags => Is::Tags(count),
         _ => Is::Struct,
     }
 }
 
-fn prefix(value: Value, len: u32) -> u8 {
+fn prefix(value: FieldValue, len: u32) -> u8 {
     match value {
-        Value::Null => len as u8,
+        FieldValue::Null => len as u8,
         _ => value.prefix(),
     }
 }
 
-fn leaf(field: &Field, value: Value, bytes: &[u8]) -> Is {
+fn leaf(field: &FieldSpec, value: FieldValue, bytes: &[u8]) -> Is {
     let after = |prefix: u8| bytes[usize::from(prefix)..].to_vec();
     match value {
-        Value::Int(value) => Is::Int(value),
-        Value::Bool(byte) => Is::Bool(byte),
-        Value::Uuid => Is::Uuid(bytes.try_into().expect("a UUID has 16 bytes")),
-        Value::Hidden { prefix } if matches!(field.kind, Kind::String) => Is::Text(after(prefix)),
-        Value::Text { prefix } => Is::Text(after(prefix)),
-        Value::Bytes { prefix } | Value::Hidden { prefix } => Is::Bytes(after(prefix)),
-        Value::Null => Is::Null,
+        FieldValue::Int(value) => Is::Int(value),
+        FieldValue::Bool(byte) => Is::Bool(byte),
+        FieldValue::Uuid => Is::Uuid(bytes.try_into().expect("a UUID has 16 bytes")),
+        FieldValue::Hidden { prefix } if matches!(field.kind, FieldType::String) => Is::Text(after(prefix)),
+        FieldValue::Text { prefix } => Is::Text(after(prefix)),
+        FieldValue::Bytes { prefix } | FieldValue::Hidden { prefix } => Is::Bytes(after(prefix)),
+        FieldValue::Null => Is::Null,
     }
 }

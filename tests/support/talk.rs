@@ -7,13 +7,13 @@ use bytes::BytesMut;
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, Sighting};
-use kraft::internals::bytes::tape::{Event, Place, Tape};
+use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
+use kraft::internals::bytes::tape::{ByteRange, Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::{Fit, TcpFrame, seen};
-use kraft::internals::report::selection::CountedPdu;
+use kraft::internals::net::tcp::{SeqAnalysis, TcpFrame, seen};
+use kraft::internals::report::selection::TappedPdu;
 
 use super::told::{Told, told};
 
@@ -83,7 +83,7 @@ impl Talk {
 
     /// A connection from a machine to that of a controller.
     pub fn connect_to(&mut self, client: Address, server: Address) -> Line {
-        let id = self.analysis.state.connect(Some(ends(client, server)));
+        let id = self.analysis.state.add_connection(Some(ends(client, server)));
         self.lines.push(Connection { id, client, server, correlation_id: -1, version: 0 });
         Line(self.lines.len() - 1)
     }
@@ -101,34 +101,47 @@ impl Talk {
 
     /// The same. Client and server each repeat a segment of this size, because it is never acknowledged.
     pub fn see_lost(&mut self, line: Line, bits: u8, sender: Side, unacknowledged: u32, lost: [u32; 2]) {
-        self.see_frame(line, bits, sender, (unacknowledged, lost), Fit::default());
+        self.see_frame(line, bits, sender, (unacknowledged, lost), SeqAnalysis::default());
     }
 
     /// The server acknowledges a request that the capture lacks.
     pub fn lose_request(&mut self, line: Line) {
-        self.see_frame(line, seen::DATA, Side::B, (0, [0; 2]), Fit { acknowledges_unseen: true, ..Fit::default() });
+        self.see_frame(
+            line,
+            seen::DATA,
+            Side::B,
+            (0, [0; 2]),
+            SeqAnalysis { acks_unseen: true, ..SeqAnalysis::default() },
+        );
     }
 
-    fn see_frame(&mut self, line: Line, bits: u8, sender: Side, (unacknowledged, lost): (u32, [u32; 2]), fit: Fit) {
+    fn see_frame(
+        &mut self,
+        line: Line,
+        bits: u8,
+        sender: Side,
+        (unacknowledged, lost): (u32, [u32; 2]),
+        fit: SeqAnalysis,
+    ) {
         let Connection { id, client, server, .. } = self.lines[line.0];
         let sight = TcpFrame {
             stream: id.0,
-            bits,
-            sighting: Sighting { frame: self.said.len() as u32, time: Timestamp(self.time_ns) },
+            completeness: bits,
+            frame_ref: FrameRef { frame: self.said.len() as u32, time: Timestamp(self.time_ns) },
             sender,
             client: (bits & seen::SYN != 0).then_some(Side::A),
-            ends: ends(client, server),
-            is_controllers_port: false,
+            addresses: ends(client, server),
+            is_controller_port: false,
             is_tls: false,
 
             sent: [Some(100); 2],
             unacknowledged: [Some(unacknowledged), Some(0)],
-            lost,
-            fit,
-            acknowledges: None,
+            lost_segment_size: lost,
+            seq_analysis: fit,
+            last_ack: None,
         };
-        self.analysis.see_frame(sight.sighting, Timestamp(BEGINNING_NS));
-        self.analysis.see_tcp(&sight, Some(id));
+        self.analysis.on_frame(sight.frame_ref, Timestamp(BEGINNING_NS));
+        self.analysis.on_tcp_frame(&sight, Some(id));
     }
 
     /// The last message.
@@ -207,12 +220,12 @@ impl Talk {
 
     /// Bytes of the client of which nobody knows to which message they belong.
     pub fn stray(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(bytes, Pdu { stray: true, ..self.about(line, Side::A) });
+        self.put(bytes, Pdu { is_stray: true, ..self.about(line, Side::A) });
     }
 
     /// Bytes of the server that are no message.
     pub fn stray_answer(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(bytes, Pdu { stray: true, ..self.about(line, Side::B) });
+        self.put(bytes, Pdu { is_stray: true, ..self.about(line, Side::B) });
     }
 
     /// What is said of a message: of its bytes, and by its rules.
@@ -222,9 +235,9 @@ impl Talk {
     }
 
     /// A message as tables take it.
-    pub fn seen(&self, said: &Dissected) -> CountedPdu {
+    pub fn seen(&self, said: &Dissected) -> TappedPdu {
         let pdu = Pdu { captured: &said.bytes, ..said.about };
-        CountedPdu::of(&said.summary, &pdu, &said.tape, &self.analysis.state).expect("every message is recorded")
+        TappedPdu::new(&said.summary, &pdu, &said.tape, &self.analysis.state).expect("every message is recorded")
     }
 
     /// Looks again at the message at this place.
@@ -251,12 +264,12 @@ impl Talk {
         Pdu {
             captured: &[],
             length: 0,
-            sighting: Sighting { frame: self.said.len() as u32 + 1, time: Timestamp(self.time_ns) },
+            frame: FrameRef { frame: self.said.len() as u32 + 1, time: Timestamp(self.time_ns) },
             connection: self.lines[line.0].id,
             sender,
             server: Some(Side::B),
-            stray: false,
-            records: || kraft::internals::decode::message::Wanted::All,
+            is_stray: false,
+            wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
         }
     }
 
@@ -264,7 +277,7 @@ impl Talk {
     fn put(&mut self, bytes: Vec<u8>, about: Pdu<'static>) {
         let about = Pdu { length: about.length.max(bytes.len() as u32), ..about };
         let mut tape = Tape::new();
-        self.analysis.see_frame(about.sighting, Timestamp(BEGINNING_NS));
+        self.analysis.on_frame(about.frame, Timestamp(BEGINNING_NS));
         let summary = self.analysis.dissect(&Pdu { captured: &bytes, ..about }, Pass::First, &mut tape);
         self.said.push(Dissected { bytes, tape, summary, about });
     }
@@ -285,12 +298,12 @@ fn framed(header: &impl Encodable, header_version: i16, body: &impl Encodable, v
 }
 
 /// What the decoder says of the bytes.
-fn of_the_bytes(event: &Event) -> Option<Told> {
+fn of_the_bytes(event: &TapeEvent) -> Option<Told> {
     match *event {
-        Event::Note { at, len, fault, .. } => Some(Told {
-            rule: fault.rule(),
+        TapeEvent::Fault { at, len, fault, .. } => Some(Told {
+            rule: fault.expert_info(),
             text: fault.to_string(),
-            place: Place { at, len },
+            place: ByteRange { at, len },
             evidence: None,
             times: None,
         }),

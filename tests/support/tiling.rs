@@ -1,6 +1,6 @@
 //! Checks the structure of a tape.
 
-use kraft::internals::bytes::tape::Event;
+use kraft::internals::bytes::tape::TapeEvent;
 
 /// Walks over a tape and gives the offset at which it ends.
 ///
@@ -10,31 +10,31 @@ use kraft::internals::bytes::tape::Event;
 ///
 /// # Panics
 /// If it is not so.
-pub fn tiled(events: &[Event]) -> u32 {
+pub fn tiled(events: &[TapeEvent]) -> u32 {
     let mut open = Vec::new();
     let mut end = 0;
     for event in events {
         match *event {
-            Event::Open { at, len, prefix, .. } => {
+            TapeEvent::Open { at, len, prefix, .. } => {
                 assert_eq!(at, end, "{event:?} does not begin where the value before it ends");
                 open.push((at + len, false));
                 end += u32::from(prefix);
             }
-            Event::Leaf { at, len, .. } => {
+            TapeEvent::Leaf { at, len, .. } => {
                 assert_eq!(at, end, "{event:?} does not begin where the value before it ends");
                 end += len;
             }
             // What was decompressed has offsets of its own, and stands for all that is left of what is open.
-            Event::Buffer { .. } => {
+            TapeEvent::Buffer { .. } => {
                 open.last_mut().expect("a buffer stands in something").1 = true;
                 end = 0;
             }
-            Event::Close => {
+            TapeEvent::Close => {
                 let (opened, in_buffer) = open.pop().expect("what closes was opened");
                 assert!(in_buffer || opened == end, "what closes at {end} was opened with end {opened}");
                 end = opened;
             }
-            Event::Note { .. } => {}
+            TapeEvent::Fault { .. } => {}
         }
     }
     assert!(open.is_empty(), "{} events stay open", open.len());

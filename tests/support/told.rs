@@ -5,9 +5,9 @@ use std::fmt::{self, Display, Formatter};
 use kraft::internals::analysis::Analysis;
 use kraft::internals::bytes::expert::ExpertInfo;
 use kraft::internals::bytes::pdu::PduId;
-use kraft::internals::bytes::tape::Place;
+use kraft::internals::bytes::tape::ByteRange;
+use kraft::internals::findings::problem::{Finding, Site};
 use kraft::internals::findings::rule::Evidence;
-use kraft::internals::findings::trouble::{Finding, Site};
 
 /// One remark on a PDU.
 pub struct Told {
@@ -16,7 +16,7 @@ pub struct Told {
     /// What it says.
     pub text: String,
     /// The bytes it speaks of.
-    pub place: Place,
+    pub place: ByteRange,
     /// What proves it: what that is to the message, and its frame.
     pub evidence: Option<(Evidence, u32)>,
     /// How often the same was found, if more than once.
@@ -36,15 +36,15 @@ pub fn of_connections(analysis: &Analysis) -> Vec<(u32, Told)> {
         Site::Frame(frame) => Some((frame, tell(analysis, finding))),
         Site::Pdu(_) => None,
     };
-    analysis.journal.of_connections().iter().filter_map(with_frame).collect()
+    analysis.journal.connection_findings().iter().filter_map(with_frame).collect()
 }
 
 fn tell(analysis: &Analysis, finding: &Finding) -> Told {
     let mut text = String::new();
-    analysis.write(finding, &mut text);
-    let evidence = analysis.evidence(finding).map(|frame| (finding.rule.evidence, frame));
+    analysis.write_finding(finding, &mut text);
+    let evidence = analysis.evidence_frame(finding).map(|frame| (finding.rule.evidence, frame));
     assert!(evidence.is_some() || finding.evidence.is_none(), "evidence is recorded");
-    let times = analysis.repetitions(finding).map(|streak| streak.count);
+    let times = analysis.occurrences(finding).map(|streak| streak.count);
     Told { rule: &finding.rule.info, text, place: finding.place, evidence, times }
 }
 
@@ -54,7 +54,7 @@ impl Display for Told {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let Told { rule, text, place, evidence, .. } = self;
         write!(f, "[{:?} {}", rule.severity, rule.name)?;
-        if *place != Place::WHOLE {
+        if *place != ByteRange::WHOLE_PDU {
             write!(f, " at 0x{:04x}, {}B", place.at, place.len)?;
         }
         write!(f, ": {text}")?;

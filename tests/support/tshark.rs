@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use std::{env, process};
 
-use kraft::internals::report::listeners::{Listener, STORY};
+use kraft::internals::report::taps::{REPORT_TAP, Tap};
 use serde_json::{Value, json};
 
 /// Nobody: Debian's Wireshark, like others, loads no personal plugins for root.
@@ -79,7 +79,7 @@ fn build_release() -> PathBuf {
 
 /// All statistics of the plugin, as arguments of tshark. It prints the last one first, so the story and the events come last.
 pub fn statistics() -> Vec<String> {
-    let tables = (0..STORY).map(|number| Listener::new(number).names().0);
+    let tables = (0..REPORT_TAP).map(|number| Tap::new(number).names().0);
     let names = ["events", "story", "tree", "srt"].into_iter().chain(tables);
     names.flat_map(|name| ["-z".to_owned(), format!("kraft,{name}")]).collect()
 }

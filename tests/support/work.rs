@@ -4,11 +4,11 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu, Summary};
-use kraft::internals::bytes::pdu::{ConnectionId, Sighting};
-use kraft::internals::bytes::reader::Reader;
+use kraft::internals::bytes::pdu::{ConnectionId, FrameRef};
+use kraft::internals::bytes::reader::ByteReader;
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
-use kraft::internals::decode::message::{Context, Wanted, decode, decode_in};
+use kraft::internals::decode::message::{DecodeContext, RecordsWanted, decode, decode_with_context};
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
@@ -41,7 +41,7 @@ const BROKERS: i32 = 1000;
 /// If the bytes are not a whole message.
 pub fn to_tape(direction: Direction, bytes: &[u8], tape: &mut Tape) {
     tape.clear();
-    let mut reader = Reader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     let (head, version) = match direction {
         Direction::Request => (&REQUEST_HEADER, 2),
         Direction::Response => (&RESPONSE_HEADER, 1),
@@ -49,7 +49,7 @@ pub fn to_tape(direction: Direction, bytes: &[u8], tape: &mut Tape) {
     let size = reader.bytes(SIZE_PREFIX);
     let head = decode(head, version, &mut reader, tape);
     let body = decode(schema::api(62).expect("an API of Kafka").message(direction), 4, &mut reader, tape);
-    assert!(size.is_ok() && head.is_ok() && body.is_ok() && reader.left() == 0, "a whole message");
+    assert!(size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0, "a whole message");
 }
 
 /// Decodes a Fetch response. `records` says which records are read.
@@ -57,14 +57,14 @@ pub fn to_tape(direction: Direction, bytes: &[u8], tape: &mut Tape) {
 /// # Panics
 /// If the bytes are not a complete message.
 #[allow(dead_code, reason = "not all benchmarks need it")]
-pub fn fetched_to_tape(bytes: &[u8], records: fn() -> Wanted, tape: &mut Tape) {
+pub fn fetched_to_tape(bytes: &[u8], records: fn() -> RecordsWanted, tape: &mut Tape) {
     tape.clear();
-    let mut reader = Reader::new(bytes, bytes.len() as u32);
+    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     let size = reader.bytes(SIZE_PREFIX);
     let head = decode(&RESPONSE_HEADER, 1, &mut reader, tape);
-    let mut context = Context { records, ..Context::default() };
-    let body = decode_in(&mut context, &FETCH_RESPONSE, FETCH_VERSION, &mut reader, tape);
-    assert!(size.is_ok() && head.is_ok() && body.is_ok() && reader.left() == 0, "a complete message");
+    let mut context = DecodeContext { records_wanted: records, ..DecodeContext::default() };
+    let body = decode_with_context(&mut context, &FETCH_RESPONSE, FETCH_VERSION, &mut reader, tape);
+    assert!(size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0, "a complete message");
 }
 
 /// A controller and those that register with it.
@@ -93,7 +93,7 @@ impl Exchange {
     /// So many connections. What goes over them are copies of these two messages, with other numbers in them.
     pub fn new(connections: usize, request: &[u8], response: &[u8]) -> Exchange {
         let mut analysis = Analysis::new();
-        let connect = |number| Connection { id: analysis.state.connect(Some(ends(number))), next: [1, 1] };
+        let connect = |number| Connection { id: analysis.state.add_connection(Some(ends(number))), next: [1, 1] };
         let connections = (0..connections).map(connect).collect();
         let (request, response) = (request.to_vec(), response.to_vec());
         Exchange {
@@ -144,17 +144,17 @@ impl Exchange {
             .connection_mut(*id)
             .first_pdu(sender, &Segment { captured, length, sequence, max_size: MAX_SIZE });
         self.frame += 1;
-        let sighting = Sighting { frame: self.frame, time: Timestamp(BEGINNING_NS + i64::from(self.frame) * PAUSE_NS) };
-        self.analysis.see_frame(sighting, Timestamp(BEGINNING_NS));
+        let sighting = FrameRef { frame: self.frame, time: Timestamp(BEGINNING_NS + i64::from(self.frame) * PAUSE_NS) };
+        self.analysis.on_frame(sighting, Timestamp(BEGINNING_NS));
         let pdu = Pdu {
             captured,
             length,
-            sighting,
+            frame: sighting,
             connection: *id,
             sender,
             server: Some(Side::B),
-            stray: first_pdu != Some(0),
-            records: || kraft::internals::decode::message::Wanted::All,
+            is_stray: first_pdu != Some(0),
+            wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
         };
         self.analysis.dissect(&pdu, Pass::First, &mut self.tape)
     }

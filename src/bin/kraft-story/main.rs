@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
-use kraft::{NotRead, Reader, Reason, Report, Style, Verdict};
+use kraft::{NotRead, NotReadReason, Reader, Report, Style, Verdict};
 
 use crate::arguments::Arguments;
 use crate::pipe::Pipe;
@@ -70,7 +70,7 @@ fn tell(arguments: &Arguments) -> io::Result<Verdict> {
     if is_cut_short {
         let (text, remedy) =
             ("Ctrl+C has ended the reading before the end of the capture".to_owned().into(), String::new());
-        report.add_not_read(NotRead { reason: Reason::Limit, text, remedy, count: 1 });
+        report.add_not_read(NotRead { reason: NotReadReason::Limit, text, remedy, count: 1 });
     } else if has_secrets {
         report = tshark::decrypt(report, arguments);
     }

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-use kraft::{NotRead, Reason, Report, Verdict};
+use kraft::{NotRead, NotReadReason, Report, Verdict};
 
 use crate::arguments::Arguments;
 
@@ -27,21 +27,21 @@ pub fn decrypt(mut own: Report, arguments: &Arguments) -> Report {
     };
     match result {
         Ok(mut report) => {
-            for entry in report.not_read.iter_mut().filter(|it| it.reason == Reason::Encrypted) {
+            for entry in report.not_read.iter_mut().filter(|it| it.reason == NotReadReason::Encrypted) {
                 entry.remedy =
                     "The secrets do not fit. They must be of the same run, and the capture must have the handshakes"
                         .into();
             }
-            let damaged = own.not_read.into_iter().filter(|it| it.reason == Reason::FileDamaged);
+            let damaged = own.not_read.into_iter().filter(|it| it.reason == NotReadReason::FileDamaged);
             damaged.for_each(|it| report.add_not_read(it));
             return report;
         }
-        Err(remedy) => match own.not_read.iter_mut().find(|it| it.reason == Reason::Encrypted) {
+        Err(remedy) => match own.not_read.iter_mut().find(|it| it.reason == NotReadReason::Encrypted) {
             Some(entry) => entry.remedy = remedy,
             // TLS at another port may be Kafka's, or that of a browser beside it.
             None if own.verdict == Verdict::NoKafka || arguments.keys.is_some() => {
                 let text = "There are secrets for TLS, but nothing was decrypted".to_owned().into();
-                own.add_not_read(NotRead { reason: Reason::Encrypted, text, remedy, count: 1 });
+                own.add_not_read(NotRead { reason: NotReadReason::Encrypted, text, remedy, count: 1 });
             }
             None => {}
         },

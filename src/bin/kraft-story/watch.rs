@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind, Write};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use kraft::{Reading, Step, Style, Timestamp};
+use kraft::{IncrementalReader, ReadStep, Style, Timestamp};
 
 use crate::arguments::Arguments;
 use crate::pipe::is_time_to_stop;
@@ -17,7 +17,7 @@ const CHEAP: Duration = Duration::from_millis(5);
 const BETWEEN_NEWS: u64 = 1_000_000_000;
 
 /// Reads to the end, or until the user has had enough.
-pub fn read(reading: &mut Reading, arguments: &Arguments) {
+pub fn read(reading: &mut IncrementalReader, arguments: &Arguments) {
     if !arguments.follow {
         return with_progress(reading);
     }
@@ -35,7 +35,7 @@ pub fn read(reading: &mut Reading, arguments: &Arguments) {
 }
 
 /// The bar is on standard error, and only if that is a terminal.
-fn with_progress(reading: &mut Reading) {
+fn with_progress(reading: &mut IncrementalReader) {
     let (began, mut bar, mut shown) = (Instant::now(), None, 0);
     while next(reading).is_some() {
         let (position, size) = reading.progress();
@@ -54,20 +54,20 @@ fn progress_bar(size: Option<u64>) -> ProgressBar {
 }
 
 /// Looks for news after each second of the capture, and when it falls silent. If that is dear, it takes a tenth of the time at most.
-fn follow(reading: &mut Reading, style: Style, out: &mut impl Write) -> io::Result<()> {
+fn follow(reading: &mut IncrementalReader, style: Style, out: &mut impl Write) -> io::Result<()> {
     let (mut looked_at, mut rests_until, mut has_read, mut has_told) = (Timestamp(0), Instant::now(), false, false);
     loop {
         let step = next(reading);
         let is_due = match step {
-            Some(Step::Frame(time)) => time.0.abs_diff(looked_at.0) >= BETWEEN_NEWS,
+            Some(ReadStep::Frame(time)) => time.0.abs_diff(looked_at.0) >= BETWEEN_NEWS,
             _ => has_read,
         };
-        has_read |= step != Some(Step::Waiting);
+        has_read |= step != Some(ReadStep::WouldBlock);
         if step.is_none() || (is_due && Instant::now() >= rests_until) {
-            let (began, news) = (Instant::now(), reading.news());
+            let (began, news) = (Instant::now(), reading.problem_updates());
             (rests_until, has_read, has_told) =
                 (began + began.elapsed().saturating_sub(CHEAP) * 10, false, has_told || !news.is_empty());
-            looked_at = if let Some(Step::Frame(time)) = step { time } else { looked_at };
+            looked_at = if let Some(ReadStep::Frame(time)) = step { time } else { looked_at };
             news.iter().try_for_each(|news| news.write_text(style, out))?;
         }
         if step.is_none() {
@@ -77,6 +77,6 @@ fn follow(reading: &mut Reading, style: Style, out: &mut impl Write) -> io::Resu
 }
 
 /// The next step, unless it is the last one.
-fn next(reading: &mut Reading) -> Option<Step> {
-    Some(reading.step()).filter(|step| *step != Step::End && !is_time_to_stop(*step == Step::Waiting))
+fn next(reading: &mut IncrementalReader) -> Option<ReadStep> {
+    Some(reading.step()).filter(|step| *step != ReadStep::End && !is_time_to_stop(*step == ReadStep::WouldBlock))
 }

@@ -1,6 +1,6 @@
 /*
  * The ways in which epan offers a segment: by port, by Decode As, and to heuristics, in TCP and inside TLS. Also contains the gates for
- * ports that belong to other dissectors. Whose a segment is, src/analysis/owner.rs decides.
+ * ports that belong to other dissectors. Whose a segment is, src/analysis/classify.rs decides.
  */
 #include "parts.h"
 

@@ -3,55 +3,57 @@
 use std::ffi::{CStr, c_int};
 
 use super::{Painter, generated, set_label, set_text};
-use crate::bytes::tape::{FieldId, Place, payload};
+use crate::bytes::tape::{ByteRange, FieldId, payload};
 use crate::bytes::text;
 use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
-use crate::decode::registry;
-use crate::epan::register::{Hf, Registered};
+use crate::decode::schema_registry;
+use crate::epan::register::{HeaderField, Registry};
 use crate::epan::sys;
 use crate::schema::messages::TOLD;
-use crate::schema::{self, Field};
-use crate::summary::records::{as_text, whole_text};
+use crate::schema::{self, FieldSpec};
+use crate::summary::records::{as_printable_text, printable_prefix};
 
 /// What a payload is to its record.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum PayloadRole {
     Key,
     Value,
     Header,
 }
 
-impl Role {
+impl PayloadRole {
     /// The role of a field, if it is a payload.
-    pub(super) fn of(id: FieldId) -> Option<Role> {
+    pub(super) fn of(id: FieldId) -> Option<PayloadRole> {
         match id {
-            RECORD_KEY | SET_KEY => Some(Role::Key),
-            RECORD_VALUE | SET_VALUE => Some(Role::Value),
-            RECORD_HEADER_VALUE => Some(Role::Header),
+            RECORD_KEY | SET_KEY => Some(PayloadRole::Key),
+            RECORD_VALUE | SET_VALUE => Some(PayloadRole::Value),
+            RECORD_HEADER_VALUE => Some(PayloadRole::Header),
             _ => None,
         }
     }
 
-    fn text(self, registered: &Registered) -> Option<Hf> {
+    fn text(self, registered: &Registry) -> Option<HeaderField> {
         registered.hf(schema::field(match self {
-            Role::Key => const { TOLD.id_of("KeyText") },
-            Role::Value => const { TOLD.id_of("ValueText") },
-            Role::Header => const { TOLD.id_of("HeaderText") },
+            PayloadRole::Key => const { TOLD.id_of("KeyText") },
+            PayloadRole::Value => const { TOLD.id_of("ValueText") },
+            PayloadRole::Header => const { TOLD.id_of("HeaderText") },
         })?)
     }
 
-    fn schema_id(self, registered: &Registered) -> Option<Hf> {
+    fn schema_id(self, registered: &Registry) -> Option<HeaderField> {
         registered.hf(schema::field(match self {
-            Role::Key => const { TOLD.id_of("KeySchemaId") },
-            Role::Value => const { TOLD.id_of("ValueSchemaId") },
-            Role::Header => return None,
+            PayloadRole::Key => const { TOLD.id_of("KeySchemaId") },
+            PayloadRole::Value => const { TOLD.id_of("ValueSchemaId") },
+            PayloadRole::Header => return None,
         })?)
     }
 }
 
 /// Whether a schema id is needed. It depends on the name of the topic.
-pub(super) fn needs_schema_ids(registered: &Registered) -> bool {
-    [Role::Key, Role::Value].iter().any(|role| role.schema_id(registered).is_some_and(Hf::is_referenced))
+pub(super) fn needs_schema_ids(registered: &Registry) -> bool {
+    [PayloadRole::Key, PayloadRole::Value]
+        .iter()
+        .any(|role| role.schema_id(registered).is_some_and(HeaderField::is_referenced))
 }
 
 impl Painter<'_> {
@@ -60,7 +62,7 @@ impl Painter<'_> {
     /// # Safety
     /// As for [`paint`](super::paint). This also applies to all following functions.
     #[inline(never)]
-    pub(super) unsafe fn payload(&mut self, role: Role, id: FieldId, place: Place, prefix: u8) {
+    pub(super) unsafe fn payload(&mut self, role: PayloadRole, id: FieldId, place: ByteRange, prefix: u8) {
         let registered = self.registered;
         let Some((field, hf)) = schema::field(id).and_then(|field| Some((field, registered.hf(field)?))) else {
             return;
@@ -72,7 +74,7 @@ impl Painter<'_> {
             if self.shows(hf) {
                 let added = self.bytes(hf.id(), place.at, place.len, prefix);
                 if self.visible {
-                    self.show_text(field, added, registry::json(bytes));
+                    self.show_text(field, added, schema_registry::json_payload(bytes));
                 }
                 tree = sys::proto_item_add_subtree(added, registered.subtree(field));
                 self.items += 1;
@@ -83,18 +85,18 @@ impl Painter<'_> {
                 self.schema_id(hf, tree, start, bytes);
             }
             // Not in every visible tree, because the line above has the text already.
-            if let Some(hf) = role.text(registered).filter(|hf| hf.is_asked_for()) {
+            if let Some(hf) = role.text(registered).filter(|hf| hf.is_requested()) {
                 self.whole_text(hf, tree, start, bytes);
             }
-            if self.packet.is_offered != 0 && role != Role::Header {
+            if self.packet.is_offered != 0 && role != PayloadRole::Header {
                 self.offer(role, tree, start, bytes);
             }
         }
     }
 
     /// Shows a payload as text, if it is one. For filters and exports, it is still bytes.
-    unsafe fn show_text(&mut self, field: &Field, item: *mut sys::proto_item, bytes: &[u8]) {
-        let Some(shown) = as_text(bytes) else { return };
+    unsafe fn show_text(&mut self, field: &FieldSpec, item: *mut sys::proto_item, bytes: &[u8]) {
+        let Some(shown) = printable_prefix(bytes) else { return };
         self.text.clear();
         self.text.extend([field.title(), ": "]);
         text::write_text(shown.as_bytes(), self.text);
@@ -107,9 +109,9 @@ impl Painter<'_> {
     }
 
     /// Adds the schema id of the bytes at `start`, if they have one.
-    unsafe fn schema_id(&mut self, hf: Hf, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(id) = registry::schema_id(bytes) else { return };
-        if self.write_topic() && registry::is_internal(self.text.as_bytes()) {
+    unsafe fn schema_id(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+        let Some(id) = schema_registry::schema_id(bytes) else { return };
+        if self.write_topic() && schema_registry::is_internal_topic(self.text.as_bytes()) {
             return;
         }
         self.items += 1;
@@ -118,8 +120,8 @@ impl Painter<'_> {
     }
 
     /// Adds the bytes at `start` as text for filters and exports, if they are one.
-    unsafe fn whole_text(&mut self, hf: Hf, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(whole) = whole_text(registry::json(bytes)) else { return };
+    unsafe fn whole_text(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+        let Some(whole) = as_printable_text(schema_registry::json_payload(bytes)) else { return };
         self.text.clear();
         self.text.extend([whole, "\0"]);
         self.items += 1;
@@ -131,21 +133,22 @@ impl Painter<'_> {
     }
 
     /// Passes the key or value at `start` to another dissector, if one is selected for the topic.
-    unsafe fn offer(&mut self, role: Role, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+    unsafe fn offer(&mut self, role: PayloadRole, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
         if !self.write_topic() {
             return;
         }
         self.end_text();
         // SAFETY: as the caller promises. The topic is only used for a lookup. The name of a dissector is null, or ends with NUL.
         unsafe {
-            let format = sys::kraft_format_of(self.packet, self.text.as_ptr().cast(), (role == Role::Key).into());
+            let format =
+                sys::kraft_format_of(self.packet, self.text.as_ptr().cast(), (role == PayloadRole::Key).into());
             if format.is_null() {
                 return;
             }
             let name = sys::dissector_handle_get_dissector_name(format);
             let data = match (!name.is_null()).then(|| CStr::from_ptr(name).to_bytes()) {
-                Some(b"json") => registry::json(bytes),
-                Some(b"protobuf") => registry::protobuf(bytes),
+                Some(b"json") => schema_registry::json_payload(bytes),
+                Some(b"protobuf") => schema_registry::protobuf_payload(bytes),
                 // Other formats can start with 0, and a dissector in Lua may want the schema id.
                 _ => bytes,
             };

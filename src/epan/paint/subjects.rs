@@ -6,18 +6,18 @@ use std::ptr;
 
 use super::{Painter, generated, set_text};
 use crate::analysis::Summary;
-use crate::bytes::tape::{Event, FieldId, Value, payload};
-use crate::epan::kafka::{Kafka, KafkaField, kafka};
-use crate::epan::register::Hf;
+use crate::bytes::tape::{FieldId, FieldValue, TapeEvent, payload};
+use crate::epan::builtin::{BuiltinField, BuiltinFields, builtin_fields};
+use crate::epan::register::HeaderField;
 use crate::epan::sys;
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
-use crate::schema::subject::{ErrorCodes, Subject, subject, values_outside_records};
-use crate::schema::{self, Direction, Field, header};
+use crate::schema::subject::{ErrorCodeSet, FieldSubject, subject_of, values_outside_records};
+use crate::schema::{self, Direction, FieldSpec, header};
 
 /// What the tree has so far.
 #[derive(Default)]
 struct SubjectsInTree {
-    errors: ErrorCodes,
+    errors: ErrorCodeSet,
     /// Whether there is a line with a topic, a partition, a group.
     lines: [bool; 3],
 }
@@ -28,10 +28,10 @@ impl<'p> Painter<'p> {
     ///
     /// # Safety
     /// As for [`paint`](super::paint).
-    pub(super) unsafe fn subjects(&mut self, summary: &Summary, events: &'p [Event]) {
+    pub(super) unsafe fn subjects(&mut self, summary: &Summary, events: &'p [TapeEvent]) {
         let registered = self.registered;
         let names = [registered.error, registered.topic_name, registered.partition_id, registered.group_id];
-        let kafka = kafka().filter(|kafka| self.packet.is_kafka_wanted != 0 || kafka.is_printed());
+        let kafka = builtin_fields().filter(|kafka| self.packet.is_kafka_wanted != 0 || kafka.is_printed());
         if kafka.is_none() && !self.visible && !names.iter().any(|name| name.is_referenced()) {
             return;
         }
@@ -39,7 +39,7 @@ impl<'p> Painter<'p> {
         for (id, at, len, value) in values_outside_records(events) {
             // SAFETY: as the caller promises.
             unsafe {
-                if let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject(field)?))) {
+                if let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject_of(field)?))) {
                     self.subject(subject, field, (at, len, value), &mut had, kafka);
                 } else if let Some(kafka) = kafka {
                     self.header(kafka, id, (at, len, value));
@@ -55,31 +55,31 @@ impl<'p> Painter<'p> {
     /// Adds a value under the names for its subject.
     unsafe fn subject(
         &mut self,
-        subject: Subject,
-        field: &Field,
-        (at, len, value): (u32, u32, Value),
+        subject: FieldSubject,
+        field: &FieldSpec,
+        (at, len, value): (u32, u32, FieldValue),
         had: &mut SubjectsInTree,
-        kafka: Option<&Kafka>,
+        kafka: Option<&BuiltinFields>,
     ) {
-        if value == Value::Null {
+        if value == FieldValue::Null {
             return;
         }
         let registered = self.registered;
         let (name, old, line) = match subject {
-            Subject::Error => (Some(registered.error), KafkaField::Error, None),
-            Subject::Topic => (Some(registered.topic_name), KafkaField::Topic, Some(0)),
-            Subject::Partition => (Some(registered.partition_id), KafkaField::PartitionId, Some(1)),
-            Subject::Group => (Some(registered.group_id), KafkaField::ConsumerGroup, Some(2)),
-            Subject::Offset => (None, KafkaField::Offset, None),
+            FieldSubject::Error => (Some(registered.error), BuiltinField::Error, None),
+            FieldSubject::Topic => (Some(registered.topic_name), BuiltinField::Topic, Some(0)),
+            FieldSubject::Partition => (Some(registered.partition_id), BuiltinField::PartitionId, Some(1)),
+            FieldSubject::Group => (Some(registered.group_id), BuiltinField::ConsumerGroup, Some(2)),
+            FieldSubject::Offset => (None, BuiltinField::Offset, None),
         };
-        let old = kafka.and_then(|kafka| kafka.asked_for(old));
-        let has_name = registered.hf(field) == name || value == Value::Uuid;
+        let old = kafka.and_then(|kafka| kafka.if_requested(old));
+        let has_name = registered.hf(field) == name || value == FieldValue::Uuid;
         let is_first = match (line, value) {
-            (None, Value::Int(code)) => subject == Subject::Error && had.errors.adds(code),
+            (None, FieldValue::Int(code)) => subject == FieldSubject::Error && had.errors.insert(code),
             (Some(line), _) => !std::mem::replace(&mut had.lines[line], true),
             _ => false,
         };
-        let is_asked = name.is_some_and(Hf::is_asked_for) && (line.is_some() || is_first);
+        let is_asked = name.is_some_and(HeaderField::is_requested) && (line.is_some() || is_first);
         let is_shown = is_asked || self.visible && is_first;
         let name = name.filter(|_| is_shown && !has_name);
         if name.is_none() && old.is_none() {
@@ -88,13 +88,13 @@ impl<'p> Painter<'p> {
         // SAFETY: as the caller promises.
         unsafe {
             match value {
-                Value::Int(n) => {
+                FieldValue::Int(n) => {
                     if let Some(name) = name {
                         generated(self.number_of(name, n as c_int));
                     }
                     self.hide_number(old, n);
                 }
-                Value::Text { .. } | Value::Uuid => {
+                FieldValue::Text { .. } | FieldValue::Uuid => {
                     if !self.read_text(at, len, value) {
                         return;
                     }
@@ -102,7 +102,7 @@ impl<'p> Painter<'p> {
                         let item = self.text_of(name);
                         if self.visible {
                             // The title of the field for topics is only "Name".
-                            self.label_string(item, if subject == Subject::Topic { "Topic" } else { "Group ID" });
+                            self.label_string(item, if subject == FieldSubject::Topic { "Topic" } else { "Group ID" });
                         }
                         generated(item);
                     }
@@ -114,11 +114,11 @@ impl<'p> Painter<'p> {
     }
 
     /// Reads a text, or the name of a topic id. Returns false if the name is unknown.
-    fn read_text(&mut self, at: u32, len: u32, value: Value) -> bool {
+    fn read_text(&mut self, at: u32, len: u32, value: FieldValue) -> bool {
         let bytes = payload(self.pdu, at, len, value.prefix());
         match (value, bytes.first_chunk::<16>()) {
-            (Value::Uuid, Some(id)) if self.with_topic_name(*id, set_text) => {}
-            (Value::Uuid, _) => return false,
+            (FieldValue::Uuid, Some(id)) if self.with_topic_name(*id, set_text) => {}
+            (FieldValue::Uuid, _) => return false,
             _ => set_text(bytes, self.text),
         }
         self.end_text();
@@ -126,24 +126,26 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds a value of the headers under its old name.
-    unsafe fn header(&mut self, kafka: &Kafka, id: FieldId, (at, len, value): (u32, u32, Value)) {
+    unsafe fn header(&mut self, kafka: &BuiltinFields, id: FieldId, (at, len, value): (u32, u32, FieldValue)) {
         const ASKED: FieldId = REQUEST_HEADER.id_of("CorrelationId");
         const ANSWERED: FieldId = RESPONSE_HEADER.id_of("CorrelationId");
-        let names: &[KafkaField] = match id {
-            header::SIZE => &[KafkaField::Length],
-            header::API_KEY => &[KafkaField::ApiKey, KafkaField::RequestKey],
-            header::API_VERSION => &[KafkaField::ApiVersion, KafkaField::RequestVersion],
-            ASKED | ANSWERED => &[KafkaField::CorrelationId],
-            header::CLIENT_ID => &[KafkaField::ClientId],
+        let names: &[BuiltinField] = match id {
+            header::SIZE => &[BuiltinField::Length],
+            header::API_KEY => &[BuiltinField::ApiKey, BuiltinField::RequestKey],
+            header::API_VERSION => &[BuiltinField::ApiVersion, BuiltinField::RequestVersion],
+            ASKED | ANSWERED => &[BuiltinField::CorrelationId],
+            header::CLIENT_ID => &[BuiltinField::ClientId],
             _ => return,
         };
         for name in names {
-            let field = kafka.asked_for(*name);
+            let field = kafka.if_requested(*name);
             // SAFETY: as the caller promises.
             unsafe {
                 match value {
-                    Value::Int(n) => self.hide_number(field, n),
-                    Value::Text { .. } if field.is_some() && self.read_text(at, len, value) => self.hide_text(field),
+                    FieldValue::Int(n) => self.hide_number(field, n),
+                    FieldValue::Text { .. } if field.is_some() && self.read_text(at, len, value) => {
+                        self.hide_text(field)
+                    }
                     _ => {}
                 }
             }
@@ -151,7 +153,7 @@ impl<'p> Painter<'p> {
     }
 
     /// Adds what a response does not contain itself, and the protocol.
-    unsafe fn message(&mut self, kafka: &Kafka, summary: &Summary) {
+    unsafe fn message(&mut self, kafka: &BuiltinFields, summary: &Summary) {
         // SAFETY: as the caller promises.
         unsafe {
             if kafka.protocol.is_referenced() {
@@ -163,29 +165,29 @@ impl<'p> Painter<'p> {
             let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) else { return };
             let frame = summary.partner.map(|request| request.frame);
             for (name, value) in [
-                (KafkaField::ApiKey, Some(key.into())),
-                (KafkaField::ResponseKey, Some(key.into())),
-                (KafkaField::ResponseVersion, Some(version.into())),
-                (KafkaField::RequestFrame, frame.map(i64::from)),
+                (BuiltinField::ApiKey, Some(key.into())),
+                (BuiltinField::ResponseKey, Some(key.into())),
+                (BuiltinField::ResponseVersion, Some(version.into())),
+                (BuiltinField::RequestFrame, frame.map(i64::from)),
             ] {
                 if let Some(value) = value {
-                    self.hide_number(kafka.asked_for(name), value);
+                    self.hide_number(kafka.if_requested(name), value);
                 }
             }
         }
     }
 
-    unsafe fn number_of(&self, name: Hf, n: c_int) -> *mut sys::proto_item {
+    unsafe fn number_of(&self, name: HeaderField, n: c_int) -> *mut sys::proto_item {
         // SAFETY: as the caller promises.
         unsafe { sys::proto_tree_add_int(self.root, name.id(), self.packet.tvb, 0, 0, n) }
     }
 
-    unsafe fn text_of(&self, name: Hf) -> *mut sys::proto_item {
+    unsafe fn text_of(&self, name: HeaderField) -> *mut sys::proto_item {
         // SAFETY: as the caller promises; epan copies the text, which ends with NUL.
         unsafe { sys::proto_tree_add_string(self.root, name.id(), self.packet.tvb, 0, 0, self.text.as_ptr().cast()) }
     }
 
-    unsafe fn hide_number(&self, field: Option<(Hf, sys::ftenum)>, n: i64) {
+    unsafe fn hide_number(&self, field: Option<(HeaderField, sys::ftenum)>, n: i64) {
         let Some((hf, kind)) = field else { return };
         let (tree, tvb) = (self.root, self.packet.tvb);
         // SAFETY: as the caller promises. The function fits the type of the field.
@@ -199,7 +201,7 @@ impl<'p> Painter<'p> {
         }
     }
 
-    unsafe fn hide_text(&self, field: Option<(Hf, sys::ftenum)>) {
+    unsafe fn hide_text(&self, field: Option<(HeaderField, sys::ftenum)>) {
         if let Some((hf, sys::FT_STRING)) = field {
             // SAFETY: as the caller promises.
             unsafe { sys::kraft_set_hidden(self.text_of(hf)) };

@@ -3,11 +3,11 @@
 use maud::{Markup, PreEscaped, html};
 use plotters::prelude::*;
 
-use super::axis::Axis;
-use super::room::Room;
+use super::axis::TimeAxis;
+use super::limits::PageLimits;
 use crate::report::timeline::{Interval, Timeline};
 
-type Drawn<T> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
+type DrawResult<T> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
 
 /// Colors that can be told apart with any color vision (Okabe and Ito).
 const COLORS: [RGBColor; 5] = [
@@ -25,7 +25,7 @@ const SIZES: [(&str, (u32, u32), i64); 2] = [("wide", (1100, 150), 10), ("narrow
 const LEFT: u32 = 16;
 
 /// A line with a value for each interval.
-struct Line {
+struct ChartLine {
     name: String,
     color: RGBColor,
     values: Vec<Option<f64>>,
@@ -34,7 +34,7 @@ struct Line {
 /// A chart.
 struct Chart {
     title: String,
-    lines: Vec<Line>,
+    lines: Vec<ChartLine>,
     /// Writes a value of its axis.
     label: fn(f64) -> String,
     /// The least height of that axis. With fewer than three records, there would be marks for halves.
@@ -42,7 +42,7 @@ struct Chart {
 }
 
 /// The section, with the charts that have anything to show.
-pub(super) fn section(timeline: &Timeline, axis: &Axis, room: Room) -> Drawn<Markup> {
+pub(super) fn section(timeline: &Timeline, axis: &TimeAxis, room: PageLimits) -> DrawResult<Markup> {
     let charts: Vec<Chart> =
         charts(timeline, room).into_iter().filter(|chart| chart.values().next().is_some()).collect();
     Ok(html! {
@@ -53,7 +53,7 @@ pub(super) fn section(timeline: &Timeline, axis: &Axis, room: Room) -> Drawn<Mar
                     figure {
                         figcaption.legend {
                             b { (chart.title) }
-                            @for Line { name, color: RGBColor(red, green, blue), .. } in &chart.lines {
+                            @for ChartLine { name, color: RGBColor(red, green, blue), .. } in &chart.lines {
                                 span { i style=(format!("background:rgb({red},{green},{blue})")) {} (name) }
                             }
                             @if chart.is_flat() { span { "(always 0)" } }
@@ -70,8 +70,8 @@ pub(super) fn section(timeline: &Timeline, axis: &Axis, room: Room) -> Drawn<Mar
     })
 }
 
-fn charts(timeline: &Timeline, room: Room) -> [Chart; 4] {
-    let line = |name: &str, color, value: fn(&Interval) -> Option<f64>| Line {
+fn charts(timeline: &Timeline, room: PageLimits) -> [Chart; 4] {
+    let line = |name: &str, color, value: fn(&Interval) -> Option<f64>| ChartLine {
         name: name.to_owned(),
         color,
         values: timeline.intervals.iter().map(value).collect(),
@@ -84,8 +84,8 @@ fn charts(timeline: &Timeline, room: Room) -> [Chart; 4] {
     let has_calls = timeline.intervals.iter().any(|it| it.mean_time.is_some() || it.errors > 0);
     let errors = has_calls.then(|| line("responses with an error", ERRORS, |it| Some(it.errors as f64)));
     let times = vec![line("longest", COLORS[1], |it| it.longest_time), line("mean", COLORS[0], |it| it.mean_time)];
-    let lags = timeline.lags.iter().zip(COLORS).map(|(it, color)| Line {
-        name: room.text(&it.group),
+    let lags = timeline.lags.iter().zip(COLORS).map(|(it, color)| ChartLine {
+        name: room.truncate(&it.group),
         color,
         values: it.lag.iter().map(|lag| lag.map(|lag| lag as f64)).collect(),
     });
@@ -114,7 +114,7 @@ impl Chart {
     }
 
     /// The chart as SVG, with at most so many times on its axis.
-    fn draw(&self, timeline: &Timeline, (axis, ticks): (&Axis, i64), size: (u32, u32)) -> Drawn<String> {
+    fn draw(&self, timeline: &Timeline, (axis, ticks): (&TimeAxis, i64), size: (u32, u32)) -> DrawResult<String> {
         let (mut svg, ticks) = (String::new(), axis.ticks(ticks));
         // The library needs whole numbers to take marks from a list.
         let x = |percent: f64| (percent * 100.0).round() as i32;
@@ -138,7 +138,7 @@ impl Chart {
             .draw()?;
         let starts = timeline.intervals.iter().map(|it| x(axis.percent(it.start)));
         let edges: Vec<i32> = starts.chain([x(100.0)]).collect();
-        for Line { color, values, .. } in &self.lines {
+        for ChartLine { color, values, .. } in &self.lines {
             let steps: Vec<(&[i32], &Option<f64>)> = edges.windows(2).zip(values).collect();
             // Where nothing is known, the line has a gap.
             for run in steps.split(|(_, value)| value.is_none()).filter(|run| !run.is_empty()) {

@@ -2,19 +2,19 @@
 
 use maud::{Markup, html};
 
-use super::room::{Room, left_out};
+use super::limits::{PageLimits, omitted_note};
 use crate::bytes::expert::Severity;
 use crate::findings::sentence::Certainty;
-use crate::report::entry::{Entry, Exhibit};
-use crate::report::text::lines::Clock;
-use crate::report::text::story::{List, sentence};
+use crate::report::entry::{Entry, EvidenceItem};
+use crate::report::text::lines::TimeFormat;
+use crate::report::text::report::{EntryList, with_full_stop};
 
 /// The number of entries that are open at first, and of their sequences. More would push the pictures far down.
 const OPEN: usize = 5;
 const OPEN_SEQUENCES: usize = 3;
 
 /// The section for a list, unless that is empty.
-pub(super) fn list(list: List, clock: Clock, room: Room) -> Markup {
+pub(super) fn list(list: EntryList, clock: TimeFormat, room: PageLimits) -> Markup {
     let shown = list.entries.len().min(room.entries);
     html! {
         @if !list.entries.is_empty() {
@@ -27,18 +27,18 @@ pub(super) fn list(list: List, clock: Clock, room: Room) -> Markup {
                         @for place in OPEN..shown { (entry(list, place, clock, room)) }
                     }
                 }
-                (left_out((list.entries.len() - shown) as u64, list.one))
+                (omitted_note((list.entries.len() - shown) as u64, list.singular))
             }
         }
     }
 }
 
 /// The target of links to an entry: `earlier-trouble-2`.
-pub(super) fn anchor(list: List, place: usize) -> String {
+pub(super) fn anchor(list: EntryList, place: usize) -> String {
     list.name_of(place).to_lowercase().replace(' ', "-")
 }
 
-fn entry(list: List, place: usize, clock: Clock, room: Room) -> Markup {
+fn entry(list: EntryList, place: usize, clock: TimeFormat, room: PageLimits) -> Markup {
     let entry @ Entry { text, remedy, proof, filter, severity, .. } = &list.entries[place];
     let class = match severity {
         Severity::Error => "error",
@@ -53,9 +53,9 @@ fn entry(list: List, place: usize, clock: Clock, room: Room) -> Markup {
     html! {
         article id=(anchor(list, place)) class=(class) {
             h3 { (list.name_of(place)) " " span.tag { (certainty) } }
-            p.cause { (sentence(&room.text(text))) }
-            @if !remedy.is_empty() { p { (sentence(&room.text(remedy))) } }
-            p.faint { (entry.when(clock)) " Filter: " code { (room.text(filter)) } }
+            p.cause { (with_full_stop(&room.truncate(text))) }
+            @if !remedy.is_empty() { p { (with_full_stop(&room.truncate(remedy))) } }
+            p.faint { (entry.when(clock)) " Filter: " code { (room.truncate(filter)) } }
             @if !proof.is_empty() {
                 details open[place < OPEN_SEQUENCES && class != "note"] {
                     summary { "The messages that show it" }
@@ -67,7 +67,7 @@ fn entry(list: List, place: usize, clock: Clock, room: Room) -> Markup {
 }
 
 /// A column for each client and server, and an arrow for each message.
-fn sequence(proof: &[Exhibit], clock: Clock, room: Room) -> Markup {
+fn sequence(proof: &[EvidenceItem], clock: TimeFormat, room: PageLimits) -> Markup {
     let mut parties: Vec<&str> = Vec::new();
     for party in proof.iter().flat_map(|it| [&*it.client, &*it.server]) {
         parties.extend((!parties.contains(&party)).then_some(party));
@@ -75,7 +75,7 @@ fn sequence(proof: &[Exhibit], clock: Clock, room: Room) -> Markup {
     let column = |party: &str| parties.iter().take_while(|it| **it != party).count();
     html! {
         .sequence style={ "--parties:" (parties.len()) } {
-            .parties { @for party in &parties { b { (room.text(party)) } } }
+            .parties { @for party in &parties { b { (room.truncate(party)) } } }
             @for it in proof {
                 .step {
                     span.faint { (clock.millis(it.time)) ", frame " (it.frame) }
@@ -86,11 +86,11 @@ fn sequence(proof: &[Exhibit], clock: Clock, room: Room) -> Markup {
     }
 }
 
-fn arrow(exhibit: &Exhibit, [client, server]: [usize; 2], room: Room) -> Markup {
+fn arrow(exhibit: &EvidenceItem, [client, server]: [usize; 2], room: PageLimits) -> Markup {
     let is_rightward = exhibit.is_of_client.map(|is_of_client| is_of_client == (client < server));
     html! {
         .lines.failed[exhibit.is_error] style={ "--from:" (client.min(server)) ";--over:" (client.abs_diff(server)) } {
-            p { span { (room.text(&exhibit.text)) } }
+            p { span { (room.truncate(&exhibit.text)) } }
             .arrow.right[is_rightward == Some(true)].left[is_rightward == Some(false)] {}
         }
     }

@@ -5,13 +5,13 @@ use std::fmt::Write;
 
 use maud::{Markup, html};
 
-use super::axis::Axis;
+use super::axis::TimeAxis;
 use super::entries::anchor;
-use super::room::{Room, left_out};
+use super::limits::{PageLimits, omitted_note};
 use crate::bytes::time::Timestamp;
 use crate::report::Report;
-use crate::report::text::story::List;
-use crate::report::timeline::{Lane, LaneState, Phase};
+use crate::report::text::report::EntryList;
+use crate::report::timeline::{Lane, LaneSegment, LaneState};
 
 /// The number of troubles of each list that have a lane of their own, and that another lane shows.
 const OWN_LANES: usize = 5;
@@ -43,7 +43,7 @@ const fn look(state: LaneState) -> (&'static str, &'static str) {
 }
 
 /// The section, unless there is nothing to draw.
-pub(super) fn section(report: &Report, axis: &Axis, room: Room) -> Markup {
+pub(super) fn section(report: &Report, axis: &TimeAxis, room: PageLimits) -> Markup {
     let ([troubles, earlier, _], lanes) = (report.lists(), &report.timeline.lanes);
     // An open trouble lasts until the end, however long ago it was last seen.
     let lists = [(troubles, report.capture.end), (earlier, None)];
@@ -58,13 +58,13 @@ pub(super) fn section(report: &Report, axis: &Axis, room: Room) -> Markup {
                     @for place in 0..list.entries.len().min(OWN_LANES).min(room.entries) {
                         .lane {
                             a href={ "#" (anchor(list, place)) } { (list.name_of(place)) }
-                            .track { (stripe((list, end), place, axis, html! { (room.text(&list.entries[place].text)) })) }
+                            .track { (stripe((list, end), place, axis, html! { (room.truncate(&list.entries[place].text)) })) }
                         }
                     }
                 }
                 @for it in shown { (lane(it, lists, axis, room)) }
                 (ruler(axis))
-                (left_out((lanes.len() - shown.len()) as u64 + report.timeline.lanes_left_out, "lane"))
+                (omitted_note((lanes.len() - shown.len()) as u64 + report.timeline.lanes_left_out, "lane"))
             }
         }
     }
@@ -81,7 +81,7 @@ fn legend(lanes: &[Lane]) -> Markup {
     }
 }
 
-fn ruler(axis: &Axis) -> Markup {
+fn ruler(axis: &TimeAxis) -> Markup {
     html! {
         .ruler.wide { @for (at, time) in axis.ticks(10) { span style=(format!("left:{at:.2}%")) { (time) } } }
         .ruler.narrow { @for (at, time) in axis.ticks(4) { span style=(format!("left:{at:.2}%")) { (time) } } }
@@ -89,9 +89,9 @@ fn ruler(axis: &Axis) -> Markup {
 }
 
 /// A list, and the time at which all its troubles end.
-type Lasting<'a> = (List<'a>, Option<Timestamp>);
+type ListWithEnd<'a> = (EntryList<'a>, Option<Timestamp>);
 
-fn stripe((list, end): Lasting, place: usize, axis: &Axis, text: Markup) -> Markup {
+fn stripe((list, end): ListWithEnd, place: usize, axis: &TimeAxis, text: Markup) -> Markup {
     html! {
         @if let Some(entry) = list.entries.get(place) {
             a.stripe.over[end.is_none()] href={ "#" (anchor(list, place)) } title=(list.name_of(place))
@@ -100,12 +100,12 @@ fn stripe((list, end): Lasting, place: usize, axis: &Axis, text: Markup) -> Mark
     }
 }
 
-fn extent(start: Timestamp, end: Timestamp, axis: &Axis) -> String {
+fn extent(start: Timestamp, end: Timestamp, axis: &TimeAxis) -> String {
     format!("margin-left:{:.2}%;width:{:.2}%", axis.percent(start), (axis.percent(end) - axis.percent(start)).max(0.0))
 }
 
-fn lane(lane: &Lane, lists: [Lasting; 2], axis: &Axis, room: Room) -> Markup {
-    let width = |phase: &Phase| axis.percent(phase.end) - axis.percent(phase.start);
+fn lane(lane: &Lane, lists: [ListWithEnd; 2], axis: &TimeAxis, room: PageLimits) -> Markup {
+    let width = |phase: &LaneSegment| axis.percent(phase.end) - axis.percent(phase.start);
     // One path for each state, because a group may have hundreds of phases.
     let mut paths: BTreeMap<LaneState, String> = BTreeMap::new();
     for phase in &lane.phases {
@@ -114,7 +114,7 @@ fn lane(lane: &Lane, lists: [Lasting; 2], axis: &Axis, room: Room) -> Markup {
     }
     html! {
         .lane {
-            span { (room.text(&lane.name)) }
+            span { (room.truncate(&lane.name)) }
             div {
                 .track {
                     svg viewBox="0 0 100 2" preserveAspectRatio="none" {

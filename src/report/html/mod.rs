@@ -2,22 +2,22 @@
 //!
 //! Names from the wire are hostile. The templates escape all text, and the library for charts never gets a name.
 
-mod account;
 mod axis;
 mod charts;
 mod entries;
 mod lanes;
-mod room;
+mod latency;
+mod limits;
 mod tables;
 
 use std::io;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use self::axis::Axis;
-use self::room::{Room, left_out};
-use super::text::lines::counted;
-use super::text::story::{MASKED, answer, sentence};
+use self::axis::TimeAxis;
+use self::limits::{PageLimits, omitted_note};
+use super::text::lines::pluralize;
+use super::text::report::{MASKED, verdict_text, with_full_stop};
 use super::{Report, Verdict};
 
 /// The maximum size of a page in bytes. Ticket systems and mail take that.
@@ -28,7 +28,7 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src dat
 impl Report {
     /// Writes it as one HTML file of less than 2 MB. The page says what it leaves out.
     pub fn write_html(&self, out: &mut impl io::Write) -> io::Result<()> {
-        let mut room = Room::WHOLE;
+        let mut room = PageLimits::DEFAULT;
         loop {
             let page = page(self, room)?.into_string();
             match room.halved().filter(|_| page.len() > MOST_BYTES) {
@@ -39,9 +39,9 @@ impl Report {
     }
 }
 
-fn page(report: &Report, room: Room) -> io::Result<Markup> {
-    let [troubles, earlier, notes] = report.lists().map(|list| entries::list(list, report.clock(), room));
-    let axis = Axis::of(report);
+fn page(report: &Report, room: PageLimits) -> io::Result<Markup> {
+    let [troubles, earlier, notes] = report.lists().map(|list| entries::list(list, report.time_format(), room));
+    let axis = TimeAxis::new(report);
     Ok(html! {
         (DOCTYPE)
         html lang="en" {
@@ -61,10 +61,10 @@ fn page(report: &Report, room: Room) -> io::Result<Markup> {
                     (charts::section(&report.timeline, axis, room).map_err(io::Error::other)?)
                 }
                 (notes)
-                (account::section(report, room))
+                (latency::section(report, room))
                 (events(report, room))
                 (tables::sections(report, room))
-                footer { "Made by wireshark-kraft " (room.text(&report.version)) ". All times are in UTC. A frame is a packet of the capture." }
+                footer { "Made by wireshark-kraft " (room.truncate(&report.version)) ". All times are in UTC. A frame is a packet of the capture." }
             }
         }
     })
@@ -73,8 +73,8 @@ fn page(report: &Report, room: Room) -> io::Result<Markup> {
 /// The answer in a few words.
 fn headline(report: &Report) -> String {
     let first_sentence = |text: &str| text.split_once(". ").map_or(text, |(first, _)| first).to_owned();
-    answer(report.verdict)
-        .map_or_else(|| format!("{} found", counted(report.troubles.len() as u64, "trouble")), first_sentence)
+    verdict_text(report.verdict)
+        .map_or_else(|| format!("{} found", pluralize(report.troubles.len() as u64, "trouble")), first_sentence)
 }
 
 fn verdict(report: &Report) -> Markup {
@@ -86,8 +86,8 @@ fn verdict(report: &Report) -> Markup {
     html! {
         header class=(class) {
             h1 { (headline(report)) }
-            @if let Some((_, more)) = answer(report.verdict).and_then(|answer| answer.split_once(". ")) { p { (sentence(more)) } }
-            @if let Some(scope) = report.scope() { p { (scope) } }
+            @if let Some((_, more)) = verdict_text(report.verdict).and_then(|answer| answer.split_once(". ")) { p { (with_full_stop(more)) } }
+            @if let Some(scope) = report.capture_line() { p { (scope) } }
             p.faint {
                 @if report.masked { (MASKED) } @else {
                     "This page names hosts, users, clients, groups and topics. kraft-story --mask replaces them."
@@ -97,36 +97,36 @@ fn verdict(report: &Report) -> Markup {
     }
 }
 
-fn not_read(report: &Report, room: Room) -> Markup {
+fn not_read(report: &Report, room: PageLimits) -> Markup {
     html! {
         @if !report.not_read.is_empty() {
             section {
                 h2 { "Not read" }
                 @for it in report.not_read.iter().take(room.entries) {
                     article.warning {
-                        p.cause { (sentence(&room.text(&it.text))) }
-                        @if !it.remedy.is_empty() { p { (sentence(&room.text(&it.remedy))) } }
+                        p.cause { (with_full_stop(&room.truncate(&it.text))) }
+                        @if !it.remedy.is_empty() { p { (with_full_stop(&room.truncate(&it.remedy))) } }
                     }
                 }
-                (left_out(report.not_read.len().saturating_sub(room.entries) as u64, "reason"))
+                (omitted_note(report.not_read.len().saturating_sub(room.entries) as u64, "reason"))
             }
         }
     }
 }
 
 /// The last events.
-fn events(report: &Report, room: Room) -> Markup {
-    let news = report.news();
+fn events(report: &Report, room: PageLimits) -> Markup {
+    let news = report.events_without_repeats();
     let (before, shown) = news.split_at(news.len().saturating_sub(room.rows));
     html! {
         @if !shown.is_empty() {
             section {
                 h2 { @if before.is_empty() { "What happened" } @else { "What happened last" } }
-                (left_out(before.len() as u64, "event"))
+                (omitted_note(before.len() as u64, "event"))
                 dl.events {
                     @for (event, text) in shown {
-                        dt { (report.clock().millis(event.time)) }
-                        dd { (room.text(text)) " " span.faint { "(" (event.frames()) ")" } }
+                        dt { (report.time_format().millis(event.time)) }
+                        dd { (room.truncate(text)) " " span.faint { "(" (event.frames()) ")" } }
                     }
                 }
             }

@@ -2,11 +2,11 @@
 
 use maud::{Markup, html};
 
-use super::room::{Room, left_out};
+use super::limits::{PageLimits, omitted_note};
 use crate::report::Report;
-use crate::report::rows::{Cell, Cells, ColumnType, Section};
-use crate::report::tables::ALL;
-use crate::report::text::table::{WHY, layouts};
+use crate::report::rows::{Cell, Cells, ColumnType, TableSection};
+use crate::report::tables::TABLES;
+use crate::report::text::table::{PROBLEM_COLUMN, layouts};
 
 /// The column that is of no use without Wireshark.
 const FILTER: &str = "Filter";
@@ -14,9 +14,9 @@ const FILTER: &str = "Filter";
 const SHORT: usize = 28;
 
 /// A section for each table with rows.
-pub(super) fn sections(report: &Report, room: Room) -> Markup {
-    let mut all: Vec<Section> = Vec::new();
-    for layout in ALL.iter().flat_map(|new| layouts(new())) {
+pub(super) fn sections(report: &Report, room: PageLimits) -> Markup {
+    let mut all: Vec<TableSection> = Vec::new();
+    for layout in TABLES.iter().flat_map(|new| layouts(new())) {
         // Several tables have the connections that failed.
         if all.iter().all(|known| known.name != layout.name) {
             all.push(layout);
@@ -30,7 +30,7 @@ pub(super) fn sections(report: &Report, room: Room) -> Markup {
 }
 
 /// If not all rows fit, those with a *Why* get the room first. Empty columns are left out, and so are shares that nobody has.
-fn table(layout: &Section, rows: &[Cells], room: Room) -> Markup {
+fn table(layout: &TableSection, rows: &[Cells], room: PageLimits) -> Markup {
     let has = |row: &Cells, key: &str| row.get(key).is_some_and(|cell| *cell != Cell::Unknown);
     let (keys, mut shown) = (layout.keys(), rows.iter().collect::<Vec<_>>());
     if rows.len() > room.rows {
@@ -42,7 +42,7 @@ fn table(layout: &Section, rows: &[Cells], room: Room) -> Markup {
     columns.retain(|((name, _), key)| {
         !name.ends_with('%') || shown.iter().any(|row| row.get(key).is_some_and(|it| *it != 0))
     });
-    columns.sort_by_key(|((name, _), _)| *name == WHY);
+    columns.sort_by_key(|((name, _), _)| *name == PROBLEM_COLUMN);
     html! {
         section {
             h2 { (layout.title) }
@@ -53,7 +53,7 @@ fn table(layout: &Section, rows: &[Cells], room: Room) -> Markup {
                         @for row in &shown {
                             tr {
                                 @for ((_, kind), key) in &columns {
-                                    @let text = row.get(key).map(|cell| room.text(&cell.to_string())).unwrap_or_default();
+                                    @let text = row.get(key).map(|cell| room.truncate(&cell.to_string())).unwrap_or_default();
                                     td.number[*kind != ColumnType::Text].long[text.len() > SHORT] { (text) }
                                 }
                             }
@@ -61,7 +61,7 @@ fn table(layout: &Section, rows: &[Cells], room: Room) -> Markup {
                     }
                 }
             }
-            (left_out((rows.len() - shown.len()) as u64, "row"))
+            (omitted_note((rows.len() - shown.len()) as u64, "row"))
         }
     }
 }

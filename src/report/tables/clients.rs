@@ -1,16 +1,16 @@
 //! The clients table: a row for each client id on each machine.
 
+use super::problems::RowProblems;
 use super::table::Table;
-use super::why::Why;
 use crate::analysis::Analysis;
 use crate::bytes::expert::Severity;
-use crate::bytes::name::{Name, Prose};
+use crate::bytes::name::{Name, RedactableText};
 use crate::bytes::pdu::ConnectionId;
 use crate::facts::client::ClientKey;
+use crate::findings::problem::ProblemId;
 use crate::findings::subject::Who;
-use crate::findings::trouble::TroubleId;
-use crate::report::rows::{Column, Row, Rows, Section, count, text, total, write_filter};
-use crate::report::selection::{CountedPdu, Selection};
+use crate::report::rows::{Column, Row, Rows, TableSection, count, text, total, write_filter};
+use crate::report::selection::{Selection, TappedPdu};
 use crate::schema::Direction;
 use crate::state::connection::Session;
 
@@ -23,7 +23,7 @@ pub(crate) struct ClientRow {
     connection: ConnectionId,
     /// Its software and its user, for when that connection is forgotten.
     said: [Option<Name>; 2],
-    why: Why,
+    why: RowProblems,
     requests: u32,
     errors: u32,
     bytes: i64,
@@ -45,7 +45,7 @@ impl Row for ClientRow {
 }
 
 impl ClientRow {
-    fn write_said(&self, place: usize, analysis: &Analysis, out: &mut Prose) {
+    fn write_said(&self, place: usize, analysis: &Analysis, out: &mut RedactableText) {
         let name = said(self.connection, analysis)[place].or(self.said[place]);
         name.into_iter().for_each(|name| analysis.state.names.write(name, out));
     }
@@ -68,14 +68,14 @@ impl Table for ClientTable {
         ("clients", "Kafka KRaft Clients")
     }
 
-    fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
+    fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
         let (ClientKey { id: Some(id), host }, connection) = (seen.client, seen.connection) else { return };
-        let row = self.clients.of(seen.client, || ClientRow {
+        let row = self.clients.get_or_insert_with(seen.client, || ClientRow {
             id,
             host,
             connection,
             said: [None; 2],
-            why: Why::default(),
+            why: RowProblems::default(),
             requests: 0,
             errors: 0,
             bytes: 0,
@@ -85,21 +85,21 @@ impl Table for ClientTable {
             (row.connection, row.said) = (connection, said);
         }
         row.requests += u32::from(seen.direction == Direction::Request);
-        row.errors += u32::from(seen.cargo.error.is_some());
+        row.errors += u32::from(seen.traffic.error.is_some());
         row.bytes += i64::from(seen.bytes);
         let findings =
             analysis.journal.findings_of(seen.id).iter().filter(|finding| finding.rule.severity > Severity::Note);
         // A broker or node is this client, too. The troubles of all others know whose they are.
         let is_of_node =
-            |id: &TroubleId| analysis.journal.trouble(*id).is_some_and(|it| !matches!(it.subject.who, Who::Client(_)));
+            |id: &ProblemId| analysis.journal.problem(*id).is_some_and(|it| !matches!(it.subject.who, Who::Client(_)));
         findings
-            .map(|finding| finding.trouble)
+            .map(|finding| finding.problem)
             .filter(is_of_node)
-            .for_each(|id| row.why.add(id, seen.at.frame, analysis));
+            .for_each(|id| row.why.add(id, seen.frame_ref.frame, analysis));
     }
 
-    fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<Section> {
-        for (id, trouble) in analysis.journal.troubles() {
+    fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
+        for (id, trouble) in analysis.journal.problems() {
             let Some(said) = trouble.explanation().filter(|said| said.rule.severity > Severity::Note) else { continue };
             for who in trouble.who() {
                 let Who::Client(client) = who else { continue };

@@ -2,12 +2,12 @@
 
 use std::fmt::Write;
 
+use super::problems::RowProblems;
 use super::table::Table;
-use super::why::Why;
 use crate::analysis::Analysis;
-use crate::bytes::name::{Name, Prose};
-use crate::report::rows::{Column, Row, Rows, Section, count, number, text, total, write_filter, write_list};
-use crate::report::selection::{CountedPdu, Selection};
+use crate::bytes::name::{Name, RedactableText};
+use crate::report::rows::{Column, Row, Rows, TableSection, count, number, text, total, write_filter, write_list};
+use crate::report::selection::{Selection, TappedPdu};
 use crate::state::changes::{Change, GroupChange};
 use crate::state::group::ConsumerGroup;
 
@@ -15,7 +15,7 @@ use crate::state::group::ConsumerGroup;
 #[derive(Debug)]
 pub(crate) struct GroupRow {
     group: Name,
-    why: Why,
+    why: RowProblems,
     rebalances: u32,
 }
 
@@ -28,7 +28,7 @@ impl Row for GroupRow {
         }),
         text("Why", |row, analysis, out| row.why.write(analysis, out)),
         number("Members", |row, analysis| {
-            let members = row.of(analysis)?.present(analysis.state.now).count();
+            let members = row.of(analysis)?.live_members(analysis.state.now).count();
             Some(members.try_into().unwrap_or(i32::MAX))
         }),
         text("Clients", GroupRow::write_clients),
@@ -44,8 +44,8 @@ impl GroupRow {
         analysis.state.groups.get(&self.group)
     }
 
-    fn write_clients(&self, analysis: &Analysis, out: &mut Prose) {
-        let members = self.of(analysis).into_iter().flat_map(|group| group.present(analysis.state.now));
+    fn write_clients(&self, analysis: &Analysis, out: &mut RedactableText) {
+        let members = self.of(analysis).into_iter().flat_map(|group| group.live_members(analysis.state.now));
         let mut clients: Vec<Name> = members.filter_map(|member| member.client.id).collect();
         clients.sort_unstable();
         clients.dedup();
@@ -53,7 +53,7 @@ impl GroupRow {
     }
 
     /// The partitions with the longest lag come first.
-    fn write_lags(&self, analysis: &Analysis, out: &mut Prose) {
+    fn write_lags(&self, analysis: &Analysis, out: &mut RedactableText) {
         let partitions = self.of(analysis).into_iter().flat_map(|group| group.partitions.iter());
         let mut lags: Vec<_> = partitions
             .filter_map(|(target, progress)| Some((progress.lag()?, target.topic, target.partition?)))
@@ -77,18 +77,19 @@ impl Table for GroupTable {
         ("groups", "Kafka KRaft Groups")
     }
 
-    fn count(&mut self, seen: &CountedPdu, analysis: &Analysis) {
+    fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
         let state = &analysis.state;
         let Some(group) = seen.group(state) else { return };
-        let row = self.groups.of(group, || GroupRow { group, why: Why::default(), rebalances: 0 });
+        let row =
+            self.groups.get_or_insert_with(group, || GroupRow { group, why: RowProblems::default(), rebalances: 0 });
 
-        row.why.add_all(seen, analysis);
-        let changes = state.changes.of(seen.id).map(|(_, change)| change);
+        row.why.add_findings(seen, analysis);
+        let changes = state.changes.caused_by(seen.id).map(|(_, change)| change);
         row.rebalances +=
             changes.filter(|change| *change == Change::Group(group, GroupChange::Rebalanced)).count() as u32;
     }
 
-    fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<Section> {
+    fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
         vec![self.groups.section(analysis)]
     }
 }

@@ -6,20 +6,20 @@ pub(crate) mod brokers;
 pub(crate) mod clients;
 mod failures;
 pub(crate) mod groups;
+pub(super) mod latency;
+mod problems;
 pub(crate) mod quorum;
 pub(crate) mod table;
-pub(super) mod time;
 pub(crate) mod topics;
-mod why;
 
 /// All tables, in the order of Wireshark's menu.
-pub(crate) const ALL: [fn() -> Box<dyn table::Table>; 6] = [
+pub(crate) const TABLES: [fn() -> Box<dyn table::Table>; 6] = [
     new::<brokers::BrokerTable>,
     new::<quorum::QuorumTable>,
     new::<clients::ClientTable>,
     new::<groups::GroupTable>,
     new::<topics::TopicTable>,
-    new::<time::TimeTable>,
+    new::<latency::LatencyTable>,
 ];
 
 fn new<T: table::Table + Default + 'static>() -> Box<dyn table::Table> {

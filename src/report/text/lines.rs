@@ -37,13 +37,13 @@ impl Style {
 }
 
 /// The looks of a line.
-pub(crate) type Look = anstyle::Style;
+pub(crate) type TextStyle = anstyle::Style;
 /// Most text.
-pub(crate) const NORMAL: Look = Look::new();
+pub(crate) const NORMAL: TextStyle = TextStyle::new();
 /// A heading.
-pub(crate) const BOLD: Look = Look::new().bold();
+pub(crate) const BOLD: TextStyle = TextStyle::new().bold();
 /// What few readers need.
-pub(crate) const FAINT: Look = Look::new().dimmed();
+pub(crate) const FAINT: TextStyle = TextStyle::new().dimmed();
 
 /// Lines that are ready to be printed.
 #[derive(Debug)]
@@ -69,24 +69,24 @@ impl Lines {
     }
 
     /// Adds a line as it is. All text passes here, so that no control character does: JSON may come from anywhere.
-    pub(crate) fn line(&mut self, look: Look, text: &str) {
-        let (look, text) = (if self.style.color { look } else { NORMAL }, harmless(text));
+    pub(crate) fn line(&mut self, look: TextStyle, text: &str) {
+        let (look, text) = (if self.style.color { look } else { NORMAL }, sanitize(text));
         self.all.push(format!("{look}{}{look:#}", text.trim_end()));
     }
 
     /// Adds a text behind a margin. Further lines begin below the start of the text.
-    pub(crate) fn paragraph(&mut self, look: Look, margin: &str, text: &str) {
+    pub(crate) fn paragraph(&mut self, look: TextStyle, margin: &str, text: &str) {
         let Some(width) = self.style.width else { return self.line(look, &format!("{margin}{text}")) };
         let indent = " ".repeat(width_of(margin));
         // People copy names and addresses, so these stay whole.
         let options = Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
-        for line in textwrap::wrap(&harmless(text), options.initial_indent(margin).subsequent_indent(&indent)) {
+        for line in textwrap::wrap(&sanitize(text), options.initial_indent(margin).subsequent_indent(&indent)) {
             self.line(look, &line);
         }
     }
 
     /// Adds an empty line, unless it would be the first.
-    pub(crate) fn gap(&mut self) {
+    pub(crate) fn blank_line(&mut self) {
         self.all.extend((!self.all.is_empty()).then(String::new));
     }
 
@@ -102,7 +102,7 @@ impl Lines {
 }
 
 /// A text without characters that a terminal would execute.
-pub(crate) fn harmless(text: &str) -> String {
+pub(crate) fn sanitize(text: &str) -> String {
     let mut shown = String::new();
     write_text(text.as_bytes(), &mut shown);
     shown
@@ -114,18 +114,18 @@ pub(crate) fn width_of(text: &str) -> usize {
 }
 
 /// `1 broker`, `2 brokers`.
-pub(crate) fn counted(number: u64, one: &str) -> String {
+pub(crate) fn pluralize(number: u64, one: &str) -> String {
     format!("{number} {one}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Tells the time of day, in UTC.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Clock {
+pub(crate) struct TimeFormat {
     /// Whether it tells the date, too.
     pub(crate) has_date: bool,
 }
 
-impl Clock {
+impl TimeFormat {
     /// `12:04:10`.
     pub(crate) fn seconds(self, time: Timestamp) -> String {
         let (time, (hour, minute, second)) = (time.date_time(), time.date_time().to_hms());
@@ -139,7 +139,7 @@ impl Clock {
     }
 
     /// `12:04:10 to 12:05:12`, or one time if they look the same.
-    pub(crate) fn span(self, first: Timestamp, last: Timestamp) -> String {
+    pub(crate) fn range(self, first: Timestamp, last: Timestamp) -> String {
         let [first, last] = [first, last].map(|time| self.seconds(time));
         if first == last { first } else { format!("{first} to {last}") }
     }

@@ -2,19 +2,19 @@
 
 use std::io;
 
-use super::lines::{BOLD, Lines, NORMAL, Style, harmless, width_of};
-use super::story::not_read;
+use super::lines::{BOLD, Lines, NORMAL, Style, sanitize, width_of};
+use super::report::not_read;
 use crate::analysis::Analysis;
 use crate::report::Report;
-use crate::report::rows::{Cells, ColumnType, Section};
+use crate::report::rows::{Cells, ColumnType, TableSection};
 use crate::report::selection::Selection;
-use crate::report::tables::ALL;
+use crate::report::tables::TABLES;
 use crate::report::tables::table::Table;
 
 /// The name of the whole history.
 const EVENTS: &str = "events";
 /// The column with sentences. It comes last, because they are long.
-pub(crate) const WHY: &str = "Why";
+pub(crate) const PROBLEM_COLUMN: &str = "Why";
 /// A longer cell shifts the rest of its row, instead of widening all rows.
 const WIDEST: usize = 50;
 const BETWEEN: &str = "  ";
@@ -22,7 +22,7 @@ const BETWEEN: &str = "  ";
 impl Report {
     /// The names that [`write_table`](Report::write_table) takes.
     pub fn table_names() -> impl Iterator<Item = &'static str> {
-        ALL.iter().map(|new| new().names().0).chain([EVENTS])
+        TABLES.iter().map(|new| new().names().0).chain([EVENTS])
     }
 
     /// Writes a table, and what could be missing in it. What is unknown is empty. Fails if there is no table of this name.
@@ -32,7 +32,7 @@ impl Report {
             add_title("What happened", self.events.is_empty(), &mut lines);
             // There may be thousands, so they are not all kept.
             for event in &self.events {
-                std::mem::replace(&mut lines, event.lines(&event.text, self.clock(), style)).write(out)?;
+                std::mem::replace(&mut lines, event.lines(&event.text, self.time_format(), style)).write(out)?;
             }
         } else {
             for (place, layout) in layouts(named(name)?).iter().enumerate() {
@@ -49,44 +49,44 @@ impl Report {
 }
 
 /// The sections of a table, without rows. JSON has neither their titles nor the names of their columns.
-pub(crate) fn layouts(mut table: Box<dyn Table>) -> Vec<Section> {
+pub(crate) fn layouts(mut table: Box<dyn Table>) -> Vec<TableSection> {
     table.sections(&Analysis::new(), &Selection::default())
 }
 
 fn named(name: &str) -> io::Result<Box<dyn Table>> {
-    ALL.iter().map(|new| new()).find(|table| table.names().0 == name).ok_or_else(|| {
+    TABLES.iter().map(|new| new()).find(|table| table.names().0 == name).ok_or_else(|| {
         let names = Report::table_names().collect::<Vec<_>>().join(", ");
         io::Error::new(io::ErrorKind::InvalidInput, format!("There is no table {name}, only {names}"))
     })
 }
 
 fn add_title(title: &str, is_empty: bool, lines: &mut Lines) {
-    lines.gap();
+    lines.blank_line();
     lines.line(BOLD, &format!("{title}{}", if is_empty { ": none in this capture" } else { "" }));
 }
 
 /// A column, as it is printed.
-struct Column {
+struct TextColumn {
     name: &'static str,
     is_text: bool,
     width: usize,
     cells: Vec<String>,
 }
 
-fn columns(layout: &Section, rows: &[Cells]) -> Vec<Column> {
+fn columns(layout: &TableSection, rows: &[Cells]) -> Vec<TextColumn> {
     let column = |(&(name, kind), key): (&(&'static str, ColumnType), &String)| {
-        let cell = |row: &Cells| row.get(key).map(|cell| harmless(&cell.to_string())).unwrap_or_default();
+        let cell = |row: &Cells| row.get(key).map(|cell| sanitize(&cell.to_string())).unwrap_or_default();
         let cells: Vec<String> = rows.iter().map(cell).collect();
         let width = cells.iter().map(|cell| width_of(cell).min(WIDEST)).fold(name.len(), usize::max);
-        Column { name, is_text: kind == ColumnType::Text, width, cells }
+        TextColumn { name, is_text: kind == ColumnType::Text, width, cells }
     };
-    let mut all: Vec<Column> = layout.columns.iter().zip(layout.keys().iter()).map(column).collect();
-    all.sort_by_key(|column| column.name == WHY);
+    let mut all: Vec<TextColumn> = layout.columns.iter().zip(layout.keys().iter()).map(column).collect();
+    all.sort_by_key(|column| column.name == PROBLEM_COLUMN);
     all
 }
 
 /// In a pipe, a row is one line. A terminal has the columns that fit and are not empty, and the other cells below their row.
-fn add_rows(mut columns: Vec<Column>, width: Option<usize>, lines: &mut Lines) {
+fn add_rows(mut columns: Vec<TextColumn>, width: Option<usize>, lines: &mut Lines) {
     let rows = columns.first().map_or(0, |column| column.cells.len());
     if rows == 0 {
         return;
@@ -96,7 +96,7 @@ fn add_rows(mut columns: Vec<Column>, width: Option<usize>, lines: &mut Lines) {
         columns.retain(|column| column.cells.iter().any(|cell| !cell.is_empty()));
         let mut used = 0;
         (columns, below) = columns.into_iter().partition(|column| {
-            let fits = used == 0 || (column.name != WHY && used + column.width <= width);
+            let fits = used == 0 || (column.name != PROBLEM_COLUMN && used + column.width <= width);
             used += if fits { column.width + BETWEEN.len() } else { 0 };
             fits
         });
@@ -124,8 +124,8 @@ fn add_cells(cells: &[String], lines: &mut Lines) {
 }
 
 /// Texts are aligned on the left, and numbers on the right.
-fn aligned<'a>(columns: &'a [Column], text_of: impl Fn(&'a Column) -> &'a str) -> String {
-    let padded = |column: &'a Column| {
+fn aligned<'a>(columns: &'a [TextColumn], text_of: impl Fn(&'a TextColumn) -> &'a str) -> String {
+    let padded = |column: &'a TextColumn| {
         let text = text_of(column);
         let spaces = " ".repeat(column.width.saturating_sub(width_of(text)));
         if column.is_text { format!("{text}{spaces}") } else { format!("{spaces}{text}") }

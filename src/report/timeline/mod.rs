@@ -1,20 +1,20 @@
 //! The course of a capture, for pictures: what each controller, broker and group was when, and numbers for each interval.
 
 mod lanes;
-mod numbers;
+mod metrics;
 mod owner;
 
-use self::lanes::Lanes;
-use self::numbers::Numbers;
-use super::selection::{CountedPdu, Selection};
+use self::lanes::LaneBuilder;
+use self::metrics::MetricsBuilder;
+use super::selection::{Selection, TappedPdu};
 use super::verdict::Causes;
-use crate::bytes::name::Prose;
-use crate::bytes::series::{FINEST, Grid, MOST_INTERVALS};
-use crate::bytes::time::{Span, Timestamp};
+use crate::bytes::name::RedactableText;
+use crate::bytes::series::{MAX_INTERVALS, MIN_STEP, TimeGrid};
+use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::state::State;
 
 /// The maximum number of lanes in a report.
-pub(crate) const MOST_LANES: usize = 200;
+pub(crate) const MAX_LANES: usize = 200;
 
 /// The course of a capture.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -35,9 +35,9 @@ pub struct Timeline {
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Lane {
     /// Who it is: `Controller 3001`.
-    pub name: Prose,
+    pub name: RedactableText,
     /// Its states. Between them, the capture has nothing of it.
-    pub phases: Vec<Phase>,
+    pub phases: Vec<LaneSegment>,
     /// The places in [`Report::troubles`](super::Report::troubles) of those that are about it.
     pub troubles: Vec<usize>,
     /// The same for [`Report::earlier`](super::Report::earlier).
@@ -46,7 +46,7 @@ pub struct Lane {
 
 /// A time in one state. Its ends are exact to about a hundredth of the capture.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub struct Phase {
+pub struct LaneSegment {
     /// The state.
     pub state: LaneState,
     /// When it begins.
@@ -99,9 +99,9 @@ pub enum LaneState {
 pub struct Interval {
     /// When it begins.
     pub start: Timestamp,
-    /// As in [`Capture`](super::Capture).
+    /// As in [`CaptureSummary`](super::Capture).
     pub records_written: u64,
-    /// As in [`Capture`](super::Capture).
+    /// As in [`CaptureSummary`](super::Capture).
     pub records_read: u64,
     /// The number of responses with an error. Those that belong to the normal course do not count.
     pub errors: u64,
@@ -115,40 +115,47 @@ pub struct Interval {
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct GroupLag {
     /// The group.
-    pub group: Prose,
+    pub group: RedactableText,
     /// For each interval from its first fetch or commit to its last one, the number of records that wait as far as these show.
     pub lag: Vec<Option<i64>>,
 }
 
 /// What is counted for a timeline.
 #[derive(Debug, Default)]
-pub(crate) struct Chronicle {
-    lanes: Lanes,
-    numbers: Numbers,
+pub(crate) struct TimelineBuilder {
+    lanes: LaneBuilder,
+    numbers: MetricsBuilder,
     /// The earliest and the latest time of a PDU. A clock may step back, so these may be outside of the first and the last frame.
     span: Option<(Timestamp, Timestamp)>,
 }
 
-impl Chronicle {
+impl TimelineBuilder {
     /// Counts the PDU that a selection has just got.
-    pub(crate) fn count(&mut self, seen: &CountedPdu, selection: &Selection, state: &State) {
-        let time = seen.at.time;
+    pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, selection: &Selection, state: &State) {
+        let time = seen.frame_ref.time;
         self.span = Some(self.span.map_or((time, time), |(first, last)| (first.min(time), last.max(time))));
-        self.lanes.count(seen, state);
-        self.numbers.count(seen, selection);
+        self.lanes.add_pdu(seen, state);
+        self.numbers.add_pdu(seen, selection);
     }
 
     /// The timeline up to now.
-    pub(crate) fn timeline(&self, causes: &Causes, state: &State) -> Timeline {
+    pub(crate) fn build(&self, causes: &Causes, state: &State) -> Timeline {
         if state.coverage.frames == 0 {
             return Timeline::default();
         }
         let (start, end) = (state.coverage.start.min(state.now), state.coverage.start.max(state.now));
         let (start, end) = self.span.map_or((start, end), |(first, last)| (first.min(start), last.max(end)));
-        let (lanes, lanes_left_out) = self.lanes.drawn(Grid::over(start, end, FINEST, MOST_INTERVALS), causes, state);
+        let (lanes, lanes_left_out) =
+            self.lanes.build(TimeGrid::covering(start, end, MIN_STEP, MAX_INTERVALS), causes, state);
         // Shorter intervals would mostly show chance.
-        let grid = Grid::over(start, end, Span::secs(1), MOST_INTERVALS / 2);
-        let lags = numbers::lags(self.lanes.groups(), grid, state);
-        Timeline { lanes, lanes_left_out, interval: grid.step.seconds(), intervals: self.numbers.intervals(grid), lags }
+        let grid = TimeGrid::covering(start, end, TimeDelta::from_secs(1), MAX_INTERVALS / 2);
+        let lags = metrics::lags(self.lanes.groups(), grid, state);
+        Timeline {
+            lanes,
+            lanes_left_out,
+            interval: grid.step.as_secs_f64(),
+            intervals: self.numbers.intervals(grid),
+            lags,
+        }
     }
 }

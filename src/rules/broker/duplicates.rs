@@ -2,15 +2,15 @@
 
 use smallvec::SmallVec;
 
-use crate::bytes::tape::Place;
+use crate::bytes::tape::ByteRange;
 
 /// The maximum number of values that are compared with each other.
 pub(crate) const COMPARED: usize = 256;
 
 /// Calls `found` for each value that occurred before. The number of comparisons is limited, whatever the length of the message.
 pub(crate) fn for_duplicates<T: Copy + PartialEq>(
-    values: impl Iterator<Item = (Place, T)>,
-    mut found: impl FnMut(Place, T),
+    values: impl Iterator<Item = (ByteRange, T)>,
+    mut found: impl FnMut(ByteRange, T),
 ) {
     let mut seen = SmallVec::<[T; 8]>::new();
     for (place, value) in values.take(COMPARED) {

@@ -1,11 +1,11 @@
 //! Rules for the features in BrokerRegistration requests.
 
 use super::duplicates::{COMPARED, for_duplicates};
-use crate::bytes::expert::Group::Request;
+use crate::bytes::expert::ExpertGroup::Request;
 use crate::bytes::expert::Severity::{Error, Warn};
 use crate::bytes::name::NameKind;
-use crate::bytes::tape::View;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::StructView;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::say;
@@ -40,7 +40,7 @@ const CHECKS: &[Check] = &[
 /// A feature in the request.
 pub(crate) struct Feature<'a> {
     /// All its fields.
-    pub(crate) view: View<'a>,
+    pub(crate) view: StructView<'a>,
     /// Its name.
     pub(crate) name: &'a [u8],
     /// The lowest level that the broker supports.
@@ -50,40 +50,40 @@ pub(crate) struct Feature<'a> {
 }
 
 /// The features in the request, up to `COMPARED`.
-pub(crate) fn features<'a>(case: &Case<'a>) -> impl Iterator<Item = Feature<'a>> + Clone {
+pub(crate) fn features<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = Feature<'a>> + Clone {
     case.message.structs(FEATURES).take(COMPARED).filter_map(feature)
 }
 
-fn feature(view: View) -> Option<Feature> {
+fn feature(view: StructView) -> Option<Feature> {
     Some(Feature { view, name: view.text(FEATURE_NAME)?, min: view.int(MIN)?, max: view.int(MAX)? })
 }
 
-fn feature_range_inverted(case: &Case, report: &mut Reporter) {
-    let is_inverted = |view: &View| view.int(MIN) > view.int(MAX) && view.int(MAX).is_some();
+fn feature_range_inverted(case: &RuleContext, report: &mut Reporter) {
+    let is_inverted = |view: &StructView| view.int(MIN) > view.int(MAX) && view.int(MAX).is_some();
     for Feature { view, name, min, max } in case.message.structs(FEATURES).filter(is_inverted).filter_map(feature) {
-        let feature = case.name(NameKind::Term, name);
+        let feature = case.name(NameKind::Keyword, name);
         let cause = say!(
             "{feature} {min}-{max} has its minimum above its maximum, so no level is supported",
             feature,
             min,
             max
         );
-        report.find(view.place(), None, cause, "Refused with UNSUPPORTED_VERSION (35)");
+        report.find(view.range(), None, cause, "Refused with UNSUPPORTED_VERSION (35)");
     }
 }
 
-fn duplicate_feature(case: &Case, report: &mut Reporter) {
+fn duplicate_feature(case: &RuleContext, report: &mut Reporter) {
     let features = case.message.structs(FEATURES);
-    let names = features.filter_map(|feature| Some((feature.place(), feature.text(FEATURE_NAME)?)));
+    let names = features.filter_map(|feature| Some((feature.range(), feature.text(FEATURE_NAME)?)));
     for_duplicates(names, |place, name| {
-        let name = case.name(NameKind::Term, name);
+        let name = case.name(NameKind::Keyword, name);
         let cause = say!("Feature {name} is listed twice; Kafka's own brokers list each feature once", name);
         report.find(place, None, cause, "");
     });
 }
 
-fn no_metadata_version(case: &Case, report: &mut Reporter) {
-    if let (Some((_, place)), true) = (case.message.count(FEATURES), case.is_whole) {
+fn no_metadata_version(case: &RuleContext, report: &mut Reporter) {
+    if let (Some((_, place)), true) = (case.message.count(FEATURES), case.is_complete) {
         let mut names = case.message.structs(FEATURES).map(|feature| feature.text(FEATURE_NAME));
         if !names.any(|name| name == Some(METADATA_VERSION)) {
             report.find(

@@ -1,11 +1,11 @@
 //! Rules for requests that a broker forwards to the controller in an Envelope. Brokers do that for administrators: they create topics
 //! and change configurations that way.
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::say;
@@ -17,7 +17,7 @@ use crate::state::State;
 
 /// A broker that sends heartbeats knows who leads.
 pub(crate) static KNOWS_LEADER: Rules =
-    Rules::of(&BEATS).only_if(|case| case.state.clients.has_refused_forwards).checks(CHECKS);
+    Rules::of(&BEATS).only_if(|case| case.state.clients.has_rejected_forwards).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
     Rule::new("forwarding_stuck", Warn, Sequence, "Broker does not forward requests to the new leader")
@@ -26,19 +26,19 @@ const CHECKS: &[Check] = &[Check::new(
 )];
 
 /// A broker forwards a refused request again as soon as it knows the leader, which takes less than a second.
-const STUCK: Span = Span::secs(10);
+const STUCK: TimeDelta = TimeDelta::from_secs(10);
 
-fn forwarding_stuck(case: &Case, report: &mut Reporter) {
-    let (Some(forward), Some((_, id))) = (case.known_client().and_then(|client| client.refused_forward), case.subject)
+fn forwarding_stuck(case: &RuleContext, report: &mut Reporter) {
+    let (Some(forward), Some((_, id))) = (case.known_client().and_then(|client| client.rejected_forward), case.subject)
     else {
         return;
     };
     if case.now - forward.began >= STUCK && forward.server != case.server {
-        let api = case.state.pdus.forwarded(forward.request).and_then(|(key, _)| schema::api(key));
+        let api = case.state.pdus.forwarded_api(forward.request).and_then(|(key, _)| schema::api(key));
         let such = api.map(|api| say!(", such as {api}", api = api.name));
         let cause = say!("Broker {id} no longer forwards requests of administrators{such}", id, such);
         let remedy = "It asked a controller that is not the leader, and never the leader. Restart the broker";
-        report.find_once(forward.request, Place::WHOLE, Some(forward.request), cause, remedy);
+        report.find_once(forward.request, ByteRange::WHOLE_PDU, Some(forward.request), cause, remedy);
     }
 }
 
@@ -48,5 +48,5 @@ fn forwards_again(subject: &Subject, found: &Streak, state: &State) -> bool {
     let client = state.latest_broker(cluster, id).and_then(|broker| broker.client);
     client
         .and_then(|client| state.clients.get(client))
-        .is_some_and(|client| client.refused_forward.is_none_or(|now| now.began > found.last.time))
+        .is_some_and(|client| client.rejected_forward.is_none_or(|now| now.began > found.last.time))
 }

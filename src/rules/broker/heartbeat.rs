@@ -1,16 +1,16 @@
 //! Rules for BrokerHeartbeat.
 
 use super::response::{not_controller, timeout};
-use crate::bytes::expert::Group::{Request, Response, Sequence};
+use crate::bytes::expert::ExpertGroup::{Request, Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::facts::message::{Asked, Content};
-use crate::facts::registration::{Beat, BeatAnswer, failed_directories};
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::facts::message::{MessageContent, RequestInfo};
+use crate::facts::registration::{HeartbeatRequest, HeartbeatResponse, offline_directories};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 use crate::rules::until;
@@ -18,7 +18,7 @@ use crate::schema::error_codes;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as REQUEST, BROKER_HEARTBEAT_RESPONSE as RESPONSE};
 use crate::state::State;
 use crate::state::broker::LastHeartbeat;
-use crate::state::pulse::SessionEnd;
+use crate::state::heartbeat::SessionEnd;
 
 /// Rules for the request.
 pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(REQUEST_CHECKS);
@@ -46,22 +46,22 @@ const RESPONSE_CHECKS: &[Check] = &[
         Rule::new("stale_broker_epoch", Error, Response, "Broker epoch is unknown to the controller"),
         stale_broker_epoch,
     )
-    .of_error(STALE_BROKER_EPOCH),
+    .on_error(STALE_BROKER_EPOCH),
     Check::new(
         Rule::new("heartbeat_timed_out", Warn, Response, "Controller did not process the heartbeat in time").symptom(),
         timed_out,
     )
-    .of_error(REQUEST_TIMED_OUT),
+    .on_error(REQUEST_TIMED_OUT),
     Check::new(
         Rule::new("heartbeat_not_controller", Note, Response, "Heartbeat to a node that is not the active controller"),
         not_controller,
     )
-    .of_error(NOT_CONTROLLER),
+    .on_error(NOT_CONTROLLER),
     Check::new(
         Rule::new("heartbeat_refused", Error, Response, "Heartbeat was refused").repeats_error(),
         heartbeat_refused,
     )
-    .of_other_errors(),
+    .on_other_errors(),
     Check::new(Rule::new("still_fenced", Warn, Sequence, "Broker stays fenced").until(until::UNFENCED), still_fenced),
     Check::new(
         Rule::new("shutdown_pending", Note, Sequence, "Controlled shutdown takes long")
@@ -72,7 +72,7 @@ const RESPONSE_CHECKS: &[Check] = &[
 ];
 
 /// A broker that is fenced longer than this, or needs longer to shut down, is reported.
-const LONG: Span = Span::secs(30);
+const LONG: TimeDelta = TimeDelta::from_secs(30);
 const STALE_BROKER_EPOCH: i64 = error_codes::code("STALE_BROKER_EPOCH");
 const NOT_CONTROLLER: i64 = error_codes::code("NOT_CONTROLLER");
 const REQUEST_TIMED_OUT: i64 = error_codes::code("REQUEST_TIMED_OUT");
@@ -81,9 +81,9 @@ const BROKER_EPOCH: u16 = REQUEST.ord("BrokerEpoch");
 
 const PAUSED: &str = "Was it paused, or the controller overloaded?";
 
-fn heartbeat_gap(case: &Case, report: &mut Reporter) {
+fn heartbeat_gap(case: &RuleContext, report: &mut Reporter) {
     let Some((broker, (cluster, id))) = case.broker.zip(case.subject) else { return };
-    let Some(LastHeartbeat { request, pulse }) = broker.heartbeat else { return };
+    let Some(LastHeartbeat { request, history: pulse }) = broker.heartbeat else { return };
     // If the epoch has changed, the broker has restarted in between.
     if case.message.int(BROKER_EPOCH) != Some(pulse.last.epoch) {
         return;
@@ -91,13 +91,13 @@ fn heartbeat_gap(case: &Case, report: &mut Reporter) {
     let (state, now) = (case.state, case.now);
     // A controller that restarts starts new sessions, so no broker is fenced.
     let was_cut_off = state.servers.cut_off_at.is_some_and(|cut_off_at| cut_off_at > pulse.last.time);
-    match pulse.session_end(now, &state.timeout(cluster), state.session_timeout()) {
-        Some(SessionEnd::Logged(_)) => {
+    match pulse.session_end(now, &state.timeout_bounds(cluster), state.assumed_session_timeout()) {
+        Some(SessionEnd::FencedInLog(_)) => {
             let cause = say!("Broker {id} was fenced, because it sent no heartbeat in time", id);
-            report.find(Place::WHOLE, Some(request), cause, PAUSED);
+            report.find(ByteRange::WHOLE_PDU, Some(request), cause, PAUSED);
         }
-        Some(SessionEnd::Silent(_)) if was_cut_off => {}
-        Some(SessionEnd::Silent(_)) => {
+        Some(SessionEnd::TimedOut(_)) if was_cut_off => {}
+        Some(SessionEnd::TimedOut(_)) => {
             let timeout = timeout(case);
             let cause = say!(
                 "Broker {id} was likely fenced, because it sent no heartbeat within the session timeout ({timeout})",
@@ -105,25 +105,25 @@ fn heartbeat_gap(case: &Case, report: &mut Reporter) {
                 timeout
             )
             .likely();
-            report.find(Place::WHOLE, Some(request), cause, PAUSED);
+            report.find(ByteRange::WHOLE_PDU, Some(request), cause, PAUSED);
         }
         None => {}
     }
 }
 
 /// The id of the broker.
-fn broker(case: &Case) -> i32 {
+fn broker(case: &RuleContext) -> i32 {
     case.subject.map_or(-1, |(_, id)| id)
 }
 
-fn stale_epoch(case: &Case, report: &mut Reporter) {
+fn stale_epoch(case: &RuleContext, report: &mut Reporter) {
     let (accepted, found) = (case.broker.and_then(|broker| broker.accepted), case.message.find(BROKER_EPOCH));
     if let (Some(accepted), Some((found, epoch))) = (accepted, found.and_then(|found| Some((found, found.int()?)))) {
         if epoch != accepted.epoch {
             let id = broker(case);
             report.find_once(
                 (case.subject, epoch),
-                found.place(),
+                found.range(),
                 Some(accepted.response),
                 say!(
                     "Heartbeat of broker {id} does not have the epoch of its registration: likely refused with \
@@ -138,12 +138,13 @@ fn stale_epoch(case: &Case, report: &mut Reporter) {
 }
 
 /// Every heartbeat contains all failed directories, but each one is reported only once.
-fn log_dir_offline(case: &Case, report: &mut Reporter) {
-    let is_new = |(id, _): &([u8; 16], Place)| case.broker.is_none_or(|broker| !broker.failed.contains(id));
-    for (id, place) in failed_directories(&case.message).filter(is_new) {
+fn log_dir_offline(case: &RuleContext, report: &mut Reporter) {
+    let is_new =
+        |(id, _): &([u8; 16], ByteRange)| case.broker.is_none_or(|broker| !broker.offline_directories.contains(id));
+    for (id, place) in offline_directories(&case.message).filter(is_new) {
         let cause = say!(
             "Log directory {directory} of broker {broker} has failed",
-            directory = Value::Uuid(id),
+            directory = Argument::Uuid(id),
             broker = broker(case)
         );
         report.find(place, None, cause, "Check the broker's log and the disk");
@@ -151,17 +152,21 @@ fn log_dir_offline(case: &Case, report: &mut Reporter) {
 }
 
 /// The heartbeat that a response answers.
-fn beat<'a>(case: &Case<'a>) -> Option<&'a Beat> {
-    if let Asked::Beat(beat) = case.facts.asked { Some(beat) } else { None }
+fn beat<'a>(case: &RuleContext<'a>) -> Option<&'a HeartbeatRequest> {
+    if let RequestInfo::Heartbeat(beat) = case.facts.request_info { Some(beat) } else { None }
 }
 
 /// The response, unless it has an error.
-fn answer(case: &Case) -> Option<BeatAnswer> {
-    if let (Content::BeatAnswer(answer), Some(0)) = (case.content, case.code()) { Some(*answer) } else { None }
+fn answer(case: &RuleContext) -> Option<HeartbeatResponse> {
+    if let (MessageContent::HeartbeatResponse(answer), Some(0)) = (case.content, case.error_code()) {
+        Some(*answer)
+    } else {
+        None
+    }
 }
 
-fn stale_broker_epoch(case: &Case, report: &mut Reporter) {
-    let (place, id) = (case.place_of_error(), broker(case));
+fn stale_broker_epoch(case: &RuleContext, report: &mut Reporter) {
+    let (place, id) = (case.error_place(), broker(case));
     let given = case.broker.and_then(|broker| broker.accepted);
     let sent = beat(case).map(|beat| beat.epoch);
     let cause = (case.subject, sent, given.map(|given| Some(given.epoch) == sent));
@@ -190,26 +195,26 @@ fn stale_broker_epoch(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn timed_out(case: &Case, report: &mut Reporter) {
+fn timed_out(case: &RuleContext, report: &mut Reporter) {
     let server = case.server;
     report.find(
-        case.place_of_error(),
+        case.error_place(),
         None,
         say!("Controller {server} did not process the heartbeat in time: is it overloaded?", server),
         "If heartbeats keep failing, the broker is fenced",
     );
 }
 
-fn heartbeat_refused(case: &Case, report: &mut Reporter) {
+fn heartbeat_refused(case: &RuleContext, report: &mut Reporter) {
     let Some((code, place)) = case.error else { return };
-    let cause = say!("The heartbeat was refused with {error}", error = Value::Error(code));
+    let cause = say!("The heartbeat was refused with {error}", error = Argument::Error(code));
     let remedy = say!("See the log of controller {server}", server = case.server);
     report.find_once((case.subject, code), place, None, cause, remedy);
 }
 
 /// Reported once for each time that a broker stays fenced. A broker asks to stay fenced until it has caught up. Therefore, the
 /// time counts from the first response that leaves it fenced, whatever the broker asks for.
-fn still_fenced(case: &Case, report: &mut Reporter) {
+fn still_fenced(case: &RuleContext, report: &mut Reporter) {
     let (Some(fenced), Some(beat), Some(answer)) =
         (case.broker.and_then(|broker| broker.fenced), beat(case), answer(case))
     else {
@@ -238,18 +243,18 @@ fn still_fenced(case: &Case, report: &mut Reporter) {
 }
 
 /// Whether the metadata log is known to go on after what the broker has read.
-fn is_log_longer(case: &Case, beat: &Beat) -> bool {
-    let quorum = case.state.quorum_of(beat.cluster).and_then(|cluster| case.state.quorums.of(cluster));
-    quorum.and_then(|quorum| quorum.end()).is_some_and(|end| end > beat.offset)
+fn is_log_longer(case: &RuleContext, beat: &HeartbeatRequest) -> bool {
+    let quorum = case.state.quorum_of(beat.cluster).and_then(|cluster| case.state.quorums.get(cluster));
+    quorum.and_then(|quorum| quorum.high_watermark()).is_some_and(|end| end > beat.offset)
 }
 
 /// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
-fn stuck(case: &Case, beat: &Beat) -> (&'static str, &'static str) {
+fn stuck(case: &RuleContext, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
     let quorums = &case.state.quorums;
     let node = case.state.quorum_of(beat.cluster).and_then(|cluster| quorums.node(cluster, beat.broker));
     let is_stuck = ": it is stuck in the metadata log";
     // A Fetch request contains the offset after the last record.
-    match node.and_then(|node| node.end) {
+    match node.and_then(|node| node.log_end_offset) {
         Some(next) if next - 1 > beat.offset => {
             (": it fetches the metadata log, but does not process it", "See its log")
         }
@@ -259,12 +264,12 @@ fn stuck(case: &Case, beat: &Beat) -> (&'static str, &'static str) {
 }
 
 /// Reported once per shutdown.
-fn shutdown_pending(case: &Case, report: &mut Reporter) {
+fn shutdown_pending(case: &RuleContext, report: &mut Reporter) {
     let (Some((first, since)), Some(answer)) = (case.broker.and_then(|broker| broker.shutting_down), answer(case))
     else {
         return;
     };
-    if let Some((false, place)) = answer.may_shut_down.filter(|_| case.now - since >= LONG) {
+    if let Some((false, place)) = answer.should_shut_down.filter(|_| case.now - since >= LONG) {
         let id = broker(case);
         report.find_once(first, place,
             Some(first),

@@ -1,17 +1,17 @@
 //! Rules for the listeners in BrokerRegistration requests.
 
 use super::duplicates::{COMPARED, for_duplicates};
-use crate::bytes::expert::Group::Request;
+use crate::bytes::expert::ExpertGroup::Request;
 use crate::bytes::expert::Severity::{Error, Note, Warn};
 use crate::bytes::name::{NameKind, is_loopback};
-use crate::bytes::tape::Found;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::FoundValue;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::{Sentence, say};
 use crate::schema::error_codes::code;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::schema::values::{Names, SECURITY_PROTOCOLS};
+use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
 
 const LISTENERS: u16 = REQUEST.ord("Listeners");
 const LISTENER_NAME: u16 = REQUEST.ord("Listeners.Listener.Name");
@@ -43,24 +43,24 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The field `ord` of each listener.
-fn listeners<'a>(case: &Case<'a>, ord: u16) -> impl Iterator<Item = Found<'a>> + use<'a> {
+fn listeners<'a>(case: &RuleContext<'a>, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
     case.message.structs(LISTENERS).filter_map(move |listener| listener.find(ord))
 }
 
-fn unknown_security_protocol(case: &Case, report: &mut Reporter) {
+fn unknown_security_protocol(case: &RuleContext, report: &mut Reporter) {
     for found in listeners(case, SECURITY_PROTOCOL) {
         if let Some(id) = found.int().filter(|id| is_unknown(*id)) {
             let cause = say!(
                 "Security protocol {id} does not exist: the controller answers UNKNOWN_SERVER_ERROR (-1) and resigns",
                 id
             );
-            report.find(found.place(), None, cause, "");
+            report.find(found.range(), None, cause, "");
         }
     }
 }
 
 fn is_unknown(protocol: i64) -> bool {
-    Names::Enumeration(SECURITY_PROTOCOLS).of(protocol).is_none()
+    ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(protocol).is_none()
 }
 
 fn is_wildcard(host: &[u8]) -> bool {
@@ -73,17 +73,17 @@ fn is_for_others(host: &[u8]) -> bool {
 }
 
 /// Whether other machines can use at least one listener.
-fn is_reachable(case: &Case) -> bool {
+fn is_reachable(case: &RuleContext) -> bool {
     let mut hosts = listeners(case, HOST).take(COMPARED).filter_map(|found| found.text());
     hosts.any(is_for_others)
 }
 
-fn unusable_host(case: &Case, report: &mut Reporter) {
+fn unusable_host(case: &RuleContext, report: &mut Reporter) {
     // If all nodes run on the same machine, loopback addresses work.
     let is_unreachable = !case.is_local && !is_reachable(case);
     for found in listeners(case, HOST).take(COMPARED) {
         let Some(host) = found.text() else { continue };
-        let mut find = |cause: Sentence| report.find(found.place(), None, cause, "");
+        let mut find = |cause: Sentence| report.find(found.range(), None, cause, "");
         let name = || case.name(NameKind::Host, host);
         match host {
             b"" => find(say!("Listener has no host: check advertised.listeners")),
@@ -99,7 +99,7 @@ fn unusable_host(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn local_listener(case: &Case, report: &mut Reporter) {
+fn local_listener(case: &RuleContext, report: &mut Reporter) {
     let hosts = listeners(case, HOST).take(COMPARED).filter_map(|found| Some((found, found.text()?)));
     let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
     if local.peek().is_some() && !case.is_local && is_reachable(case) {
@@ -109,22 +109,22 @@ fn local_listener(case: &Case, report: &mut Reporter) {
                 "Only clients on the broker's own machine can use the listener at {host}; others have another listener",
                 host
             );
-            report.find(found.place(), None, cause, "");
+            report.find(found.range(), None, cause, "");
         });
     }
 }
 
-fn port_zero(case: &Case, report: &mut Reporter) {
+fn port_zero(case: &RuleContext, report: &mut Reporter) {
     for found in listeners(case, PORT).filter(|found| found.int() == Some(0)) {
-        report.find(found.place(), None, "Clients cannot connect to port 0: check advertised.listeners", "");
+        report.find(found.range(), None, "Clients cannot connect to port 0: check advertised.listeners", "");
     }
 }
 
-fn duplicate_listener(case: &Case, report: &mut Reporter) {
+fn duplicate_listener(case: &RuleContext, report: &mut Reporter) {
     let listeners = case.message.structs(LISTENERS);
-    let names = listeners.filter_map(|listener| Some((listener.place(), listener.text(LISTENER_NAME)?)));
+    let names = listeners.filter_map(|listener| Some((listener.range(), listener.text(LISTENER_NAME)?)));
     for_duplicates(names, |place, name| {
-        let name = case.name(NameKind::Term, name);
+        let name = case.name(NameKind::Keyword, name);
         report.find(place, None, say!("Listener name {name} is used twice", name), "");
     });
 }

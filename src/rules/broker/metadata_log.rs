@@ -1,10 +1,10 @@
 //! Rules for what the metadata log says of brokers and feature levels.
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Chat, Note};
-use crate::bytes::tape::Place;
-use crate::facts::log::{Entry, LogRecord};
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::facts::log::{LogEntry, LogRecord};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier};
 use crate::findings::sentence::say;
@@ -34,7 +34,7 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The records with new information.
-fn news<'a>(case: &Case<'a>) -> impl Iterator<Item = &'a Entry> {
+fn news<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = &'a LogEntry> {
     let progress =
         case.state.log(case.state.cluster_of_log(case.connection)).map(|log| log.progress).unwrap_or_default();
     let connection = case.connection;
@@ -42,24 +42,25 @@ fn news<'a>(case: &Case<'a>) -> impl Iterator<Item = &'a Entry> {
 }
 
 /// The controller that wrote a record: the leader of its epoch, if that is known.
-fn controller(case: &Case, entry: &Entry) -> Option<i32> {
+fn controller(case: &RuleContext, entry: &LogEntry) -> Option<i32> {
     let quorum = case.state.quorum_of(case.state.cluster_of_log(case.connection))?;
-    let leader = case.state.quorums.of(quorum)?.leader_of(entry.epoch.try_into().ok()?)?;
+    let leader = case.state.quorums.get(quorum)?.leader_of(entry.epoch.try_into().ok()?)?;
     Some(leader.node)
 }
 
-fn fenced(case: &Case, report: &mut Reporter) {
+fn fenced(case: &RuleContext, report: &mut Reporter) {
     for entry in news(case) {
-        let LogRecord::Fenced { broker, fenced: true } = entry.told else { continue };
-        let known = case.state.cluster_of(case.connection).and_then(|cluster| case.state.logged(cluster, broker));
+        let LogRecord::Fenced { broker, fenced: true } = entry.record else { continue };
+        let known =
+            case.state.cluster_of(case.connection).and_then(|cluster| case.state.broker_key_for_log(cluster, broker));
         let known = known.and_then(|(cluster, broker)| case.state.broker(cluster, broker));
         let beat = known.and_then(|known| known.heartbeat);
-        let (seen, has_asked) = (beat.map(|beat| beat.request), beat.is_some_and(|beat| beat.pulse.last.is_leaving));
+        let (seen, has_asked) = (beat.map(|beat| beat.request), beat.is_some_and(|beat| beat.history.last.is_leaving));
         match controller(case, entry) {
             Some(controller) => {
                 let why = if has_asked { ", which had asked to be fenced or to shut down" } else { "" };
                 of_broker(case, broker, report).find(
-                    Place::WHOLE,
+                    ByteRange::WHOLE_PDU,
                     seen,
                     say!("Controller {controller} fenced broker {broker}{why}", controller, broker, why),
                     "",
@@ -68,7 +69,7 @@ fn fenced(case: &Case, report: &mut Reporter) {
             None => {
                 let why = if has_asked { ", after it had asked to be fenced or to shut down" } else { "" };
                 of_broker(case, broker, report).find(
-                    Place::WHOLE,
+                    ByteRange::WHOLE_PDU,
                     seen,
                     say!("Broker {broker} was fenced{why}", broker, why),
                     "",
@@ -78,20 +79,20 @@ fn fenced(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn unregistered(case: &Case, report: &mut Reporter) {
+fn unregistered(case: &RuleContext, report: &mut Reporter) {
     for entry in news(case) {
-        if let LogRecord::Unregistered { broker } = entry.told {
+        if let LogRecord::Unregistered { broker } = entry.record {
             match controller(case, entry) {
                 Some(controller) => {
                     of_broker(case, broker, report).find(
-                        Place::WHOLE,
+                        ByteRange::WHOLE_PDU,
                         None,
                         say!("Controller {controller} unregistered broker {broker}", controller, broker),
                         "",
                     );
                 }
                 None => of_broker(case, broker, report).find(
-                    Place::WHOLE,
+                    ByteRange::WHOLE_PDU,
                     None,
                     say!("Broker {broker} was unregistered", broker),
                     "",
@@ -101,19 +102,19 @@ fn unregistered(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn finalized(case: &Case, report: &mut Reporter) {
+fn finalized(case: &RuleContext, report: &mut Reporter) {
     for entry in news(case) {
-        if let LogRecord::Level { feature, level } = entry.told {
+        if let LogRecord::FeatureLevel { feature, level } = entry.record {
             let cause = say!("{feature} was finalized at level {level}", feature, level);
-            report.find(Place::WHOLE, None, cause, "");
+            report.find(ByteRange::WHOLE_PDU, None, cause, "");
         }
     }
 }
 
-fn another_process(case: &Case, report: &mut Reporter) {
+fn another_process(case: &RuleContext, report: &mut Reporter) {
     let Some(cluster) = case.state.cluster_of(case.connection) else { return };
     for entry in news(case) {
-        let LogRecord::Registered { broker, incarnation, epoch, .. } = &entry.told else { continue };
+        let LogRecord::Registered { broker, incarnation, epoch, .. } = &entry.record else { continue };
         let accepted = case.state.broker(cluster, *broker).and_then(|known| known.accepted);
         // The registration response is sent when the record is written. The same epoch must therefore belong to the same
         // process.
@@ -122,12 +123,12 @@ fn another_process(case: &Case, report: &mut Reporter) {
                 "In the metadata log, broker {broker} is another process than the one that registered",
                 broker = *broker
             );
-            of_broker(case, *broker, report).find(Place::WHOLE, Some(accepted.request), cause, "");
+            of_broker(case, *broker, report).find(ByteRange::WHOLE_PDU, Some(accepted.request), cause, "");
         }
     }
 }
 
 /// Says that the next finding is about a broker that has neither sent nor received the message.
-fn of_broker<'r, 'j>(case: &Case, broker: i32, report: &'r mut Reporter<'j>) -> &'r mut Reporter<'j> {
+fn of_broker<'r, 'j>(case: &RuleContext, broker: i32, report: &'r mut Reporter<'j>) -> &'r mut Reporter<'j> {
     report.of(Who::Broker(case.state.cluster_of_log(case.connection), broker))
 }

@@ -1,10 +1,10 @@
 //! Rules for the migration from ZooKeeper (KIP-866).
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::streak::Streak;
@@ -23,16 +23,16 @@ const CHECKS: &[Check] = &[Check::new(
 )];
 
 /// The controller begins as soon as all brokers of ZooKeeper have registered.
-const LONG: Span = Span::secs(30);
+const LONG: TimeDelta = TimeDelta::from_secs(30);
 
-fn migration_waits(case: &Case, report: &mut Reporter) {
+fn migration_waits(case: &RuleContext, report: &mut Reporter) {
     let cluster = case.subject.and_then(|(cluster, _)| case.state.quorum_of(cluster)).or(case.subject.map(|of| of.0));
     let waiting = cluster.and_then(|cluster| case.state.log(cluster)?.waits_for_migration);
     let Some((seen, began)) = waiting else { return };
     if case.now - began >= LONG {
         report.find_once(
             (),
-            Place::WHOLE,
+            ByteRange::WHOLE_PDU,
             Some(seen),
             "Migration from ZooKeeper has not begun: the controller waits for brokers that have not registered",
             "Restart each ZooKeeper broker with zookeeper.metadata.migration.enable=true. The controller's log names them",

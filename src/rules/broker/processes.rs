@@ -2,17 +2,17 @@
 
 use super::request::{BROKER_ID, INCARNATION_ID, id, origin, place};
 use super::twins::{self, same_id};
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Evidence, Rule};
 use crate::findings::sentence::say;
 use crate::schema::error_codes::code;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::state::broker::{Accepted, Broker};
+use crate::state::broker::{AcceptedRegistration, Broker};
 
 const PREVIOUS_EPOCH: u16 = REQUEST.ord("PreviousBrokerEpoch");
 
@@ -41,9 +41,9 @@ const CHECKS: &[Check] = &[
 ];
 
 /// Whether another process has registered with the broker id, or has tried to.
-fn are_several(case: &Case) -> bool {
-    let is_other = |accepted: Accepted| Some(accepted.incarnation) != case.message.uuid(INCARNATION_ID);
-    case.broker.is_some_and(|broker| broker.earlier.is_some() || broker.accepted.is_some_and(is_other))
+fn are_several(case: &RuleContext) -> bool {
+    let is_other = |accepted: AcceptedRegistration| Some(accepted.incarnation) != case.message.uuid(INCARNATION_ID);
+    case.broker.is_some_and(|broker| broker.previous_incarnation.is_some() || broker.accepted.is_some_and(is_other))
 }
 
 /// The state of the process that is registered with the broker id.
@@ -56,10 +56,10 @@ enum RegisteredProcess {
 }
 
 impl RegisteredProcess {
-    fn of(case: &Case, broker: &Broker) -> RegisteredProcess {
-        match broker.rival_heartbeat() {
+    fn of(case: &RuleContext, broker: &Broker) -> RegisteredProcess {
+        match broker.heartbeat_despite_duplicate() {
             Some(_) => RegisteredProcess::Alive,
-            None if broker.may_live(case.now, case.state.session_timeout()) => RegisteredProcess::Unknown,
+            None if broker.may_be_alive(case.now, case.state.assumed_session_timeout()) => RegisteredProcess::Unknown,
             None => RegisteredProcess::Gone,
         }
     }
@@ -67,20 +67,20 @@ impl RegisteredProcess {
 
 /// The registered process, if it is another one than that of this request and in this state: its registration, the place of the
 /// incarnation id, and the broker id.
-fn registered_process(case: &Case, wanted: RegisteredProcess) -> Option<(Accepted, Place, i32)> {
+fn registered_process(case: &RuleContext, wanted: RegisteredProcess) -> Option<(AcceptedRegistration, ByteRange, i32)> {
     let (broker, (_, id)) = case.broker.zip(case.subject)?;
     let (before, now) = (broker.accepted.as_ref()?, case.message.find(INCARNATION_ID)?);
     let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(case, broker) == wanted;
-    is_it.then(|| (*before, now.place(), id))
+    is_it.then(|| (*before, now.range(), id))
 }
 
-fn restart(case: &Case, report: &mut Reporter) {
+fn restart(case: &RuleContext, report: &mut Reporter) {
     if let Some((before, place, id)) = registered_process(case, RegisteredProcess::Gone) {
         report.find(place, Some(before.request), say!("Broker {id} has restarted", id), "");
     }
 }
 
-fn another_process(case: &Case, report: &mut Reporter) {
+fn another_process(case: &RuleContext, report: &mut Reporter) {
     let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else { return };
     let (there, here) = (before.origin.listener, origin(case).listener);
     if there.is_known() && there != here {
@@ -99,13 +99,13 @@ fn another_process(case: &Case, report: &mut Reporter) {
     );
 }
 
-fn second_process(case: &Case, report: &mut Reporter) {
+fn second_process(case: &RuleContext, report: &mut Reporter) {
     let Some((before, place, id)) = registered_process(case, RegisteredProcess::Alive) else { return };
     let twins = same_id(id, twins::locate(before.origin, origin(case)));
     report.find(place, Some(before.request), twins, "");
 }
 
-fn unclean_shutdown(case: &Case, report: &mut Reporter) {
+fn unclean_shutdown(case: &RuleContext, report: &mut Reporter) {
     let (Some(broker), Some(id), Some(epoch)) = (case.broker, id(case), case.message.int(PREVIOUS_EPOCH)) else {
         return;
     };
@@ -123,22 +123,22 @@ fn unclean_shutdown(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn two_processes(case: &Case, report: &mut Reporter) {
+fn two_processes(case: &RuleContext, report: &mut Reporter) {
     let (Some(broker), Some(id), Some(now)) = (case.broker, id(case), case.message.uuid(INCARNATION_ID)) else {
         return;
     };
-    let (Some(last), Some(earlier)) = (broker.last, broker.earlier) else { return };
+    let (Some(last), Some(earlier)) = (broker.last_attempt, broker.previous_incarnation) else { return };
     if earlier.incarnation == now && last.incarnation != now {
         let twins = same_id(id, twins::locate(last.origin, origin(case)));
         report.find(place(case, INCARNATION_ID), Some(last.request), twins, "");
     }
 }
 
-fn two_addresses(case: &Case, report: &mut Reporter) {
+fn two_addresses(case: &RuleContext, report: &mut Reporter) {
     let (Some(broker), Some(id)) = (case.broker, id(case)) else { return };
     let Some(before) = broker.accepted else { return };
-    let timeout = case.subject.map_or(Span::ZERO, |(cluster, _)| case.state.timeout_span(cluster));
-    let is_alive = broker.heartbeat.is_some_and(|heartbeat| case.now - heartbeat.pulse.last.time < timeout);
+    let timeout = case.subject.map_or(TimeDelta::ZERO, |(cluster, _)| case.state.session_timeout_of(cluster));
+    let is_alive = broker.heartbeat.is_some_and(|heartbeat| case.now - heartbeat.history.last.time < timeout);
     if before.origin.sender.host != case.client.host
         && is_alive
         && Some(before.incarnation) != case.message.uuid(INCARNATION_ID)

@@ -5,22 +5,22 @@
 
 use super::duplicates::{COMPARED, for_duplicates};
 use super::features::features;
-use crate::bytes::expert::Group::{Request, Sequence};
+use crate::bytes::expert::ExpertGroup::{Request, Sequence};
 use crate::bytes::expert::Severity::{Chat, Note, Warn};
-use crate::bytes::name::{Machine, Name};
+use crate::bytes::name::{Endpoint, Name};
 use crate::bytes::pdu::PduId;
-use crate::bytes::tape::{Found, Place};
-use crate::facts::message::{Content, Facts};
-use crate::facts::registration::Origin;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::{ByteRange, FoundValue};
+use crate::facts::message::{Facts, MessageContent};
+use crate::facts::registration::RegistrationOrigin;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Evidence, Rule, Tier, Until};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::schema::Direction;
 use crate::schema::error_codes::code;
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
-use crate::state::broker::Attempt;
+use crate::state::broker::RegistrationAttempt;
 use crate::state::cluster::Cluster;
 
 pub(super) const BROKER_ID: u16 = REQUEST.ord("BrokerId");
@@ -107,44 +107,45 @@ pub(super) fn id(facts: &Facts) -> Option<i32> {
 }
 
 /// Where a registration comes from.
-pub(super) fn origin(facts: &Facts) -> Origin {
+pub(super) fn origin(facts: &Facts) -> RegistrationOrigin {
     match facts.content {
-        Content::Registration(registration) => registration.origin,
-        _ => Origin { listener: Machine::UNKNOWN, sender: Machine::at(facts.client.host) },
+        MessageContent::Registration(registration) => registration.origin,
+        _ => RegistrationOrigin { listener: Endpoint::UNKNOWN, sender: Endpoint::host_only(facts.client.host) },
     }
 }
 
 /// What was known about the cluster of the broker.
-fn cluster<'a>(case: &Case<'a>) -> Option<&'a Cluster> {
+fn cluster<'a>(case: &RuleContext<'a>) -> Option<&'a Cluster> {
     case.state.clusters.get(&case.subject?.0)
 }
 
-pub(super) fn place(case: &Case, ord: u16) -> Place {
-    case.message.find(ord).map_or(Place::WHOLE, |found| found.place())
+pub(super) fn place(case: &RuleContext, ord: u16) -> ByteRange {
+    case.message.find(ord).map_or(ByteRange::WHOLE_PDU, |found| found.range())
 }
 
 /// The finalized feature levels that the controller has sent on this connection, and the response with them.
-fn finalized(case: &Case) -> impl Iterator<Item = (Name, i64, PduId)> {
-    let finalized = case.session.finalized.as_ref();
+fn finalized(case: &RuleContext) -> impl Iterator<Item = (Name, i64, PduId)> {
+    let finalized = case.session.finalized_features.as_ref();
     let told = finalized
         .into_iter()
         .flat_map(|(seen, levels)| levels.iter().map(|(name, level)| (*name, i64::from(*level), *seen)));
     // If the controller has not sent them on this connection, use those in its metadata log.
     let log = case.subject.filter(|_| finalized.is_none()).and_then(|(cluster, _)| case.state.log(cluster));
     told.chain(
-        log.into_iter().flat_map(|log| log.levels.iter().map(|(name, (level, seen))| (name, i64::from(*level), *seen))),
+        log.into_iter()
+            .flat_map(|log| log.feature_levels.iter().map(|(name, (level, seen))| (name, i64::from(*level), *seen))),
     )
 }
 
-fn no_log_dirs(case: &Case, report: &mut Reporter) {
+fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
     if let (WITH_LOG_DIRS.., Some((0, place))) = (case.version, case.message.count(LOG_DIRS)) {
         let remedy = "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
         report.find(place, None, "No log directories: check the broker's log for failed directories", remedy);
     }
     if let Some((level, seen)) = too_old_for_log_dirs(case) {
-        let (version, level) = (case.version, Value::Level(level));
+        let (version, level) = (case.version, Argument::Level(level));
         report.find(
-            Place::WHOLE,
+            ByteRange::WHOLE_PDU,
             Some(seen),
             say!("The broker is too old, upgrade it: metadata.version {level} requires log directories, which registration \
                  v{version} cannot name", level, version),
@@ -154,25 +155,25 @@ fn no_log_dirs(case: &Case, report: &mut Reporter) {
 }
 
 /// The finalized level, if it requires log directories but this version of the request cannot contain them.
-fn too_old_for_log_dirs(case: &Case) -> Option<(i64, PduId)> {
+fn too_old_for_log_dirs(case: &RuleContext) -> Option<(i64, PduId)> {
     let (level, seen) = if case.version < WITH_LOG_DIRS { finalized_metadata_version(case)? } else { return None };
     (level >= DIRECTORY_ASSIGNMENT).then_some((level, seen))
 }
 
 /// The finalized metadata.version, and the response with it.
-fn finalized_metadata_version(case: &Case) -> Option<(i64, PduId)> {
-    let (_, level, seen) = finalized(case).find(|(name, ..)| case.state.names.is(*name, METADATA_VERSION))?;
+fn finalized_metadata_version(case: &RuleContext) -> Option<(i64, PduId)> {
+    let (_, level, seen) = finalized(case).find(|(name, ..)| case.state.names.equals(*name, METADATA_VERSION))?;
     Some((level, seen))
 }
 
-fn reserved_log_dir(case: &Case, report: &mut Reporter) {
+fn reserved_log_dir(case: &RuleContext, report: &mut Reporter) {
     for (found, id) in directories(case) {
         // Kafka's DirectoryId reserves ids whose upper half is 0 and whose lower half is less than 100 (as signed numbers).
         let (high, low) = ((u128::from_be_bytes(id) >> 64) as i64, u128::from_be_bytes(id) as i64);
         if let (0, i64::MIN..100) = (high, low) {
-            let directory = Value::Uuid(id);
+            let directory = Argument::Uuid(id);
             report.find(
-                found.place(),
+                found.range(),
                 None,
                 say!("Directory id {directory} is reserved: check directory.id in meta.properties", directory),
                 "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
@@ -181,16 +182,16 @@ fn reserved_log_dir(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn directories<'a>(case: &Facts<'a>) -> impl Iterator<Item = (Found<'a>, [u8; 16])> + Clone {
+fn directories<'a>(case: &Facts<'a>) -> impl Iterator<Item = (FoundValue<'a>, [u8; 16])> + Clone {
     case.message.values(LOG_DIRS).take(COMPARED).filter_map(|found| Some((found, found.uuid()?)))
 }
 
 /// How two log directories get the same id.
 pub(super) const COPIED: &str = "Was it copied with its meta.properties?";
 
-fn duplicate_log_dir(case: &Case, report: &mut Reporter) {
-    for_duplicates(directories(case).map(|(found, id)| (found.place(), id)), |place, id| {
-        let directory = Value::Uuid(id);
+fn duplicate_log_dir(case: &RuleContext, report: &mut Reporter) {
+    for_duplicates(directories(case).map(|(found, id)| (found.range(), id)), |place, id| {
+        let directory = Argument::Uuid(id);
         report.find(
             place,
             None,
@@ -200,14 +201,14 @@ fn duplicate_log_dir(case: &Case, report: &mut Reporter) {
     });
 }
 
-fn foreign_log_dir(case: &Case, report: &mut Reporter) {
+fn foreign_log_dir(case: &RuleContext, report: &mut Reporter) {
     let (Some(cluster), Some(broker)) = (cluster(case), id(case)) else { return };
     for (found, directory) in directories(case) {
         if let Some(&(owner, seen)) = cluster.directories.get(&u128::from_be_bytes(directory)) {
             if owner != broker {
-                let directory = Value::Uuid(directory);
+                let directory = Argument::Uuid(directory);
                 report.find(
-                    found.place(),
+                    found.range(),
                     Some(seen),
                     say!("Log directory {directory} belongs to broker {owner}", directory, owner),
                     say!("{copied} Likely refused with INVALID_REGISTRATION (119)", copied = COPIED),
@@ -217,10 +218,10 @@ fn foreign_log_dir(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn many_log_dirs(case: &Case, report: &mut Reporter) {
+fn many_log_dirs(case: &RuleContext, report: &mut Reporter) {
     let Some((2.., place)) = case.message.count(LOG_DIRS) else { return };
     if let Some((level @ ..DIRECTORY_ASSIGNMENT, seen)) = finalized_metadata_version(case) {
-        let level = Value::Level(level);
+        let level = Argument::Level(level);
         report.find(
             place,
             Some(seen),
@@ -238,7 +239,7 @@ const MAX_RANGES: usize = 8;
 
 /// If a feature is missing, the controller assumes 1-1 for metadata.version, and 0-0 for others. Those others are one finding: they have
 /// the same place and the same remedy.
-fn level_not_supported(case: &Case, report: &mut Reporter) {
+fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
     const UPGRADE: &str = "Upgrade this broker: likely refused with UNSUPPORTED_VERSION (35)";
     let Some((_, list)) = case.message.count(FEATURES) else { return };
     let (offered, mut ranges) = (features(case), 0);
@@ -247,8 +248,8 @@ fn level_not_supported(case: &Case, report: &mut Reporter) {
         let name = case.state.names.bytes(feature);
         let is_metadata_version = *name == *METADATA_VERSION;
         let (place, min, max) = match offered.clone().find(|it| *it.name == *name) {
-            Some(it) => (it.view.place(), it.min, it.max),
-            None if !case.is_whole => continue,
+            Some(it) => (it.view.range(), it.min, it.max),
+            None if !case.is_complete => continue,
             None if is_metadata_version => (list, 1, 1),
             None => {
                 first_missing.get_or_insert((feature, level, seen));
@@ -263,7 +264,7 @@ fn level_not_supported(case: &Case, report: &mut Reporter) {
         // The controller checks log directories first.
         let remedy =
             if is_metadata_version && too_old_for_log_dirs(case).is_some() { "Upgrade this broker" } else { UPGRADE };
-        let level = if is_metadata_version { Value::Level(level) } else { Value::Number(level) };
+        let level = if is_metadata_version { Argument::Level(level) } else { Argument::Number(level) };
         let cause = say!(
             "The broker supports {feature} {min}-{max}, but the finalized level is {level}",
             feature,
@@ -281,7 +282,7 @@ fn level_not_supported(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn odd_cluster_id(case: &Case, report: &mut Reporter) {
+fn odd_cluster_id(case: &RuleContext, report: &mut Reporter) {
     let Some(id) = case.message.text(CLUSTER_ID) else { return };
     let place = place(case, CLUSTER_ID);
     let mut find = |cause: Sentence| report.find(place, None, cause, "");
@@ -302,7 +303,7 @@ fn odd_cluster_id(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn zk_migration(case: &Case, report: &mut Reporter) {
+fn zk_migration(case: &RuleContext, report: &mut Reporter) {
     if case.message.boolean(IS_MIGRATING) == Some(true) {
         report.find(
             place(case, IS_MIGRATING),
@@ -313,13 +314,13 @@ fn zk_migration(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn rack_missing(case: &Case, report: &mut Reporter) {
+fn rack_missing(case: &RuleContext, report: &mut Reporter) {
     let Some(rack) = case.message.find(RACK) else { return };
     let has_rack = rack.text().is_some_and(|rack| !rack.is_empty());
     if let (false, Some((other, seen))) = (has_rack, cluster(case).and_then(|cluster| cluster.with_rack)) {
         if Some(other) != id(case) {
             report.find(
-                rack.place(),
+                rack.range(),
                 Some(seen),
                 say!("No rack, but broker {other} has one: check broker.rack", other),
                 "",
@@ -329,18 +330,19 @@ fn rack_missing(case: &Case, report: &mut Reporter) {
 }
 
 /// The last attempt, if this request repeats it.
-fn last_attempt<'a>(case: &Case<'a>) -> Option<&'a Attempt> {
-    let last = case.broker?.last.as_ref()?;
-    (Some(last.incarnation) == case.message.uuid(INCARNATION_ID) && !last.accepted).then_some(last)
+fn last_attempt<'a>(case: &RuleContext<'a>) -> Option<&'a RegistrationAttempt> {
+    let last = case.broker?.last_attempt.as_ref()?;
+    (Some(last.incarnation) == case.message.uuid(INCARNATION_ID) && !last.is_accepted).then_some(last)
 }
 
-fn retry(case: &Case, report: &mut Reporter) {
+fn retry(case: &RuleContext, report: &mut Reporter) {
     let (Some(last), Some(id)) = (last_attempt(case), id(case)) else { return };
-    let mut find = |cause: Sentence, remedy: &'static str| report.find(Place::WHOLE, Some(last.request), cause, remedy);
+    let mut find =
+        |cause: Sentence, remedy: &'static str| report.find(ByteRange::WHOLE_PDU, Some(last.request), cause, remedy);
     let known = case.state.connection(last.connection);
-    match (last.error.map(Value::Error), known.closed_by()) {
+    match (last.error.map(Argument::Error), known.closed_by()) {
         (Some(error), _) => find(say!("Broker {id} tries to register again after {error}", id, error), ""),
-        (None, by) if known.is_one_sided() || by.is_none() && !known.is_server_heard => {
+        (None, by) if known.is_one_sided() || by.is_none() && !known.has_server_data => {
             find(
                 say!(
                     "Broker {id} tries to register again: nothing from the controller was captured on the last connection",
@@ -362,7 +364,7 @@ fn retry(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn amended(case: &Case, report: &mut Reporter) {
+fn amended(case: &RuleContext, report: &mut Reporter) {
     let Some(before) = case.broker.and_then(|broker| broker.accepted) else { return };
     if let (Some(id), true) = (id(case), Some(before.incarnation) == case.message.uuid(INCARNATION_ID)) {
         report.find(

@@ -8,16 +8,16 @@ use super::features::{NO_METADATA_VERSION, RANGE_INVERTED};
 use super::listeners::UNKNOWN_PROTOCOL;
 use super::request::{DUPLICATE_DIRECTORY, FOREIGN_DIRECTORY, LEVEL_NOT_SUPPORTED, MIGRATING, RESERVED_DIRECTORY};
 use super::twins::{self, same_id};
-use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
 use crate::bytes::pdu::PduId;
-use crate::bytes::time::Span;
-use crate::facts::message::Asked;
-use crate::facts::registration::{Origin, Registration};
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::time::TimeDelta;
+use crate::facts::message::RequestInfo;
+use crate::facts::registration::{Registration, RegistrationOrigin};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::schema::error_codes;
 use crate::schema::messages::BROKER_REGISTRATION_RESPONSE as RESPONSE;
 use crate::state::DEFAULT_SESSION_TIMEOUT;
@@ -43,7 +43,8 @@ pub(crate) const NOT_ACTIVE: Rule =
     Rule::new("not_controller", Note, Response, "Registration with a node that is not the active controller");
 
 /// Rules for a registration that was refused.
-pub(crate) static REFUSED: Rules = Rules::of(&RESPONSE).only_if(|case| case.code() != Some(NONE)).checks(REFUSALS);
+pub(crate) static REFUSED: Rules =
+    Rules::of(&RESPONSE).only_if(|case| case.error_code() != Some(NONE)).checks(REFUSALS);
 /// Rules for all responses.
 pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(CHECKS);
 
@@ -52,44 +53,44 @@ const REFUSALS: &[Check] = &[
         Rule::new("timed_out", Warn, Response, "Controller did not process the registration in time").symptom(),
         timed_out,
     )
-    .of_error(REQUEST_TIMED_OUT),
+    .on_error(REQUEST_TIMED_OUT),
     Check::new(Rule::new("not_authorized", Error, Response, "Broker is not authorized to register"), not_authorized)
-        .of_error(CLUSTER_AUTHORIZATION_FAILED),
+        .on_error(CLUSTER_AUTHORIZATION_FAILED),
     Check::new(
         Rule::new("unsupported_feature", Error, Response, "Broker does not support a finalized feature level"),
         unsupported,
     )
-    .of_error(UNSUPPORTED_VERSION),
-    Check::new(NOT_ACTIVE, not_controller).of_error(NOT_CONTROLLER),
+    .on_error(UNSUPPORTED_VERSION),
+    Check::new(NOT_ACTIVE, not_controller).on_error(NOT_CONTROLLER),
     Check::new(
         Rule::new("duplicate_registration", Error, Response, "Broker id is in use by another process"),
         duplicate,
     )
-    .of_error(DUPLICATE_BROKER_REGISTRATION),
+    .on_error(DUPLICATE_BROKER_REGISTRATION),
     Check::new(
         Rule::new("session_lingers", Note, Response, "Session of a broker that has shut down is not over yet"),
         session_lingers,
     )
-    .of_error(DUPLICATE_BROKER_REGISTRATION),
+    .on_error(DUPLICATE_BROKER_REGISTRATION),
     Check::new(
         Rule::new("id_not_registered", Error, Response, "Controller does not accept this kind of broker"),
         migration,
     )
-    .of_error(BROKER_ID_NOT_REGISTERED),
+    .on_error(BROKER_ID_NOT_REGISTERED),
     Check::new(Rule::new("wrong_cluster", Error, Response, "Controller belongs to another cluster"), other_cluster)
-        .of_error(INCONSISTENT_CLUSTER_ID),
+        .on_error(INCONSISTENT_CLUSTER_ID),
     Check::new(
         Rule::new("invalid_registration", Error, Response, "Registration is invalid, likely its log directories"),
         invalid,
     )
-    .of_error(INVALID_REGISTRATION),
+    .on_error(INVALID_REGISTRATION),
     Check::new(
         Rule::new("controller_failed", Error, Response, "Controller failed while processing the registration"),
         failed,
     )
-    .of_error(UNKNOWN_SERVER_ERROR),
+    .on_error(UNKNOWN_SERVER_ERROR),
     Check::new(Rule::new("refused", Error, Response, "Registration was refused").repeats_error(), otherwise_refused)
-        .of_other_errors(),
+        .on_other_errors(),
 ];
 
 const CHECKS: &[Check] = &[
@@ -101,32 +102,34 @@ const CHECKS: &[Check] = &[
 ];
 
 /// The registration that is answered: the request, and what it asked for.
-fn waiting<'a>(case: &Case<'a>) -> Option<(PduId, &'a Registration)> {
-    if let Asked::Registration(asked) = case.facts.asked { Some((case.request?, asked)) } else { None }
+fn waiting<'a>(case: &RuleContext<'a>) -> Option<(PduId, &'a Registration)> {
+    if let RequestInfo::Registration(asked) = case.facts.request_info { Some((case.request?, asked)) } else { None }
 }
 
 /// The first finding of one of these rules about the request: the rule, the cause, and what proves it.
-fn foretold(case: &Case, report: &Reporter, rules: &[&Rule]) -> Option<(&'static Rule, Sentence, PduId)> {
+fn foretold(case: &RuleContext, report: &Reporter, rules: &[&Rule]) -> Option<(&'static Rule, Sentence, PduId)> {
     let request = case.request?;
     let (finding, said) = report.foretold(request, rules).next()?;
     Some((finding.rule, said.cause.clone(), finding.evidence.unwrap_or(request)))
 }
 
 /// The session timeout of the cluster, as far as it is known.
-pub(super) fn timeout(case: &Case) -> Sentence {
-    match case.subject.map(|(cluster, _)| case.state.timeout_span(cluster)) {
-        None | Some(DEFAULT_SESSION_TIMEOUT | Span::MAX) => {
+pub(super) fn timeout(case: &RuleContext) -> Sentence {
+    match case.subject.map(|(cluster, _)| case.state.session_timeout_of(cluster)) {
+        None | Some(DEFAULT_SESSION_TIMEOUT | TimeDelta::MAX) => {
             say!("default {timeout}", timeout = DEFAULT_SESSION_TIMEOUT)
         }
         // It is measured, and not as exact as that.
-        Some(Span(nanos)) => say!("{timeout}", timeout = Span::millis((nanos / 1_000_000 + 50) / 100 * 100)),
+        Some(TimeDelta(nanos)) => {
+            say!("{timeout}", timeout = TimeDelta::from_millis((nanos / 1_000_000 + 50) / 100 * 100))
+        }
     }
 }
 
-fn timed_out(case: &Case, report: &mut Reporter) {
+fn timed_out(case: &RuleContext, report: &mut Reporter) {
     let server = case.server;
     report.find(
-        case.place_of_error(),
+        case.error_place(),
         None,
         say!(
             "Controller {server} did not process the registration in time: is it overloaded or shutting down?",
@@ -136,21 +139,21 @@ fn timed_out(case: &Case, report: &mut Reporter) {
     );
 }
 
-fn otherwise_refused(case: &Case, report: &mut Reporter) {
+fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
     let Some((code, place)) = case.error else { return };
-    let cause = say!("The registration was refused with {error}", error = Value::Error(code));
+    let cause = say!("The registration was refused with {error}", error = Argument::Error(code));
     report.find(place, None, cause, "Apache Kafka's controllers never answer a registration with that error");
 }
 
-fn throttled(case: &Case, report: &mut Reporter) {
+fn throttled(case: &RuleContext, report: &mut Reporter) {
     let found = case.message.find(THROTTLE_TIME);
     if let Some((found, 1..)) = found.and_then(|found| Some((found, found.int()?))) {
-        report.find(found.place(), None, "A quota throttled the request", "The response says for how long");
+        report.find(found.range(), None, "A quota throttled the request", "The response says for how long");
     }
 }
 
-fn unsupported(case: &Case, report: &mut Reporter) {
-    let place = case.place_of_error();
+fn unsupported(case: &RuleContext, report: &mut Reporter) {
+    let place = case.error_place();
     if let Some((rule, cause, evidence)) = foretold(case, report, &[&RANGE_INVERTED, &LEVEL_NOT_SUPPORTED]) {
         return report.find(
             place,
@@ -159,7 +162,7 @@ fn unsupported(case: &Case, report: &mut Reporter) {
             if *rule == RANGE_INVERTED { "" } else { "Upgrade this broker" },
         );
     }
-    let seen = case.session.finalized.as_ref().map(|(seen, _)| *seen);
+    let seen = case.session.finalized_features.as_ref().map(|(seen, _)| *seen);
     let (cause, remedy) = match seen {
         Some(_) => (
             say!("A feature level was likely finalized after the broker had connected"),
@@ -173,8 +176,8 @@ fn unsupported(case: &Case, report: &mut Reporter) {
     report.find(place, seen, cause.likely(), remedy);
 }
 
-fn not_authorized(case: &Case, report: &mut Reporter) {
-    let place = case.place_of_error();
+fn not_authorized(case: &RuleContext, report: &mut Reporter) {
+    let place = case.error_place();
     match case.user {
         Some(user) => report.find(
             place,
@@ -192,11 +195,11 @@ fn not_authorized(case: &Case, report: &mut Reporter) {
 }
 
 /// The server is not the active controller. Heartbeats have the same error.
-pub(crate) fn not_controller(case: &Case, report: &mut Reporter) {
-    let (place, server) = (case.place_of_error(), case.server);
+pub(crate) fn not_controller(case: &RuleContext, report: &mut Reporter) {
+    let (place, server) = (case.error_place(), case.server);
     let cluster = case.subject.map(|(cluster, _)| cluster);
     if let Some((nodes, first)) =
-        cluster.and_then(|cluster| case.state.controllers.get(&cluster)?.nobody_leads(case.server))
+        cluster.and_then(|cluster| case.state.controllers.get(&cluster)?.all_not_controller(case.server))
     {
         let cause = say!(
             "There is likely no active controller: all {nodes} controllers seen here answered NOT_CONTROLLER",
@@ -207,7 +210,7 @@ pub(crate) fn not_controller(case: &Case, report: &mut Reporter) {
     }
     let cause = say!("{server} is not the active controller", server);
     match cluster.and_then(|cluster| case.state.last_leader(cluster)) {
-        Some(Leader { node, seen, .. }) => {
+        Some(Leader { node, pdu: seen, .. }) => {
             report.find(place, Some(seen), cause, say!("The last leader seen here was node {node}", node));
         }
         None => report.find(place, None, cause, "The broker will try another one"),
@@ -215,18 +218,18 @@ pub(crate) fn not_controller(case: &Case, report: &mut Reporter) {
 }
 
 /// The response that allowed the registered process to shut down, if it has.
-fn allowed_shutdown(case: &Case) -> Option<PduId> {
-    case.broker?.shut_down()
+fn allowed_shutdown(case: &RuleContext) -> Option<PduId> {
+    case.broker?.shutdown_response()
 }
 
 /// The process that is registered with the broker id, or else the last one that tried: where it came from, and the message that
 /// says so.
-fn holder(case: &Case, waiting: &Registration) -> Option<(Origin, PduId)> {
+fn holder(case: &RuleContext, waiting: &Registration) -> Option<(RegistrationOrigin, PduId)> {
     let accepted = case.broker.and_then(|broker| broker.accepted);
     // The refused broker may have read in the metadata log who has its id.
     let logged = || case.state.log(waiting.cluster)?.brokers.get(&waiting.broker);
     let logged = || logged().filter(|logged| logged.incarnation != waiting.incarnation && !logged.fenced);
-    let earlier = || case.broker?.earlier.filter(|earlier| earlier.incarnation != waiting.incarnation);
+    let earlier = || case.broker?.previous_incarnation.filter(|earlier| earlier.incarnation != waiting.incarnation);
     match accepted {
         Some(accepted) if accepted.incarnation != waiting.incarnation => Some((accepted.origin, accepted.request)),
         Some(_) => None,
@@ -236,8 +239,8 @@ fn holder(case: &Case, waiting: &Registration) -> Option<(Origin, PduId)> {
     }
 }
 
-fn duplicate(case: &Case, report: &mut Reporter) {
-    let (place, timeout) = (case.place_of_error(), timeout(case));
+fn duplicate(case: &RuleContext, report: &mut Reporter) {
+    let (place, timeout) = (case.error_place(), timeout(case));
     if allowed_shutdown(case).is_some() {
         return;
     }
@@ -249,10 +252,11 @@ fn duplicate(case: &Case, report: &mut Reporter) {
         return report.find(place, None, say!("This node.id is taken").symptom(), taken);
     };
     let (id, here, holder) = (waiting.broker, waiting.origin, holder(case, waiting));
-    let rival = case.broker.and_then(Broker::rival_heartbeat).filter(|_| holder.is_some()).map(|beat| beat.request);
+    let rival =
+        case.broker.and_then(Broker::heartbeat_despite_duplicate).filter(|_| holder.is_some()).map(|beat| beat.request);
     let node = case.state.quorums.node(waiting.cluster, waiting.broker);
     // Both processes send heartbeats, or both read the metadata log.
-    if let Some(proof) = rival.or_else(|| node?.turns.proof_of_two_processes()) {
+    if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
         let twins = same_id(id, holder.and_then(|(other, _)| twins::locate(here, other)));
         return report.find(place, Some(proof), twins, "");
     }
@@ -277,18 +281,18 @@ fn duplicate(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn session_lingers(case: &Case, report: &mut Reporter) {
+fn session_lingers(case: &RuleContext, report: &mut Reporter) {
     let Some((answer, (_, waiting))) = allowed_shutdown(case).zip(waiting(case)) else { return };
     let (id, timeout) = (waiting.broker, timeout(case));
     report.find(
-        case.place_of_error(),
+        case.error_place(),
         Some(answer),
         say!("Broker {id} must wait until its old session times out ({timeout})", id, timeout),
         "It has shut down and restarted, and tries again",
     );
 }
 
-fn migration(case: &Case, report: &mut Reporter) {
+fn migration(case: &RuleContext, report: &mut Reporter) {
     let migrating = foretold(case, report, &[&MIGRATING]).map(|(.., request)| request);
     let cause = match migrating {
         Some(_) => say!("The broker is migrating from ZooKeeper, but the controller is not in migration"),
@@ -297,17 +301,17 @@ fn migration(case: &Case, report: &mut Reporter) {
         )
         .likely(),
     };
-    report.find(case.place_of_error(), migrating, cause, "");
+    report.find(case.error_place(), migrating, cause, "");
 }
 
-fn other_cluster(case: &Case, report: &mut Reporter) {
-    let (place, server) = (case.place_of_error(), case.server);
+fn other_cluster(case: &RuleContext, report: &mut Reporter) {
+    let (place, server) = (case.error_place(), case.server);
     let compare = "Compare cluster.id in meta.properties on both";
     let Some((_, &Registration { cluster: meant, .. })) = waiting(case) else {
         let cause = say!("Controller {server} belongs to another cluster than the broker", server);
         return report.find(place, None, cause, compare);
     };
-    let Some((cluster, broker, request)) = case.state.newest() else {
+    let Some((cluster, broker, request)) = case.state.last_registration() else {
         let cause = say!("Controller {server} does not belong to cluster {cluster}", server, cluster = meant);
         return report.find(place, None, cause, compare);
     };
@@ -321,8 +325,8 @@ fn other_cluster(case: &Case, report: &mut Reporter) {
 }
 
 /// The causes are in the order of the controller's checks.
-fn invalid(case: &Case, report: &mut Reporter) {
-    let waiting = waiting(case).filter(|(_, waiting)| waiting.is_whole);
+fn invalid(case: &RuleContext, report: &mut Reporter) {
+    let waiting = waiting(case).filter(|(_, waiting)| waiting.is_complete);
     let of_directory = foretold(case, report, &[&RESERVED_DIRECTORY, &DUPLICATE_DIRECTORY, &FOREIGN_DIRECTORY]);
     let found = |rule| foretold(case, report, &[rule]).map(|(.., request)| request);
     // Requests up to v1 cannot contain log directories.
@@ -351,11 +355,11 @@ fn invalid(case: &Case, report: &mut Reporter) {
         let cause = say!("A log directory is missing, reserved, listed twice or registered by another broker");
         (None, cause.symptom(), "The request was not captured in full")
     };
-    report.find(case.place_of_error(), evidence, cause, remedy);
+    report.find(case.error_place(), evidence, cause, remedy);
 }
 
-fn failed(case: &Case, report: &mut Reporter) {
-    let place = case.place_of_error();
+fn failed(case: &RuleContext, report: &mut Reporter) {
+    let place = case.error_place();
     match foretold(case, report, &[&UNKNOWN_PROTOCOL]) {
         Some((_, cause, request)) => report.find(place, Some(request), cause, ""),
         None => {
@@ -365,7 +369,7 @@ fn failed(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn epoch_changed(case: &Case, report: &mut Reporter) {
+fn epoch_changed(case: &RuleContext, report: &mut Reporter) {
     let waiting = waiting(case).map(|(_, waiting)| waiting);
     let before = waiting
         .and_then(|waiting| case.broker?.accepted.filter(|accepted| accepted.incarnation == waiting.incarnation));
@@ -373,7 +377,7 @@ fn epoch_changed(case: &Case, report: &mut Reporter) {
     if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) = (before, found, case.error, case.subject) {
         if found.int() != Some(before.epoch) {
             report.find(
-                found.place(),
+                found.range(),
                 Some(before.response),
                 say!(
                     "Broker {id} has a new epoch without a restart: heartbeats with the old one will be refused with \

@@ -1,11 +1,11 @@
 //! Two running brokers with the same `node.id`. Several rules find them, and all of them use the same words.
 
-use crate::bytes::name::Machine;
-use crate::facts::registration::Origin;
+use crate::bytes::name::Endpoint;
+use crate::facts::registration::RegistrationOrigin;
 use crate::findings::sentence::{Sentence, say};
 
 /// Two brokers with one id, at these addresses if the capture tells them apart.
-pub(crate) fn same_id(id: i32, machines: Option<[Machine; 2]>) -> Sentence {
+pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {
     match machines {
         Some([one, other]) => say!("Two brokers have node.id {id}, change one: {one} and {other}", id, one, other),
         None => say!("Two brokers have node.id {id}: change one of them", id),
@@ -13,11 +13,11 @@ pub(crate) fn same_id(id: i32, machines: Option<[Machine; 2]>) -> Sentence {
 }
 
 /// The addresses of two brokers: their listeners, or the addresses that they registered from if the listeners are the same.
-pub(crate) fn locate(one: Origin, other: Origin) -> Option<[Machine; 2]> {
+pub(crate) fn locate(one: RegistrationOrigin, other: RegistrationOrigin) -> Option<[Endpoint; 2]> {
     pair([one.listener, other.listener]).or_else(|| pair([one.sender, other.sender]))
 }
 
 /// Two machines, always in the same order. `None` if they are the same, or if one is unknown.
-pub(crate) fn pair([one, other]: [Machine; 2]) -> Option<[Machine; 2]> {
+pub(crate) fn pair([one, other]: [Endpoint; 2]) -> Option<[Endpoint; 2]> {
     (one != other && one.is_known() && other.is_known()).then_some([one.min(other), one.max(other)])
 }

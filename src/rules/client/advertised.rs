@@ -2,28 +2,28 @@
 
 use foldhash::HashSet;
 
-use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::name::{Machine, NameKind};
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
+use crate::bytes::name::{Endpoint, NameKind};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::facts::metadata::{self, BrokerList};
-use crate::findings::check::{Case, Check, Conclusion, EndCheck, Rules};
+use crate::findings::check::{Check, Conclusion, EndCheck, RuleContext, Rules};
 use crate::findings::journal::Journal;
+use crate::findings::problem::Problem;
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Depth, Rule, Tier, Until};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
-use crate::findings::trouble::Trouble;
 use crate::rules::stages::{SEVERAL, still_refused};
 use crate::rules::words::the_client;
 use crate::schema::error_codes::code;
 use crate::schema::messages::{FIND_COORDINATOR_RESPONSE, METADATA_RESPONSE as METADATA};
 use crate::state::State;
-use crate::state::client::{Client, Search};
-use crate::state::repeats::Repeats;
+use crate::state::client::{BootstrapAttempts, Client};
+use crate::state::occurrences::Occurrences;
 
 /// Rules for the addresses in Metadata and FindCoordinator responses.
 pub(crate) static TOLD: Rules = Rules::of_each(&[METADATA.id, FIND_COORDINATOR_RESPONSE.id]).checks(CHECKS);
@@ -54,35 +54,35 @@ const WRONG_BROKER: Rule =
 const ELSEWHERE: &[i64] = &[code("NOT_LEADER_OR_FOLLOWER"), code("NOT_COORDINATOR")];
 
 /// A client that cannot resolve the name of a broker never connects to it. It only asks again and again where the brokers are.
-fn never_connects(case: &Case, report: &mut Reporter) {
+fn never_connects(case: &RuleContext, report: &mut Reporter) {
     /// The time after which a client should have connected to a broker.
-    const SEARCHING: Span = Span::secs(4);
-    let may_search = case.refusals.is_empty() && !case.state.advertised.is_refused;
+    const SEARCHING: TimeDelta = TimeDelta::from_secs(4);
+    let may_search = case.errors.is_empty() && !case.state.advertised.has_failed_connection;
     let Some(known) =
         case.known_client().filter(|client| may_search && (client.topic.is_some() || client.is_ready_to_work))
     else {
         return;
     };
-    let is_long = |search: &Search| search.count + 1 >= SEVERAL && case.now - search.began >= SEARCHING;
-    let Some(search) = known.search.filter(|search| is_long(search) && search.goes_on(case.now)) else { return };
+    let is_long = |search: &BootstrapAttempts| search.count + 1 >= SEVERAL && case.now - search.began >= SEARCHING;
+    let Some(search) = known.bootstrap.filter(|search| is_long(search) && search.is_ongoing(case.now)) else { return };
     let Some((id, name, port)) = metadata::addresses(case.kind.id, &case.message).next() else { return };
-    let is_unknown = case.state.advertised.is_unknown(name);
-    if case.state.work_of(known).next().is_some() || !(is_unknown || is_in_vain(case, known, search)) {
+    let is_unknown = case.state.advertised.is_nxdomain(name);
+    if case.state.activity_of(known).next().is_some() || !(is_unknown || is_in_vain(case, known, search)) {
         return;
     }
-    let (client, address) = (case.client, Machine { host: case.name(NameKind::Host, name), port });
+    let (client, address) = (case.client, Endpoint { host: case.name(NameKind::Host, name), port });
     let cause = say!("{client} does not connect to {address}, which broker {id} advertises", client, address, id);
     let (cause, remedy) = match is_unknown {
         true => (cause, "The name server does not know this name: check advertised.listeners of the brokers"),
         false => (cause.symptom(), "Can it resolve this name? Else check advertised.listeners of the brokers"),
     };
-    report.find_once(address.host, Place::WHOLE, None, cause, remedy);
+    report.find_once(address.host, ByteRange::WHOLE_PDU, None, cause, remedy);
 }
 
 /// Whether a client wants to get to a broker, and is not there. A health check asks again and again, too, but at its leisure.
-fn is_in_vain(case: &Case, known: &Client, search: Search) -> bool {
+fn is_in_vain(case: &RuleContext, known: &Client, search: BootstrapAttempts) -> bool {
     /// Clients that wait for a broker ask every one or two seconds.
-    const HURRY: Span = Span::millis(2500);
+    const HURRY: TimeDelta = TimeDelta::from_millis(2500);
     let is_in_hurry = search.count >= 2 * SEVERAL && case.now - search.began <= HURRY * i64::from(search.count);
     let advertiser = case.state.advertised.find(case.server, &case.state.names);
     // Kafka's own client opens a second connection when it knows the broker by its address.
@@ -94,37 +94,37 @@ fn is_in_vain(case: &Case, known: &Client, search: Search) -> bool {
 /// The client has found a broker after all.
 fn is_at_work(subject: &Subject, _: &Streak, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
-    state.connections_of(client).any(|connection| connection.work.is_some())
+    state.connections_of(client).any(|connection| connection.activity.is_some())
 }
 
 fn sharing(brokers: &BrokerList) -> Option<Sentence> {
-    let (address, ids) = brokers.shared.as_ref()?;
+    let (address, ids) = brokers.shared_address.as_ref()?;
     Some(say!(
         "Brokers {ids} advertise the same address, {address}",
-        ids = Value::nodes(ids.iter().copied()),
+        ids = Argument::nodes(ids.iter().copied()),
         address = *address
     ))
 }
 
 /// A proxy that understands Kafka may stand for all brokers.
-fn shared_address(case: &Case, report: &mut Reporter) {
+fn shared_address(case: &RuleContext, report: &mut Reporter) {
     if case.kind.id != METADATA.id {
         return;
     }
     let brokers = BrokerList::read(&case.message, &case.state.names);
     if let Some(cause) = sharing(&brokers) {
         let remedy = "Each needs its own in advertised.listeners, unless a proxy there knows the leaders";
-        report.find_once(brokers.shared, Place::WHOLE, None, cause, remedy);
+        report.find_once(brokers.shared_address, ByteRange::WHOLE_PDU, None, cause, remedy);
     }
 }
 
-fn misdirected(case: &Case, report: &mut Reporter) {
+fn misdirected(case: &RuleContext, report: &mut Reporter) {
     let Some(cause) = case.known_client().and_then(|client| sharing(client.brokers.as_ref()?)) else { return };
-    for refusal in case.refusals.with_code(ELSEWHERE) {
+    for refusal in case.errors.with_code(ELSEWHERE) {
         if report.about(refusal.target()).tally((), still_refused(case)).count >= SEVERAL {
             let remedy = say!(
                 "So requests reach the wrong one, and get {error}. Give each broker its own in advertised.listeners",
-                error = Value::Error(refusal.code)
+                error = Argument::Error(refusal.code)
             );
             report.raise_at(&WRONG_BROKER, refusal.place, || (cause.clone(), remedy));
         }
@@ -136,14 +136,14 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
     if !state.clients.has_two_clusters {
         return Vec::new();
     }
-    let is_refused = |trouble: &&Trouble| {
-        trouble.streak.count >= SEVERAL && trouble.explanation().is_some_and(|said| said.rule.group == Response)
+    let is_refused = |trouble: &&Problem| {
+        trouble.occurrences.count >= SEVERAL && trouble.explanation().is_some_and(|said| said.rule.group == Response)
     };
     let refused: HashSet<Who> =
-        journal.troubles().into_iter().map(|(_, it)| it).filter(is_refused).map(|it| it.subject.who).collect();
+        journal.problems().into_iter().map(|(_, it)| it).filter(is_refused).map(|it| it.subject.who).collect();
     let conclude = |(client, known): (ClientKey, &Client)| {
         let (who, other) = (Who::Client(client), known.other_cluster.as_deref()?);
-        let does = match other.in_both {
+        let does = match other.topic_in_both {
             Some(topic) => say!("writes topic {topic} in", topic),
             None => refused.contains(&who).then(|| say!("gets its metadata from"))?,
         };
@@ -153,7 +153,7 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
         let cause = say!("{who} {does} two clusters, {one} and {second}", who = the_client(client), does, one, second);
         let remedy =
             "Unless that is meant, check `bootstrap.servers`: all addresses there must lead to the same cluster";
-        Some(Conclusion::of(who, Repeats::once(other.seen), cause, remedy))
+        Some(Conclusion::of(who, Occurrences::once(other.first_response), cause, remedy))
     };
     state.clients.all.iter().filter_map(conclude).collect()
 }

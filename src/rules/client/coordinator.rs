@@ -1,10 +1,10 @@
 //! Rules for clients that a coordinator cannot or will not serve.
 
-use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
 use crate::bytes::name::NameKind;
-use crate::facts::message::Asked;
-use crate::findings::check::{Case, Check};
+use crate::facts::message::RequestInfo;
+use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
 use crate::findings::sentence::say;
@@ -40,10 +40,12 @@ const TOPICS: [(&str, &str); 2] = [
 ];
 
 /// The first client that needs the topic lets it be created, and gets this error until that is done.
-fn no_topic(case: &Case, report: &mut Reporter) {
-    let refusal = case.refusals.with_code(UNAVAILABLE).next().filter(|_| case.kind.id == FIND_COORDINATOR_RESPONSE.id);
+fn no_topic(case: &RuleContext, report: &mut Reporter) {
+    let refusal = case.errors.with_code(UNAVAILABLE).next().filter(|_| case.kind.id == FIND_COORDINATOR_RESPONSE.id);
     let brokers = case.known_client().and_then(|client| Some(client.brokers.as_ref()?.count));
-    let (Some(refusal), Some(name), Some(count @ 1..REPLICAS)) = (refusal, case.aim(), brokers) else { return };
+    let (Some(refusal), Some(name), Some(count @ 1..REPLICAS)) = (refusal, case.group_or_transaction(), brokers) else {
+        return;
+    };
     let is_group = name.kind() == NameKind::Group;
     // If anybody has found a coordinator, the topic exists.
     if case.state.clients.has_coordinators[usize::from(!is_group)]
@@ -64,8 +66,8 @@ fn no_topic(case: &Case, report: &mut Reporter) {
     report.raise_at(&TOO_FEW_BROKERS, refusal.place, || (cause.likely(), remedy));
 }
 
-fn not_created(case: &Case, report: &mut Reporter) {
-    for refusal in case.refusals.with_code(TOO_MANY) {
+fn not_created(case: &RuleContext, report: &mut Reporter) {
+    for refusal in case.errors.with_code(TOO_MANY) {
         if let Some(&(topic, settings)) = TOPICS.iter().find(|(topic, _)| refusal.name == Some(topic.as_bytes())) {
             let cause = say!("Clients get no coordinator: the cluster has too few brokers to create {topic}", topic);
             let remedy = say!("Lower {settings} on the brokers, or start those that are missing", settings);
@@ -74,10 +76,13 @@ fn not_created(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn no_member(case: &Case, report: &mut Reporter) {
-    let (Asked::Commit(commit), Some(refusal)) = (case.asked, case.refusals.with_code(UNKNOWN).next()) else { return };
+fn no_member(case: &RuleContext, report: &mut Reporter) {
+    let (RequestInfo::Commit(commit), Some(refusal)) = (case.request_info, case.errors.with_code(UNKNOWN).next())
+    else {
+        return;
+    };
     // A member that has lost its id commits like a stranger, too.
-    let was_member = case.known_client().and_then(|client| client.membership).is_some_and(|it| it.joins > 0);
+    let was_member = case.known_client().and_then(|client| client.membership).is_some_and(|it| it.join_count > 0);
     if let Some(asked) = commit.1.filter(|asked| asked.member.is_none() && !was_member) {
         let (who, group) = (the_client(case.client), asked.group);
         let cause =

@@ -1,12 +1,12 @@
 //! The rule for producers that another one has replaced, because both use the same transactional id.
 
-use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
 use crate::facts::client::ClientKey;
-use crate::findings::check::{Case, Check};
+use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::schema::error_codes::code;
 use crate::schema::messages::END_TXN_RESPONSE;
 
@@ -21,16 +21,16 @@ const CODES: [i64; 2] = [code("INVALID_PRODUCER_EPOCH"), code("PRODUCER_FENCED")
 /// Kafka 4 answers like this if it has aborted the transaction that a producer wants to commit (KIP-890).
 const ABORTED: [i64; 1] = [code("INVALID_TXN_STATE")];
 
-fn producer_fenced(case: &Case, report: &mut Reporter) {
-    let aborted = case.refusals.with_code(&ABORTED).filter(|_| case.kind.id == END_TXN_RESPONSE.id);
-    let Some(refusal) = case.refusals.with_code(&CODES).chain(aborted).next() else { return };
-    let Some(id) = case.known_client().and_then(|client| client.transaction) else { return };
+fn producer_fenced(case: &RuleContext, report: &mut Reporter) {
+    let aborted = case.errors.with_code(&ABORTED).filter(|_| case.kind.id == END_TXN_RESPONSE.id);
+    let Some(refusal) = case.errors.with_code(&CODES).chain(aborted).next() else { return };
+    let Some(id) = case.known_client().and_then(|client| client.transactional_id) else { return };
     let (client, producer) = (case.client, case.state.clients.producers.get(&id));
     let own = "Give each instance of the application a transactional.id of its own";
     let other = producer.and_then(|producer| match producer.client {
-        other if other == client => producer.again.then_some(Value::Term("another instance")),
-        ClientKey { id: Some(other), .. } if Some(other) != client.id => Some(Value::Party(other)),
-        _ => Some(Value::Term("another instance on another machine")),
+        other if other == client => producer.is_repeated.then_some(Argument::Term("another instance")),
+        ClientKey { id: Some(other), .. } if Some(other) != client.id => Some(Argument::Party(other)),
+        _ => Some(Argument::Term("another instance on another machine")),
     });
     let (cause, remedy) = match other {
         Some(other) => {
@@ -41,5 +41,5 @@ fn producer_fenced(case: &Case, report: &mut Reporter) {
             "Commit sooner, or raise `transaction.timeout.ms`. Or does another instance use the same transactional.id?",
         ),
     };
-    report.find_once((id, remedy), refusal.place, producer.map(|producer| producer.seen), cause, remedy);
+    report.find_once((id, remedy), refusal.place, producer.map(|producer| producer.response), cause, remedy);
 }

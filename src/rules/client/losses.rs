@@ -2,20 +2,20 @@
 
 use foldhash::HashMap;
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::pdu::Witness;
+use crate::bytes::pdu::PduRef;
 use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
+use crate::facts::errors::TopicPartition;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::journal::Journal;
 use crate::findings::rule::{Rule, Tier};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::subject::Who;
 use crate::state::State;
-use crate::state::reading::{Truncation, Writing};
-use crate::state::repeats::Repeats;
+use crate::state::occurrences::Occurrences;
+use crate::state::partition::{ProducedPartition, Truncation};
 
 /// Finds partitions that lose their end.
 pub(crate) static TRUNCATED: EndCheck = EndCheck {
@@ -40,8 +40,8 @@ pub(crate) static MISSED: EndCheck = EndCheck {
 };
 
 fn truncated(state: &State, _: &Journal) -> Vec<Conclusion> {
-    let conclude = |(target, &Truncation { client, from, to, seen }): (Target, &Truncation)| {
-        let (from, to) = (Value::Measure(from), Value::Measure(to));
+    let conclude = |(target, &Truncation { client, from, to, response: seen }): (TopicPartition, &Truncation)| {
+        let (from, to) = (Argument::Measure(from), Argument::Measure(to));
         let cause = say!(
             "Partition {target} has lost records: it had reached offset {from}, and then ended at {to}",
             target,
@@ -49,7 +49,7 @@ fn truncated(state: &State, _: &Journal) -> Vec<Conclusion> {
             to
         );
         let remedy = "A replica that was behind has likely become the leader: check unclean.leader.election.enable, min.insync.replicas and acks";
-        Conclusion::of(Who::Client(client), Repeats::once(seen), cause, remedy).about(target)
+        Conclusion::of(Who::Client(client), Occurrences::once(seen), cause, remedy).about(target)
     };
     // Partitions in two clusters have offsets of their own.
     let has_one_cluster = |client| state.clients.get(client).is_none_or(|client| client.other_cluster.is_none());
@@ -57,9 +57,9 @@ fn truncated(state: &State, _: &Journal) -> Vec<Conclusion> {
 }
 
 /// For each partition, the consumer that has last started at its first offset, that offset, and the response.
-fn starts(state: &State) -> HashMap<Target, (ClientKey, i64, Witness)> {
-    let all = state.readings.iter().filter_map(|((client, target), reading)| {
-        reading.began_at_start.map(|(start, seen)| (target, (client, start, seen)))
+fn starts(state: &State) -> HashMap<TopicPartition, (ClientKey, i64, PduRef)> {
+    let all = state.consumed.iter().filter_map(|((client, target), reading)| {
+        reading.reset_to_earliest.map(|(start, seen)| (target, (client, start, seen)))
     });
     all.collect()
 }
@@ -71,12 +71,12 @@ fn is_in_seconds(time: Timestamp) -> bool {
 
 fn stale(state: &State, are_deleted: bool) -> Vec<Conclusion> {
     let starts = starts(state);
-    let conclude = |((client, target), writing): ((ClientKey, Target), &Writing)| {
-        let time = writing.stale_time?;
-        let start = writing.start.max(starts.get(&target).map(|(_, start, _)| *start));
-        let is_deleted = start > Some(writing.first);
+    let conclude = |((client, target), writing): ((ClientKey, TopicPartition), &ProducedPartition)| {
+        let time = writing.expired_timestamp?;
+        let start = writing.log_start_offset.max(starts.get(&target).map(|(_, start, _)| *start));
+        let is_deleted = start > Some(writing.first_offset);
         (is_deleted == are_deleted && (is_deleted || is_in_seconds(time))).then_some(())?;
-        let day = Value::Day(time);
+        let day = Argument::Day(time);
         let cause = match is_deleted {
             true => say!("Records of {client} in {target} were deleted soon after they were written, likely because their timestamp is {day}", client, target, day).likely(),
             false => say!("Records of {client} in {target} have the timestamp {day}, so retention.ms lets the broker delete them at once", client, target, day),
@@ -87,23 +87,26 @@ fn stale(state: &State, are_deleted: bool) -> Vec<Conclusion> {
                 "Retention counts from the timestamp: raise retention.ms of the topic, or set its message.timestamp.type=LogAppendTime"
             }
         };
-        Some(Conclusion::of(Who::Client(client), Repeats::once(writing.seen), cause, remedy).about(target))
+        Some(
+            Conclusion::of(Who::Client(client), Occurrences::once(writing.first_response), cause, remedy).about(target),
+        )
     };
-    state.writings.iter().filter_map(conclude).collect()
+    state.produced.iter().filter_map(conclude).collect()
 }
 
 fn missed(state: &State, _: &Journal) -> Vec<Conclusion> {
     let starts = starts(state);
-    let conclude = |((_, target), writing): ((ClientKey, Target), &Writing)| {
-        let &(client, _, seen) =
-            starts.get(&target).filter(|(_, start, _)| *start > writing.first && writing.stale_time.is_none())?;
+    let conclude = |((_, target), writing): ((ClientKey, TopicPartition), &ProducedPartition)| {
+        let &(client, _, seen) = starts
+            .get(&target)
+            .filter(|(_, start, _)| *start > writing.first_offset && writing.expired_timestamp.is_none())?;
         let cause = say!(
             "Records that were written to {target} during the capture were deleted before {client} started to read",
             target,
             client
         );
         let remedy = "Check retention.ms and retention.bytes of the topic, and who sends DeleteRecords requests";
-        Some(Conclusion::of(Who::Client(client), Repeats::once(seen), cause, remedy).about(target))
+        Some(Conclusion::of(Who::Client(client), Occurrences::once(seen), cause, remedy).about(target))
     };
-    state.writings.iter().filter_map(conclude).collect()
+    state.produced.iter().filter_map(conclude).collect()
 }

@@ -2,11 +2,11 @@
 
 pub(crate) mod advertised;
 pub(crate) mod coordinator;
+pub(crate) mod errors;
 pub(crate) mod fencing;
 pub(crate) mod losses;
 pub(crate) mod quota;
 pub(crate) mod reading;
 pub(crate) mod records;
-pub(crate) mod refused;
 pub(crate) mod topics;
 pub(crate) mod transactions;

@@ -1,8 +1,8 @@
 //! The rule for clients that the broker slows down because of a quota.
 
-use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Warn;
-use crate::findings::check::{Case, Check};
+use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::say;
@@ -17,8 +17,8 @@ pub(crate) const THROTTLED: Check = Check::new(
 /// The requests that have a quota of their own (KIP-599).
 const MUTATIONS: [i16; 3] = [CREATE_TOPICS_REQUEST.key, CREATE_PARTITIONS_REQUEST.key, DELETE_TOPICS_REQUEST.key];
 
-fn throttled(case: &Case, report: &mut Reporter) {
-    let Some((ms, place)) = case.refusals.throttled else { return };
+fn throttled(case: &RuleContext, report: &mut Reporter) {
+    let Some((ms, place)) = case.errors.throttle else { return };
 
     let quota = match case.kind.key {
         key if key == PRODUCE_REQUEST.key => "producer_byte_rate",

@@ -1,11 +1,11 @@
 //! Rules for consumers that get no records, miss some, or get them twice.
 
-use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::facts::client::is_follower;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::facts::client::is_replica_fetcher;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::say;
@@ -40,17 +40,17 @@ pub(crate) static OLD_MEMBERS: Rules =
     )]);
 
 /// A consumer fetches as soon as it knows its offsets. If it has no version in common with the broker, it only stays in its group.
-fn no_common_version(case: &Case, report: &mut Reporter) {
-    const IDLE: Span = Span::secs(5);
-    let offer = case.session.offer;
+fn no_common_version(case: &RuleContext, report: &mut Reporter) {
+    const IDLE: TimeDelta = TimeDelta::from_secs(5);
+    let offer = case.session.api_versions;
     let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else { return };
-    let work = || case.known_client().into_iter().flat_map(|client| case.state.work_of(client));
+    let work = || case.known_client().into_iter().flat_map(|client| case.state.activity_of(client));
     let has_stopped = work().any(|(connection, work)| {
-        let is_idle = case.now - work.asked_at >= IDLE && !connection.is_closed();
+        let is_idle = case.now - work.last_request_at >= IDLE && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
     });
     let never_fetches =
-        || work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_whole() && it.gaps.missing() == 0);
+        || work().all(|(it, work)| work.api.0 != FETCH_REQUEST.key && it.is_complete() && it.gaps.missing() == 0);
     if has_stopped && never_fetches() {
         let cause = say!(
             "{client} is likely too old for {server}: it never fetches records",
@@ -60,18 +60,18 @@ fn no_common_version(case: &Case, report: &mut Reporter) {
         .likely();
         let remedy =
             "Upgrade its Kafka library: it sends requests of Kafka 0.10, and Kafka 4 accepts Fetch v4 and higher";
-        report.find_once(case.server, Place::WHOLE, Some(offer.seen), cause, remedy);
+        report.find_once(case.server, ByteRange::WHOLE_PDU, Some(offer.response), cause, remedy);
     }
 }
 
-fn out_of_range(case: &Case, report: &mut Reporter) {
+fn out_of_range(case: &RuleContext, report: &mut Reporter) {
     // A broker that copies a partition begins at offset 0, and learns like this where the log begins.
-    let is_broker = || case.client.id.is_some_and(|name| is_follower(&case.state.names.bytes(name)));
+    let is_broker = || case.client.id.is_some_and(|name| is_replica_fetcher(&case.state.names.bytes(name)));
     // A topic that was created anew starts at offset 0, too.
-    if case.kind.id != FETCH_RESPONSE.id || is_broker() || case.now - case.state.topic_gone_at <= PAUSE {
+    if case.kind.id != FETCH_RESPONSE.id || is_broker() || case.now - case.state.topic_deleted_at <= PAUSE {
         return;
     }
-    for refusal in case.refusals.with_code(GONE) {
+    for refusal in case.errors.with_code(GONE) {
         let (client, topic) = (case.client, topic(refusal.topic));
         let cause = say!(
             "Records of {topic} were likely deleted before {client} read them: its offset is out of range",
@@ -85,8 +85,8 @@ fn out_of_range(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn lock_expired(case: &Case, report: &mut Reporter) {
-    for refusal in case.refusals.with_code(UNLOCKED) {
+fn lock_expired(case: &RuleContext, report: &mut Reporter) {
+    for refusal in case.errors.with_code(UNLOCKED) {
         let (client, topic) = (case.client, topic(refusal.topic));
         let cause =
             say!("{client} acknowledges records of {topic} too late: their lock has likely expired", client, topic)

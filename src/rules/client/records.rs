@@ -1,13 +1,13 @@
 //! The rules for records that a broker refuses.
 
-use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
-use crate::facts::errors::Refusal;
+use crate::facts::errors::ResponseError;
 use crate::facts::library::Library;
-use crate::findings::check::{Case, Check};
+use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words::{said, topic};
 use crate::schema::error_codes::{ErrorCode, code};
 use crate::schema::messages::PRODUCE_RESPONSE;
@@ -43,15 +43,15 @@ const TOO_FEW: [i64; 2] = [code("NOT_ENOUGH_REPLICAS"), code("NOT_ENOUGH_REPLICA
 /// The number of values in a response among which the words about a single record are searched.
 const SEARCHED: usize = 1000;
 
-fn records_refused(case: &Case, report: &mut Reporter) {
+fn records_refused(case: &RuleContext, report: &mut Reporter) {
     if case.kind.id != PRODUCE_RESPONSE.id {
         return;
     }
     // Kafka's own producer splits a batch of several records that is too large, and sends the parts.
     let has_several =
-        case.asked.sending().and_then(|sending| sending.largest_batch).is_some_and(|(_, records)| records > 1);
+        case.request_info.produce().and_then(|sending| sending.largest_batch).is_some_and(|(_, records)| records > 1);
     let is_split = has_several && case.state.library_of(case.client) == Library::Java;
-    for refusal in case.refusals.with_code(&CODES).filter(|refusal| !(is_split && refusal.code == TOO_LARGE)) {
+    for refusal in case.errors.with_code(&CODES).filter(|refusal| !(is_split && refusal.code == TOO_LARGE)) {
         if report.is_new((refusal.code, refusal.topic)) {
             let (cause, remedy) = cause_and_remedy(case, refusal);
             report.say(refusal.place, case.request, cause, remedy);
@@ -59,8 +59,8 @@ fn records_refused(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn few_replicas(case: &Case, report: &mut Reporter) {
-    for refusal in case.refusals.with_code(&TOO_FEW).filter(|_| case.kind.id == PRODUCE_RESPONSE.id) {
+fn few_replicas(case: &RuleContext, report: &mut Reporter) {
+    for refusal in case.errors.with_code(&TOO_FEW).filter(|_| case.kind.id == PRODUCE_RESPONSE.id) {
         if report.about(refusal.target()).is_new(()) {
             let cause = say!(
                 "{client} cannot write to {topic}: it has too few in-sync replicas",
@@ -74,14 +74,14 @@ fn few_replicas(case: &Case, report: &mut Reporter) {
 }
 
 /// The cause, and what to do.
-fn cause_and_remedy(case: &Case, refusal: &Refusal) -> (Sentence, Sentence) {
+fn cause_and_remedy(case: &RuleContext, refusal: &ResponseError) -> (Sentence, Sentence) {
     let topic = topic(refusal.topic);
     let client = case.client;
     let (cause, remedy) = match refusal.code {
         TOO_LARGE | TOO_MANY => {
-            let batch = case.asked.sending().and_then(|sending| sending.largest_batch);
+            let batch = case.request_info.produce().and_then(|sending| sending.largest_batch);
             let size = batch.map_or(say!("A batch"), |(bytes, _)| {
-                say!("A batch of {bytes} bytes", bytes = Value::Measure(bytes.into()))
+                say!("A batch of {bytes} bytes", bytes = Argument::Measure(bytes.into()))
             });
             (
                 say!("{size} from {client} is too large for {topic}", size, client, topic),
@@ -90,9 +90,9 @@ fn cause_and_remedy(case: &Case, refusal: &Refusal) -> (Sentence, Sentence) {
         }
 
         code => (
-            say!("Records of {client} for {topic} are refused: {error}", client, topic, error = Value::Error(code))
+            say!("Records of {client} for {topic} are refused: {error}", client, topic, error = Argument::Error(code))
                 .symptom(),
-            ErrorCode::of(code).map_or("", |known| known.remedy),
+            ErrorCode::from_code(code).map_or("", |known| known.remedy),
         ),
     };
     // The words about an invalid record say more than any guess.
@@ -105,7 +105,7 @@ fn cause_and_remedy(case: &Case, refusal: &Refusal) -> (Sentence, Sentence) {
 }
 
 /// What the server says about the first invalid record, or else about the error. Often it says nothing.
-fn error_message(case: &Case, refusal: &Refusal) -> Option<Sentence> {
+fn error_message(case: &RuleContext, refusal: &ResponseError) -> Option<Sentence> {
     const TOPICS: u16 = PRODUCE_RESPONSE.ord("Responses");
     const ERROR: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
     const OF_RECORD: u16 = PRODUCE_RESPONSE

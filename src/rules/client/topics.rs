@@ -2,14 +2,14 @@
 
 use foldhash::HashSet;
 
-use crate::bytes::expert::Group::{Response, Sequence};
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::bytes::name::Name;
 use crate::bytes::pdu::PduId;
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::facts::errors::Target;
-use crate::findings::check::{Case, Check, Conclusion, EndCheck};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::facts::errors::TopicPartition;
+use crate::findings::check::{Check, Conclusion, EndCheck, RuleContext};
 use crate::findings::journal::Journal;
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier};
@@ -19,7 +19,7 @@ use crate::findings::subject::{Subject, Who};
 use crate::rules::until;
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
 use crate::state::State;
-use crate::state::repeats::Repeats;
+use crate::state::occurrences::Occurrences;
 
 use crate::state::topic;
 
@@ -30,7 +30,7 @@ pub(crate) const MISSING: Check = Check::new(
         .until(until::USABLE),
     topic_missing,
 )
-.explains(&[topic::MISSING]);
+.explains(&[topic::UNKNOWN_TOPIC]);
 /// Finds topics with partitions that nobody can use.
 pub(crate) const LEADERLESS: Check = Check::new(
     Rule::new("no_partition_leader", Warn, Response, "Topic has partitions without a leader")
@@ -38,7 +38,7 @@ pub(crate) const LEADERLESS: Check = Check::new(
         .until(until::USABLE),
     leaderless,
 )
-.explains(&[topic::LEADERLESS]);
+.explains(&[topic::LEADER_NOT_AVAILABLE]);
 
 /// Finds topics whose names the capture does not have.
 pub(crate) static UNNAMED: EndCheck = EndCheck {
@@ -47,19 +47,19 @@ pub(crate) static UNNAMED: EndCheck = EndCheck {
 };
 
 /// A topic that is created when it is asked for needs less time. On a busy machine it has taken 10 s.
-const CREATION: Span = Span::secs(20);
+const CREATION: TimeDelta = TimeDelta::from_secs(20);
 /// A new leader is elected sooner, if there is any broker that can lead.
-const ELECTION: Span = Span::secs(5);
+const ELECTION: TimeDelta = TimeDelta::from_secs(5);
 
-fn topic_missing(case: &Case, report: &mut Reporter) {
-    for (topic, place, seen) in failing(case, topic::MISSING, CREATION) {
+fn topic_missing(case: &RuleContext, report: &mut Reporter) {
+    for (topic, place, seen) in failing(case, topic::UNKNOWN_TOPIC, CREATION) {
         // Kafka Streams creates these itself, when its source topics exist.
         if [&b"-repartition"[..], b"-changelog"].iter().any(|end| case.state.names.bytes(topic).ends_with(end)) {
             continue;
         }
         let client = case.client;
         let cause = say!("Topic {topic} does not exist, but {client} asks for it again and again", topic, client);
-        report.about(Some(Target::topic(topic))).find_once(
+        report.about(Some(TopicPartition::topic(topic))).find_once(
             topic,
             place,
             Some(seen),
@@ -71,23 +71,23 @@ fn topic_missing(case: &Case, report: &mut Reporter) {
 
 /// A consumer may go on asking for a topic that was retired, while it reads its other ones.
 fn is_needed(subject: &Subject, streak: &Streak, state: &State) -> bool {
-    let was_read = subject.target.is_some_and(|target| state.read_topics.get(&target.topic).is_some());
+    let was_read = subject.target.is_some_and(|target| state.consumed_topics.get(&target.topic).is_some());
     let fetches = subject.who.client().and_then(|client| state.clients.get(client)?.fetches);
-    !(was_read && fetches.is_some_and(|it| it.on.is_some() && it.last.time > streak.first.time))
+    !(was_read && fetches.is_some_and(|it| it.connection.is_some() && it.last.time > streak.first.time))
 }
 
-fn leaderless(case: &Case, report: &mut Reporter) {
-    for (topic, place, seen) in failing(case, topic::LEADERLESS, ELECTION) {
+fn leaderless(case: &RuleContext, report: &mut Reporter) {
+    for (topic, place, seen) in failing(case, topic::LEADER_NOT_AVAILABLE, ELECTION) {
         let cause = say!("Topic {topic} has partitions without a leader: nobody can write or read them", topic);
         let remedy = "The brokers with their data are likely down: start them again";
-        report.about(Some(Target::topic(topic))).find_once(topic, place, Some(seen), cause, remedy);
+        report.about(Some(TopicPartition::topic(topic))).find_once(topic, place, Some(seen), cause, remedy);
     }
 }
 
 /// The topics that have had an error for this time, according to Metadata responses: each with the place of the error, and the first
 /// response that has it.
-fn failing(case: &Case, error: i64, lasts: Span) -> impl Iterator<Item = (Name, Place, PduId)> {
-    let errors = case.refusals.errors.iter().filter(move |refusal| refusal.code == error);
+fn failing(case: &RuleContext, error: i64, lasts: TimeDelta) -> impl Iterator<Item = (Name, ByteRange, PduId)> {
+    let errors = case.errors.errors.iter().filter(move |refusal| refusal.code == error);
     errors.filter(|_| case.kind.id == METADATA.id).filter_map(move |refusal| {
         let (began, seen) = *case.state.failing_topics.get(&(refusal.topic?, error))?;
         (case.now - began >= lasts).then_some((refusal.topic?, refusal.place, seen))
@@ -97,11 +97,11 @@ fn failing(case: &Case, error: i64, lasts: Span) -> impl Iterator<Item = (Name, 
 /// Clients learn the ids when they start, and ask again only every few minutes.
 fn unnamed(state: &State, _: &Journal) -> Vec<Conclusion> {
     let ids: HashSet<Name> = state.names.unnamed_topics();
-    let written = state.writings.iter().map(|(key, writing)| (key, writing.seen));
-    let read = state.readings.iter().filter_map(|(key, reading)| Some((key, reading.last?.seen)));
+    let written = state.produced.iter().map(|(key, writing)| (key, writing.first_response));
+    let read = state.consumed.iter().filter_map(|(key, reading)| Some((key, reading.last?.response)));
     let uses: Vec<_> = written.chain(read).filter(|((_, target), _)| ids.contains(&target.topic)).collect();
     let count = uses.iter().map(|((_, target), _)| target.topic).collect::<HashSet<_>>().len();
-    let conclude = |&((client, Target { topic, .. }), seen)| {
+    let conclude = |&((client, TopicPartition { topic, .. }), seen)| {
         let cause = match count {
             1 => say!("The capture does not have the name of topic {topic}, so this id stands for it", topic),
             _ => say!(
@@ -112,7 +112,7 @@ fn unnamed(state: &State, _: &Journal) -> Vec<Conclusion> {
         };
         Conclusion::of(
             Who::Client(client),
-            Repeats::once(seen),
+            Occurrences::once(seen),
             cause,
             "kafka-topics.sh --describe shows each topic with its TopicId",
         )

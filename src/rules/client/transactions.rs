@@ -2,19 +2,19 @@
 
 use foldhash::HashMap;
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
+use crate::facts::errors::TopicPartition;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::rule::{Rule, Tier};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::subject::Who;
 use crate::rules::stages::{LASTING, NOTABLE};
 use crate::schema::messages::FETCH_REQUEST;
 use crate::state::State;
-use crate::state::reading::Reading;
-use crate::state::repeats::SameOffset;
+use crate::state::occurrences::RepeatedOffset;
+use crate::state::partition::ConsumedPartition;
 
 /// Finds consumers that wait for a transaction.
 pub(crate) static HOLDS_BACK: EndCheck = EndCheck {
@@ -28,29 +28,31 @@ pub(crate) static STAYS_OPEN: EndCheck = EndCheck {
 };
 
 /// The open transaction that a consumer has seen for long, and whether it is held back by it.
-fn standing(reading: &Reading, state: &State) -> Option<(SameOffset, bool)> {
-    let (open, last) = (**reading.unstable.as_ref()?, reading.last?);
+fn standing(reading: &ConsumedPartition, state: &State) -> Option<(RepeatedOffset, bool)> {
+    let (open, last) = (**reading.open_transaction.as_ref()?, reading.last?);
     let connection = state.connection(last.on.0);
     // In a session, a response that leaves the partition out says that nothing has changed.
-    let is_watched = connection.fetching.has_session && connection.offsets.get(&last.on.1).is_some();
-    let asked_at =
-        connection.work.filter(|work| is_watched && work.api.0 == FETCH_REQUEST.key).map(|work| work.asked_at);
-    let lasts = asked_at.unwrap_or_default().max(open.seen.last.time) - open.seen.first.time;
+    let is_watched = connection.fetch_config.has_session && connection.fetch_offsets.get(&last.on.1).is_some();
+    let asked_at = connection
+        .activity
+        .filter(|work| is_watched && work.api.0 == FETCH_REQUEST.key)
+        .map(|work| work.last_request_at);
+    let lasts = asked_at.unwrap_or_default().max(open.occurrences.last.time) - open.occurrences.first.time;
     // Some applications commit once a minute.
     let is_unusual = lasts >= NOTABLE && lasts >= reading.longest_transaction * 2;
-    is_unusual.then_some((open, last.end == open.offset && lasts >= LASTING))
+    is_unusual.then_some((open, last.end_offset == open.offset && lasts >= LASTING))
 }
 
 fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
-    let all = state.readings.iter().filter_map(|(key, reading)| Some((key, standing(reading, state)?)));
+    let all = state.consumed.iter().filter_map(|(key, reading)| Some((key, standing(reading, state)?)));
     let found: Vec<_> = all.collect();
-    let writings = state.writings.iter().filter(|_| !found.is_empty());
-    let producers: HashMap<(Target, i64), _> = writings
+    let writings = state.produced.iter().filter(|_| !found.is_empty());
+    let producers: HashMap<(TopicPartition, i64), _> = writings
         .filter_map(|((client, target), writing)| {
             writing.transaction.map(|(id, offset, _)| ((target, offset), (client, id, writing.last.2)))
         })
         .collect();
-    let conclude = |((client, target), (open, is_held)): ((ClientKey, Target), (SameOffset, bool))| {
+    let conclude = |((client, target), (open, is_held)): ((ClientKey, TopicPartition), (RepeatedOffset, bool))| {
         let producer = producers.get(&(target, open.offset));
         // A producer that still writes may commit at its next checkpoint.
         let is_at_work = producer.is_some_and(|(.., at)| state.now - *at < NOTABLE);
@@ -58,7 +60,7 @@ fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
         let whose = producer.map(|(producer, id, _)| {
             say!(" of {producer} (transactional.id {id})", producer = producer.id.unwrap_or(producer.host), id = *id)
         });
-        let offset = Value::Measure(open.offset);
+        let offset = Argument::Measure(open.offset);
         let cause = say!(
             "An open transaction{whose} holds {target} at offset {offset}: consumers with read_committed get nothing behind it",
             whose,
@@ -73,7 +75,7 @@ fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
                 "Find its producer with kafka-transactions.sh describe-producers, and restart that producer. Else it ends after its transaction.timeout.ms"
             }
         };
-        Some(Conclusion::of(Who::Client(client), open.seen, cause, remedy).about(target))
+        Some(Conclusion::of(Who::Client(client), open.occurrences, cause, remedy).about(target))
     };
     found.into_iter().filter_map(conclude).collect()
 }

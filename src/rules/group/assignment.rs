@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
 use crate::bytes::name::Name;
-use crate::bytes::pdu::Witness;
-use crate::facts::errors::Target;
+use crate::bytes::pdu::PduRef;
+use crate::facts::errors::TopicPartition;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::journal::Journal;
 use crate::findings::rule::{Rule, Tier};
@@ -18,12 +18,12 @@ use crate::findings::subject::Who;
 use crate::rules::stages::{LASTING, NOTABLE};
 use crate::state::State;
 use crate::state::group::{Assignment, ConsumerGroup};
-use crate::state::repeats::Repeats;
+use crate::state::occurrences::Occurrences;
 
 /// Finds them, if records are written there.
 pub(crate) static UNASSIGNED: EndCheck = EndCheck {
     rule: Rule::new("partition_unassigned", Warn, Sequence, "Partition is assigned to no member of a group")
-        .tier(Tier::TroubleIf(|_, streak, _| streak.lasts() >= LASTING)),
+        .tier(Tier::ProblemIf(|_, streak, _| streak.lasts() >= LASTING)),
     look: unassigned,
 };
 
@@ -33,22 +33,22 @@ const MOST: usize = 10;
 fn unassigned(state: &State, _: &Journal) -> Vec<Conclusion> {
     let groups = state.groups.iter().filter(|(_, group)| group.rebalance.is_none());
     let mut written = Written::default();
-    for ((_, target), writing) in state.writings.iter() {
-        let first = written.entry(target.topic).or_default().entry(target).or_insert(writing.seen);
-        *first = min_by_key(*first, writing.seen, |seen| seen.pdu);
+    for ((_, target), writing) in state.produced.iter() {
+        let first = written.entry(target.topic).or_default().entry(target).or_insert(writing.first_response);
+        *first = min_by_key(*first, writing.first_response, |seen| seen.pdu);
     }
     groups.filter_map(|(name, group)| of_group(name, group, &written, state)).flatten().collect()
 }
 
 /// For each topic, the partitions in which records were written, each with the first response that says so.
-type Written = HashMap<Name, BTreeMap<Target, Witness>>;
+type Written = HashMap<Name, BTreeMap<TopicPartition, PduRef>>;
 
 fn of_group(name: Name, group: &ConsumerGroup, written: &Written, state: &State) -> Option<Vec<Conclusion>> {
     let Assignment { by: (leader, assigned), partitions } = group.assignment.as_deref()?;
-    let heard = group.present(state.now).map(|member| member.heard).max_by_key(|seen| seen.pdu)?;
+    let heard = group.live_members(state.now).map(|member| member.last_request).max_by_key(|seen| seen.pdu)?;
     let topics: HashSet<Name> = partitions.iter().map(|target| target.topic).collect();
-    let conclude = |(&target, &first_write): (&Target, &Witness)| {
-        let seen = Repeats::from_to(max_by_key(*assigned, first_write, |seen| seen.pdu), heard);
+    let conclude = |(&target, &first_write): (&TopicPartition, &PduRef)| {
+        let seen = Occurrences::spanning(max_by_key(*assigned, first_write, |seen| seen.pdu), heard);
         let cause = say!(
             "No member of group {group} has partition {target}, so its records are not read",
             group = name,
@@ -60,7 +60,7 @@ fn of_group(name: Name, group: &ConsumerGroup, written: &Written, state: &State)
                 "Do the members subscribe to different topics? Some libraries only assign those of the leader: use a group for each application"
             }
         };
-        (seen.lasts() >= NOTABLE).then(|| Conclusion::of(Who::Client(*leader), seen, cause, remedy).about(target))
+        (seen.duration() >= NOTABLE).then(|| Conclusion::of(Who::Client(*leader), seen, cause, remedy).about(target))
     };
     let subscribed = group.subscribed.iter().filter_map(|(topic, _)| written.get(&topic));
     let left_out = subscribed.flat_map(|all| all.iter().filter(|(target, _)| !partitions.contains(target)).take(MOST));

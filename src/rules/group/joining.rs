@@ -1,15 +1,15 @@
 //! Why a member does not get into its group, or gets nothing to do there.
 
-use super::case::answer;
-use crate::bytes::expert::Group::{Response, Sequence};
+use super::context::answer;
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Warn};
 use crate::bytes::name::NameKind;
 
-use crate::facts::group::{RESPONSES, TWICE};
-use crate::findings::check::{Case, Check, Rules};
+use crate::facts::group::{DUPLICATE_INSTANCE_ERRORS, RESPONSES};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::rules::until;
 use crate::rules::words::consumer;
 use crate::schema::error_codes::code;
@@ -22,12 +22,12 @@ const CHECKS: &[Check] = &[
         Rule::new("instance_id_twice", Error, Response, "Two consumers have the same group.instance.id"),
         instance_id_twice,
     )
-    .explains(&TWICE),
+    .explains(&DUPLICATE_INSTANCE_ERRORS),
     Check::new(
         Rule::new("no_common_assignor", Error, Response, "Consumer has no assignor in common with its group"),
         no_common_assignor,
     )
-    .of_error(code("INCONSISTENT_GROUP_PROTOCOL")),
+    .on_error(code("INCONSISTENT_GROUP_PROTOCOL")),
     Check::new(
         Rule::new("source_topics_missing", Warn, Sequence, "Streams application lacks its source topics")
             .until(until::SETTLED),
@@ -38,32 +38,34 @@ const CHECKS: &[Check] = &[
 /// The number of members among which the one with the same instance id is searched: those that were heard last.
 const SEARCHED: usize = 1000;
 
-fn instance_id_twice(case: &Case, report: &mut Reporter) {
-    let Some((asked, response)) = answer(case).filter(|(_, response)| TWICE.contains(&response.error.0)) else {
+fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
+    let Some((asked, response)) =
+        answer(case).filter(|(_, response)| DUPLICATE_INSTANCE_ERRORS.contains(&response.error.0))
+    else {
         return;
     };
-    let Some(instance) = asked.instance else { return };
+    let Some(instance) = asked.instance_id else { return };
     if !report.is_new((asked.group, instance)) {
         return;
     }
     // The other one has just joined.
     let members =
         case.state.groups.get(&asked.group).into_iter().flat_map(|group| group.members.iter().rev().take(SEARCHED));
-    let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance == Some(instance));
-    let other = others.map(|(_, other)| other).max_by_key(|other| other.seen);
+    let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance_id == Some(instance));
+    let other = others.map(|(_, other)| other).max_by_key(|other| other.first_request);
     let both = match (case.client.id, other.and_then(|other| other.client.id)) {
         (Some(one), Some(other)) if one != other => {
-            say!("{one} and {other}", one = Value::Party(one), other = Value::Party(other))
+            say!("{one} and {other}", one = Argument::Party(one), other = Argument::Party(other))
         }
         _ => say!("Two consumers"),
     };
     let (group, id) = (asked.group, instance);
     let cause = say!("{both} have the same group.instance.id in group {group}: {id}", both, group, id);
     let remedy = "Give each its own, or the broker refuses one of them";
-    report.say(response.error.1, other.map(|other| other.seen), cause, remedy);
+    report.say(response.error.1, other.map(|other| other.first_request), cause, remedy);
 }
 
-fn no_common_assignor(case: &Case, report: &mut Reporter) {
+fn no_common_assignor(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let Some(assignors) = asked.assignors else { return };
     let (who, group, own) = (consumer(case.client), asked.group, assignors);
@@ -73,10 +75,10 @@ fn no_common_assignor(case: &Case, report: &mut Reporter) {
     report.find_once(asked.group, response.error.1, None, cause, remedy);
 }
 
-fn source_topics_missing(case: &Case, report: &mut Reporter) {
+fn source_topics_missing(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let Some((detail, place)) = response.missing_topics(case.kind) else { return };
-    let words = case.name(NameKind::Words, detail.strip_suffix(b".").unwrap_or(detail));
+    let words = case.name(NameKind::ServerMessage, detail.strip_suffix(b".").unwrap_or(detail));
     let cause = say!("Streams application {group} does not start: {words}", group = asked.group, words);
     report.find_once(words, place, None, cause, "Create the topics, or check their names");
 }

@@ -1,28 +1,28 @@
 //! Where groups are in the partitions that they read: far behind, or at the end from the start.
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Note;
 
-use crate::facts::message::Content;
-use crate::findings::check::{Case, Check, Rules};
+use crate::facts::message::MessageContent;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Depth, Rule, Tier, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 
 use crate::schema::messages::FETCH_RESPONSE;
 use crate::state::State;
-use crate::state::group::Position;
+use crate::state::group::LagSample;
 
 /// Rules for what a member of a group reads.
 pub(crate) static READ: Rules =
-    Rules::of(&FETCH_RESPONSE).only_if(|case| matches!(case.content, Content::Fetched(_))).checks(CHECKS);
+    Rules::of(&FETCH_RESPONSE).only_if(|case| matches!(case.content, MessageContent::Fetched(_))).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(
         Rule::new("group_falls_behind", Note, Sequence, "Group reads more slowly than others write")
-            .tier(Tier::Trouble)
+            .tier(Tier::Problem)
             .until(Until::Shown(has_caught_up))
             .depth(Depth::Client)
             .symptom(),
@@ -35,16 +35,16 @@ const CHECKS: &[Check] = &[
     ),
 ];
 
-fn behind(case: &Case, report: &mut Reporter) {
-    let (Content::Fetched(partitions), Some(group)) =
+fn behind(case: &RuleContext, report: &mut Reporter) {
+    let (MessageContent::Fetched(partitions), Some(group)) =
         (case.content, case.known_client().and_then(|client| client.group()))
     else {
         return;
     };
     let Some(known) = case.state.groups.get(&group) else { return };
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
-        let (now, target) = (Position::of(fetched, case.now), fetched.target);
-        let pace = known.partitions.get(&target).and_then(|progress| progress.pace);
+        let (now, target) = (LagSample::of(fetched, case.now), fetched.target);
+        let pace = known.partitions.get(&target).and_then(|progress| progress.fetch_trend);
         if pace.is_some_and(|pace| now.lag >= pace.last.lag && pace.is_behind(now)) {
             let cause = say!(
                 "Group {group} falls behind: it reads partition {target} more slowly than others write",
@@ -62,14 +62,15 @@ fn behind(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn starts_at_end(case: &Case, report: &mut Reporter) {
-    let Content::Fetched(partitions) = case.content else { return };
+fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
+    let MessageContent::Fetched(partitions) = case.content else { return };
     for fetched in partitions {
         let target = fetched.target;
-        let resuming = case.state.readings.get(&(case.client, target)).and_then(|reading| reading.resuming);
+        let resuming = case.state.consumed.get(&(case.client, target)).and_then(|reading| reading.resuming);
         let group = resuming.filter(|it| it.committed.is_none() && it.has_sought_end).map(|it| it.group);
-        if let Some((group, start)) = group.zip(fetched.start.filter(|start| *start < fetched.asked)) {
-            let records = Value::Measure(fetched.asked.saturating_sub(start));
+        if let Some((group, start)) = group.zip(fetched.log_start_offset.filter(|start| *start < fetched.fetch_offset))
+        {
+            let records = Argument::Measure(fetched.fetch_offset.saturating_sub(start));
             let cause = say!(
                 "Group {group} has no offset for {target}, so it starts at the end and skips {records} older records",
                 group,
@@ -88,7 +89,7 @@ fn has_caught_up(subject: &Subject, _: &Streak, state: &State) -> bool {
     let pace = || {
         let (Who::Client(client), Some(target)) = (subject.who, subject.target) else { return None };
         let group = state.groups.get(&state.clients.get(client)?.group()?)?;
-        group.partitions.get(&target)?.pace
+        group.partitions.get(&target)?.fetch_trend
     };
     pace().is_none_or(|pace| !pace.is_behind(pace.last))
 }

@@ -1,15 +1,15 @@
 //! Why a member has left its group.
 
-use super::case::answer;
-use crate::bytes::expert::Group::{Response, Sequence};
+use super::context::answer;
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::bytes::name::{Name, NameKind};
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
-use crate::facts::group::{Limits, MemberId, MemberRequest, REQUESTS, RESPONSES, UNKNOWN};
-use crate::facts::message::{Asked, Content};
-use crate::findings::check::{Case, Check, Rules};
+use crate::facts::group::{MemberAction, MemberId, MemberTimeouts, REQUESTS, RESPONSES, UNKNOWN_MEMBER_ERRORS};
+use crate::facts::message::{MessageContent, RequestInfo};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Depth, Rule, Tier};
 use crate::findings::sentence::{Sentence, say};
@@ -43,11 +43,11 @@ const RESPONSE_CHECKS: &[Check] = &[
             .until(until::SETTLED),
         member_silent,
     )
-    .explains(&UNKNOWN),
+    .explains(&UNKNOWN_MEMBER_ERRORS),
     Check::new(
         Rule::new("member_gone", Note, Sequence, "Consumer has ended without leaving its group")
             .depth(Depth::Client)
-            .tier(Tier::TroubleIf(|_, streak, state| {
+            .tier(Tier::ProblemIf(|_, streak, state| {
                 streak.count >= SEVERAL && state.now - streak.last.time < LASTING
             })),
         member_gone,
@@ -57,61 +57,67 @@ const RESPONSE_CHECKS: &[Check] = &[
             .until(until::SETTLED),
         commit_after_leave,
     )
-    .explains(&UNKNOWN),
+    .explains(&UNKNOWN_MEMBER_ERRORS),
 ];
 
 const FEWER: &str = "Handle fewer records (Java: max.poll.records), or raise the limit";
 
 /// ` (2.5 s)`, if it is known.
-fn shown(limit: Option<Span>) -> Option<Sentence> {
+fn shown(limit: Option<TimeDelta>) -> Option<Sentence> {
     limit.map(|limit| say!(" ({limit})", limit))
 }
 
-fn member<'a>(case: &Case<'a>, group: Name, id: Option<MemberId>) -> Option<&'a GroupMember> {
+fn member<'a>(case: &RuleContext<'a>, group: Name, id: Option<MemberId>) -> Option<&'a GroupMember> {
     case.state.groups.get(&group)?.members.get(&id?)
 }
 
-fn poll_too_late(case: &Case, report: &mut Reporter) {
-    let Content::Member(request) = case.content else { return };
-    for (leaving, place) in request.leaving().filter_map(|leaving| Some((leaving, leaving.is_late()?))) {
+fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
+    let MessageContent::GroupRequest(request) = case.content else { return };
+    for (leaving, place) in
+        request.leaving_members().filter_map(|leaving| Some((leaving, leaving.poll_timeout_reason()?)))
+    {
         let group = case.name(NameKind::Group, request.group);
-        let member = member(case, group, MemberId::of(leaving.member));
-        let (client, limits) = member.map_or((case.client, request.limits), |member| (member.client, member.limits));
-        let (who, limit) = (consumer(client), shown(limits.poll));
+        let member = member(case, group, MemberId::of(leaving.member_id));
+        let (client, limits) =
+            member.map_or((case.client, request.timeouts), |member| (member.client, member.timeouts));
+        let (who, limit) = (consumer(client), shown(limits.max_poll_interval));
         let cause = say!(
             "{who} left group {group}: it did not call poll() within max.poll.interval.ms{limit}",
             who,
             group,
             limit
         );
-        report.of(Who::Client(client)).find_once(group, place, member.map(|member| member.seen), cause, FEWER);
+        report.of(Who::Client(client)).find_once(group, place, member.map(|member| member.first_request), cause, FEWER);
     }
 }
 
 /// In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
-fn member_in_circle(case: &Case, report: &mut Reporter) {
-    let Content::Member(request) = case.content else { return };
+fn member_in_circle(case: &RuleContext, report: &mut Reporter) {
+    let MessageContent::GroupRequest(request) = case.content else { return };
     let goes_in_circles = || {
-        case.known_client().and_then(|client| client.membership).is_some_and(|it| it.goes_in_circles(case.connection))
+        case.known_client().and_then(|client| client.membership).is_some_and(|it| it.is_in_rejoin_loop(case.connection))
     };
-    if request.wish == MemberRequest::Join && goes_in_circles() {
-        let (who, group, limit) =
-            (consumer(case.client), case.name(NameKind::Group, request.group), shown(request.limits.poll));
+    if request.action == MemberAction::Join && goes_in_circles() {
+        let (who, group, limit) = (
+            consumer(case.client),
+            case.name(NameKind::Group, request.group),
+            shown(request.timeouts.max_poll_interval),
+        );
         let cause = say!(
             "{who} leaves group {group} and joins again and again: it likely calls poll() too late for max.poll.interval.ms{limit}",
             who,
             group,
             limit
         );
-        report.find_once(group, Place::WHOLE, None, cause.likely(), FEWER);
+        report.find_once(group, ByteRange::WHOLE_PDU, None, cause.likely(), FEWER);
     }
 }
 
 /// A member that was removed learns it from its next request. The leader of the group gets a list without it.
-fn member_silent(case: &Case, report: &mut Reporter) {
+fn member_silent(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let group = asked.group;
-    let mut removed = |client: ClientKey, place, limits: Limits| {
+    let mut removed = |client: ClientKey, place, limits: MemberTimeouts| {
         let (who, limit) = (consumer(client), shown(limits.session));
         let cause = say!(
             "{who} was removed from group {group}: it sent no heartbeat within the session timeout{limit}",
@@ -122,26 +128,29 @@ fn member_silent(case: &Case, report: &mut Reporter) {
         let remedy = "Was it stopped or paused, or its machine overloaded? Else raise `session.timeout.ms`";
         report.of(Who::Client(client)).find_once(group, place, None, cause, remedy);
     };
-    if asked.was_silent && UNKNOWN.contains(&response.error.0) {
+    if asked.had_session_expired && UNKNOWN_MEMBER_ERRORS.contains(&response.error.0) {
         removed(
             case.client,
             response.error.1,
-            member(case, group, asked.member).map_or(asked.limits, |member| member.limits),
+            member(case, group, asked.member).map_or(asked.timeouts, |member| member.timeouts),
         );
     }
 
     dropped(case)
         .filter(|member| !has_ended(member, case))
-        .for_each(|member| removed(member.client, Place::WHOLE, member.limits));
+        .for_each(|member| removed(member.client, ByteRange::WHOLE_PDU, member.timeouts));
 }
 
 /// The library has left the group while the application was still busy with its records. An application that leaves commits before.
-fn commit_after_leave(case: &Case, report: &mut Reporter) {
-    let Some((asked, response)) = answer(case).filter(|(_, response)| UNKNOWN.contains(&response.error.0)) else {
+fn commit_after_leave(case: &RuleContext, report: &mut Reporter) {
+    let Some((asked, response)) =
+        answer(case).filter(|(_, response)| UNKNOWN_MEMBER_ERRORS.contains(&response.error.0))
+    else {
         return;
     };
-    let has_left = case.known_client().and_then(|client| client.membership).is_some_and(|it| it.has_left_oddly());
-    if has_left && matches!(case.asked, Asked::Commit(_)) {
+    let has_left =
+        case.known_client().and_then(|client| client.membership).is_some_and(|it| it.has_left_without_reason());
+    if has_left && matches!(case.request_info, RequestInfo::Commit(_)) {
         let (who, group) = (consumer(case.client), asked.group);
         let cause = say!(
             "{who} has left group {group} before its commit: it likely calls poll() too late for max.poll.interval.ms",
@@ -153,23 +162,24 @@ fn commit_after_leave(case: &Case, report: &mut Reporter) {
 }
 
 /// The silent members that the list for the leader lacks. The state then forgets them, so each is looked at once.
-fn dropped<'a>(case: &Case<'a>) -> impl Iterator<Item = &'a GroupMember> {
+fn dropped<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = &'a GroupMember> {
     let listed = answer(case).filter(|(_, response)| response.error.0 == 0);
-    let unlisted = listed
-        .and_then(|(asked, response)| Some(case.state.groups.get(&asked.group)?.unlisted(response.listed(case.kind))));
-    unlisted.into_iter().flatten().map(|(_, member)| member).filter(|member| member.is_silent(case.now))
+    let unlisted = listed.and_then(|(asked, response)| {
+        Some(case.state.groups.get(&asked.group)?.unlisted_members(response.listed_members(case.kind)))
+    });
+    unlisted.into_iter().flatten().map(|(_, member)| member).filter(|member| member.is_session_expired(case.now))
 }
 
 /// Whether a member has closed its connection to the coordinator. One that hangs does not.
-fn has_ended(member: &GroupMember, case: &Case) -> bool {
+fn has_ended(member: &GroupMember, case: &RuleContext) -> bool {
     case.state.connection(member.connection).closed_by() == Some(Direction::Request)
 }
 
 /// Kafka Streams and static members end like this on purpose, and so does each program that is killed.
-fn member_gone(case: &Case, report: &mut Reporter) {
+fn member_gone(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, _)) = answer(case) else { return };
     for member in dropped(case).filter(|member| has_ended(member, case)) {
-        let (who, group, limit) = (consumer(member.client), asked.group, shown(member.limits.session));
+        let (who, group, limit) = (consumer(member.client), asked.group, shown(member.timeouts.session));
         let cause = say!(
             "{who} has ended without leaving group {group}, so its partitions waited for the session timeout{limit}",
             who,
@@ -178,8 +188,8 @@ fn member_gone(case: &Case, report: &mut Reporter) {
         );
         report.of(Who::Client(member.client)).find_once(
             group,
-            Place::WHOLE,
-            Some(member.seen),
+            ByteRange::WHOLE_PDU,
+            Some(member.first_request),
             cause,
             "If it was not stopped, see its log",
         );

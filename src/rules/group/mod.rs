@@ -1,7 +1,7 @@
 //! Rules for groups of consumers: why a member has left, does not get in, or falls behind.
 
 pub(crate) mod assignment;
-mod case;
+mod context;
 pub(crate) mod joining;
 pub(crate) mod lag;
 pub(crate) mod leaving;

@@ -2,22 +2,22 @@
 
 use super::unanswered::closes_at_once;
 use super::waiting::{call_of_client, given_up, why_late};
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Error, Warn};
-use crate::bytes::time::Span;
-use crate::findings::check::{EventCase, EventCheck};
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
-use crate::findings::sentence::{Value, say};
-use crate::findings::subject::Purpose;
-use crate::net::tcp::{IDLE, seen};
+use crate::findings::sentence::{Argument, say};
+use crate::findings::subject::Goal;
+use crate::net::tcp::{IDLE_THRESHOLD, seen};
 use crate::rules::stages::{SEVERAL, first_sign, goes_on};
 use crate::rules::words::{api_name, the_client};
 
 use crate::schema::messages::{
     FETCH_REQUEST, LIST_OFFSETS_REQUEST, OFFSET_COMMIT_REQUEST, OFFSET_FETCH_REQUEST, PRODUCE_REQUEST,
 };
-use crate::state::connection::{Connection, is_work};
+use crate::state::connection::{Connection, is_workload_api};
 
 /// Finds brokers that do not answer.
 pub(crate) static HANGING: EventCheck = EventCheck { rules: &[&BROKER_HANGS], look: hangs };
@@ -57,31 +57,31 @@ const OLDEST: [(i16, i16); 5] = [
 ];
 
 /// The connection, if a broker closes it before it has done anything for the client.
-fn refused<'a>(case: &EventCase<'a>) -> Option<&'a Connection> {
+fn refused<'a>(case: &EventContext<'a>) -> Option<&'a Connection> {
     case.closed_by_server().filter(|_| !case.asks_controller_in_vain())?;
     case.connection.filter(|connection| !connection.has_worked() && !case.known_server().is_controller)
 }
 
-fn hangs(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
     given_up(case).filter(|unacknowledged| *unacknowledged <= 1)?;
     // Other threads of a broker that hangs may still answer Metadata requests.
-    let until = if is_work(case.waiting()?.api.0) { Purpose::Works } else { Purpose::Served };
+    let until = if is_workload_api(case.pending_request()?.api.0) { Goal::Works } else { Goal::Served };
     report.count((), &[until(case.server)], goes_on(case));
     let cause = say!(
         "{server} receives {api} requests but does not answer them",
         server = case.server,
-        api = api_name(case.waiting()?.api.0)
+        api = api_name(case.pending_request()?.api.0)
     );
-    report.raise(&BROKER_HANGS, cause, why_late(case.waiting()?));
+    report.raise(&BROKER_HANGS, cause, why_late(case.pending_request()?));
     Some(())
 }
 
-fn too_old(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn too_old(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (connection, (key, version)) = (refused(case)?, call_of_client(case)?.api);
     let &(_, oldest) = OLDEST.iter().find(|(of, oldest)| *of == key && version < *oldest)?;
     // A client whose greeting is not answered may try older and older requests.
-    connection.session.offer.map_or(!closes_at_once(case, report), |offer| offer.is_kafka_4).then_some(())?;
-    report.count((), &[Purpose::Succeeds(key, None)], goes_on(case));
+    connection.session.api_versions.map_or(!closes_at_once(case, report), |offer| offer.is_kafka_4).then_some(())?;
+    report.count((), &[Goal::Succeeds(key, None)], goes_on(case));
     let (who, server, api) = (the_client(case.client), case.server, api_name(key));
     let cause = say!("{who} is too old for {server}: it sends {api} v{version}", who, server, api, version);
     report.raise(
@@ -93,18 +93,18 @@ fn too_old(case: &EventCase, report: &mut Reporter) -> Option<()> {
 }
 
 /// A broker only reads the size prefix of a request that is too large, so the client may still be sending it.
-fn too_large(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
     const HUGE: u32 = 100_000;
     let (connection, client) = (refused(case)?, case.side as usize);
-    let bytes = match case.waiting() {
-        Some(_) => call_of_client(case)?.fact.asked.sending()?.largest_batch?.0,
+    let bytes = match case.pending_request() {
+        Some(_) => call_of_client(case)?.fact.info.produce()?.largest_batch?.0,
         None => {
-            let (size, _) = connection.flows[client].unfinished(case.tcp?.sent[client]?)?;
-            Some(size).filter(|size| *size >= HUGE && connection.calls.is_answered())?
+            let (size, _) = connection.flows[client].partial_pdu_progress(case.tcp?.sent[client]?)?;
+            Some(size).filter(|size| *size >= HUGE && connection.exchanges.has_seen_response())?
         }
     };
     let streak = report.count((), &[], goes_on(case));
-    let (server, bytes) = (case.server, Value::Measure(bytes.into()));
+    let (server, bytes) = (case.server, Argument::Measure(bytes.into()));
     let cause =
         say!("{server} closes connections at requests with {bytes} bytes: they are likely too large", server, bytes);
     let remedy = "Send smaller ones (`max.request.size`), or raise socket.request.max.bytes of the broker";
@@ -113,22 +113,23 @@ fn too_large(case: &EventCase, report: &mut Reporter) -> Option<()> {
         .then(|| report.raise(&REQUEST_TOO_LARGE, cause.likely(), remedy))
 }
 
-fn no_login(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (connection, server) = (refused(case)?, case.server);
 
-    let is_greeted =
-        connection.is_greeted() && connection.session.mechanism.is_none() && call_of_client(case).is_some();
+    let is_greeted = connection.is_stuck_after_api_versions()
+        && connection.session.mechanism.is_none()
+        && call_of_client(case).is_some();
     // Some clients ask for the versions only on their first connection.
     let is_recent = || report.streak(&LOGIN_MISSING, case.client.host).is_some_and(|streak| goes_on(case)(&streak));
     let is_again = || {
         case.is_unanswered()
-            && case.waiting().is_some()
+            && case.pending_request().is_some()
             && !case.asks_versions()
-            && case.login().is_none()
+            && case.pending_sasl_step().is_none()
             && is_recent()
     };
     (is_greeted || is_again()).then_some(())?;
-    if report.count((), &[Purpose::Admits(server)], goes_on(case)).count >= SEVERAL {
+    if report.count((), &[Goal::Admits(server)], goes_on(case)).count >= SEVERAL {
         let cause = say!("{server} likely requires SASL, but its clients do not log in", server).likely();
         report.raise(
             &SASL_REQUIRED,
@@ -142,18 +143,18 @@ fn no_login(case: &EventCase, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
-fn used_once(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn used_once(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// The number of connections that show a habit, and the longest mean time between them. Tools and scripts open a few.
     const MANY: u32 = 10;
-    const HABIT: Span = Span::secs(5);
-    let (tcp, work) = (case.closed_by_client()?, case.connection?.work?);
-    let is_short = tcp.has(seen::SYN) && case.at.time - work.asked_at < IDLE;
+    const HABIT: TimeDelta = TimeDelta::from_secs(5);
+    let (tcp, work) = (case.closed_by_client()?, case.connection?.activity?);
+    let is_short = tcp.has(seen::SYN) && case.at.time - work.last_request_at < IDLE_THRESHOLD;
     (is_short && (work.requests, work.api.0) == (1, PRODUCE_REQUEST.key)).then_some(())?;
     let streak = report.count((), &[], goes_on(case));
     let cause = say!(
         "Producers open a new connection to {server} for each message, for example on {host}",
         server = case.server,
-        host = Value::Party(case.client.host)
+        host = Argument::Party(case.client.host)
     );
     let remedy = "Create one producer when the application starts, and reuse it";
     (streak.count >= MANY && streak.lasts() <= HABIT * i64::from(streak.count))

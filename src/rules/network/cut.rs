@@ -1,21 +1,21 @@
 //! Rules for connections that have worked, and that one side closes while a request is under way.
 
 use super::waiting::{call_of_client, why_late};
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::time::Span;
-use crate::findings::check::{EventCase, EventCheck};
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::streak::Streak;
-use crate::findings::subject::{Purpose, Subject, Who};
-use crate::net::tcp::OVERDUE;
+use crate::findings::subject::{Goal, Subject, Who};
+use crate::net::tcp::LOSS_TIMEOUT;
 use crate::rules::stages::{NOTABLE, SEVERAL, goes_on};
 use crate::rules::words::{api_name, the_client};
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::state::State;
-use crate::state::connection::is_work;
+use crate::state::connection::is_workload_api;
 
 /// Finds connections that do not last.
 pub(crate) static BY_SERVER: EventCheck = EventCheck { rules: &[&CONNECTIONS_CUT], look: by_server };
@@ -37,30 +37,29 @@ static CALLS_GIVEN_UP: Rule =
         .symptom()
         .fails("no answer");
 
-fn by_server(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A server that stops may accept some more connections, and close them.
-    const STOPS: Span = Span::secs(5);
-    let connection = case.closed_by_server().and(case.connection).filter(|it| it.first_service.is_some())?;
+    const STOPS: TimeDelta = TimeDelta::from_secs(5);
+    let connection = case.closed_by_server().and(case.connection).filter(|it| it.first_regular_response.is_some())?;
     // With acks=0, a broker has no other way to refuse records.
-    let one_way = connection.work.filter(|work| {
-        work.api.0 == PRODUCE_REQUEST.key && connection.is_one_way && case.at.time - work.asked_at < OVERDUE
+    let one_way = connection.activity.filter(|work| {
+        work.api.0 == PRODUCE_REQUEST.key && connection.is_one_way && case.at.time - work.last_request_at < LOSS_TIMEOUT
     });
-    let api = case.waiting().map(|call| call.api).or(one_way.map(|work| work.api))?;
+    let api = case.pending_request().map(|call| call.api).or(one_way.map(|work| work.api))?;
     // A restart closes all connections at once. Only one that was opened since then makes it happen again.
     let before = report.streak(&CONNECTIONS_CUT, case.client.host);
-    before.is_none_or(|before| connection.began > Some(before.last.time)).then_some(())?;
+    before.is_none_or(|before| connection.first_request_at > Some(before.last.time)).then_some(())?;
     let (streak, server) = (report.count((), &[], goes_on(case)), case.server);
-    let (cause, remedy) = match case.waiting() {
+    let (cause, remedy) = match case.pending_request() {
         Some(_) => (
             say!(
                 "Connections to {server} are closed again and again while {api} requests wait",
                 server,
                 api = api_name(api.0)
             ),
-            match case
-                .waiting()
-                .is_some_and(|call| (OVERDUE..connection.wait_of(api.0)).contains(&(case.at.time - call.asked_at)))
-            {
+            match case.pending_request().is_some_and(|call| {
+                (LOSS_TIMEOUT..connection.max_wait_of(api.0)).contains(&(case.at.time - call.sent_at))
+            }) {
                 true => {
                     "Does a proxy or load balancer close silent connections? Lower `fetch.max.wait.ms` below its timeout, or raise that"
                 }
@@ -80,26 +79,30 @@ fn by_server(case: &EventCase, report: &mut Reporter) -> Option<()> {
 /// A later connection of the client has lasted much longer than those that were closed.
 fn a_connection_lasts(subject: &Subject, streak: &Streak, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
-    let usual = Span(streak.lasts().0 / i64::from(streak.count.max(2) - 1));
+    let usual = TimeDelta(streak.lasts().0 / i64::from(streak.count.max(2) - 1));
     let later = state
         .connections_of(client)
-        .filter(|it| it.server() == Some(subject.server) && it.began > Some(streak.last.time));
-    later.filter_map(|it| Some(it.work?.asked_at - it.began?)).any(|lasts| lasts > usual * 2)
+        .filter(|it| it.server() == Some(subject.server) && it.first_request_at > Some(streak.last.time));
+    later.filter_map(|it| Some(it.activity?.last_request_at - it.first_request_at?)).any(|lasts| lasts > usual * 2)
 }
 
-fn by_client(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A broker on a busy machine may take this long.
-    const LATE: Span = Span::secs(2);
+    const LATE: TimeDelta = TimeDelta::from_secs(2);
     let (tcp, call, connection) = (case.closed_by_client()?, call_of_client(case)?, case.connection?);
-    let (key, waited) = (call.api.0, case.at.time - call.asked_at);
+    let (key, waited) = (call.api.0, case.at.time - call.sent_at);
     // Each consumer that ends gives up its last Fetch request. The FIN counts as one byte.
     let has_arrived = tcp.unacknowledged[case.side as usize].is_some_and(|bytes| bytes <= 1);
-    (is_work(key) && !case.may_lack_answer() && waited >= OVERDUE && has_arrived && connection.calls.is_answered())
-        .then_some(())?;
-    let streak = report.count((case.client, key), &[Purpose::Succeeds(key, None)], goes_on(case));
+    (is_workload_api(key)
+        && !case.may_lack_answer()
+        && waited >= LOSS_TIMEOUT
+        && has_arrived
+        && connection.exchanges.has_seen_response())
+    .then_some(())?;
+    let streak = report.count((case.client, key), &[Goal::Succeeds(key, None)], goes_on(case));
     let (who, server, api) = (the_client(case.client), case.server, api_name(key));
-    let (seconds, wait) = (Value::Measure(waited.seconds().round() as i64), connection.wait_of(key));
-    if waited >= wait + LATE && !call.waits_for_others() {
+    let (seconds, wait) = (Argument::Measure(waited.as_secs_f64().round() as i64), connection.max_wait_of(key));
+    if waited >= wait + LATE && !call.waits_for_group() {
         let cause = say!(
             "{server} did not answer a {api} request in {seconds} s, so {client} gave it up",
             server,

@@ -1,13 +1,13 @@
 //! Rules for clients that are connected to the wrong kind of listener: to a broker instead of a controller, or the other way
 //! round. The APIs in the ApiVersions response show which one it is.
 
-use crate::bytes::expert::Group::{Request, Sequence};
+use crate::bytes::expert::ExpertGroup::{Request, Sequence};
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::facts::client::{ClientKey, is_node, raft_node};
-use crate::facts::message::Content;
-use crate::findings::check::{Case, Check, Conclusion, EndCheck, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::facts::client::{ClientKey, is_node_client_id, raft_node_id};
+use crate::facts::message::MessageContent;
+use crate::findings::check::{Check, Conclusion, EndCheck, RuleContext, Rules};
 use crate::findings::journal::Journal;
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
@@ -43,7 +43,7 @@ pub(crate) static TAKEN: Rules = Rules::of_each(&[
 /// Finds clients that look for brokers at the port of a controller.
 pub(crate) static AT_CONTROLLER: EndCheck = EndCheck {
     rule: Rule::new("client_at_controller", Warn, Sequence, "Client is connected to a controller, not a broker")
-        .tier(Tier::TroubleIf(has_stopped_there)),
+        .tier(Tier::ProblemIf(has_stopped_there)),
     look: at_controller,
 };
 
@@ -58,13 +58,13 @@ const TAKEN_CHECKS: &[Check] = &[Check::new(
     api_not_offered,
 )];
 
-fn raft_at_broker(case: &Case, report: &mut Reporter) {
-    let (Content::Offer(offer), Some(client)) = (case.content, case.client.id) else { return };
-    if offer.has(PRODUCE_REQUEST.key) && raft_node(&case.state.names.bytes(client)).is_some() {
+fn raft_at_broker(case: &RuleContext, report: &mut Reporter) {
+    let (MessageContent::ApiVersions(offer), Some(client)) = (case.content, case.client.id) else { return };
+    if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&case.state.names.bytes(client)).is_some() {
         let (name, server) = (client, case.server);
         report.find_once(
             (case.server, client),
-            Place::WHOLE,
+            ByteRange::WHOLE_PDU,
             None,
             say!("{name} is connected to a broker ({server}), not a controller", name, server),
             "Check controller.quorum.voters or controller.quorum.bootstrap.servers",
@@ -72,11 +72,11 @@ fn raft_at_broker(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn api_not_offered(case: &Case, report: &mut Reporter) {
-    let offer = case.session.offer;
+fn api_not_offered(case: &RuleContext, report: &mut Reporter) {
+    let offer = case.session.api_versions;
     let key = case.kind.key;
-    let Some(offer) = offer.filter(|offer| !offer.has(key)) else { return };
-    let (server, is_broker) = (case.server, offer.has(PRODUCE_REQUEST.key));
+    let Some(offer) = offer.filter(|offer| !offer.supports(key)) else { return };
+    let (server, is_broker) = (case.server, offer.supports(PRODUCE_REQUEST.key));
     let api = schema::api(key).map_or("this API", |api| api.name);
     let cause = (case.server, key, is_broker);
     let (why, remedy) = match is_broker {
@@ -84,22 +84,22 @@ fn api_not_offered(case: &Case, report: &mut Reporter) {
         false => ("", "Is it an older release?"),
     };
     let text = say!("{server} does not offer {api}{why}", server, api, why);
-    report.find_once(cause, Place::WHOLE, Some(offer.seen), text, remedy);
+    report.find_once(cause, ByteRange::WHOLE_PDU, Some(offer.response), text, remedy);
 }
 
 /// The node has got on in the metadata log since, so it has found a controller.
 fn has_read(subject: &Subject, found: &Streak, state: &State) -> bool {
-    let reading = crate::rules::until::node(subject, state).and_then(|node| node.reading);
-    reading.is_some_and(|reading| reading.last_at > found.last.time && reading.offset > 0 && reading.answers > 0)
+    let reading = crate::rules::until::node(subject, state).and_then(|node| node.progress);
+    reading.is_some_and(|reading| reading.last_at > found.last.time && reading.offset > 0 && reading.responses > 0)
 }
 
 /// Administrators may ask a controller (KIP-919). Others look for Metadata, which it does not offer.
 fn at_controller(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(client, known): (ClientKey, &Client)| {
         let (server, seen) = **known
-            .at_controller
+            .controller_contact
             .as_ref()
-            .filter(|_| !known.is_served && !is_node(&state.names.bytes(client.id.unwrap_or(client.host))))?;
+            .filter(|_| !known.is_served && !is_node_client_id(&state.names.bytes(client.id.unwrap_or(client.host))))?;
         let cause = say!("{server} is a controller, not a broker, so {client} gets no metadata there", server, client);
         Some(Conclusion::of(Who::Client(client), seen, cause, "Name the port of a broker in `bootstrap.servers`"))
     };
@@ -108,7 +108,7 @@ fn at_controller(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 /// An administrator would have gone on by now. Kafka's own producers and consumers never do.
 fn has_stopped_there(subject: &Subject, streak: &Streak, state: &State) -> bool {
-    const SOON: Span = Span::secs(2);
+    const SOON: TimeDelta = TimeDelta::from_secs(2);
     let Who::Client(ClientKey { id: Some(id), .. }) = subject.who else { return false };
     let id = state.names.bytes(id);
     state.now - streak.first.time >= SOON

@@ -2,17 +2,17 @@
 
 use super::waiting::given_up;
 use super::waiting::{HANGS, call_of_client};
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
-use crate::findings::check::{Case, EventCase, EventCheck};
+use crate::findings::check::{EventCheck, EventContext, RuleContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
 use crate::findings::sentence::say;
-use crate::findings::subject::Purpose;
-use crate::net::call::Call;
-use crate::net::tcp::{IDLE, LARGE, OVERDUE, TcpEvent, seen};
+use crate::findings::subject::Goal;
+use crate::net::correlation::Exchange;
+use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, seen};
 use crate::rules::stages::{first_sign, goes_on};
-use crate::state::connection::Pending;
+use crate::state::connection::PendingRequest;
 
 /// Finds paths that carry only small packets.
 pub(crate) static ONLY_SMALL: EventCheck = EventCheck { rules: &[&ONLY_SMALL_PACKETS], look: only_small };
@@ -44,40 +44,40 @@ pub(crate) const KEEP: &str =
 
 /// The side that sends a large segment repeats it, but it is never acknowledged. The other side only gets the beginning of a large
 /// response, because Kafka sends its header in a segment of its own. Small ones do not get lost: there are requests and responses.
-fn only_small(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    let connection = case.connection.filter(|it| it.calls.is_answered())?;
-    if let Some(tcp) = case.after(TcpEvent::Repeats) {
+fn only_small(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    let connection = case.connection.filter(|it| it.exchanges.has_seen_response())?;
+    if let Some(tcp) = case.after(TcpEvent::DataRetransmitted) {
         // On an idle connection, a small request may be lost as well.
-        let call = case
-            .waiting()
-            .filter(|call| case.at.time - call.asked_at >= HANGS && connection.calls.silence_before(call) < IDLE)?;
+        let call = case.pending_request().filter(|call| {
+            case.at.time - call.sent_at >= HANGS && connection.exchanges.idle_time_before(call) < IDLE_THRESHOLD
+        })?;
         let is_reachable = case.known_server().accepted_frame > case.state.pdus.frame(call.request)?;
-        (is_reachable && tcp.lost[case.side as usize] >= LARGE).then_some(())?;
-        report.count((), &[Purpose::Carries(case.server)], goes_on(case));
+        (is_reachable && tcp.lost_segment_size[case.side as usize] >= LARGE_SEGMENT).then_some(())?;
+        report.count((), &[Goal::Carries(case.server)], goes_on(case));
         raise_only_small(case, report);
         return Some(());
     }
     let tcp = case.after(TcpEvent::Closed)?;
     let is_cut = || {
         let server = case.side.other() as usize;
-        let (size, received) = connection.flows[server].unfinished(tcp.sent[server]?)?;
-        let has_waited = case.at.time - case.waiting()?.asked_at >= OVERDUE;
+        let (size, received) = connection.flows[server].partial_pdu_progress(tcp.sent[server]?)?;
+        let has_waited = case.at.time - case.pending_request()?.sent_at >= LOSS_TIMEOUT;
         Some(
             tcp.sender == case.side
                 && !case.may_lack_answer()
                 && has_waited
-                && received < LARGE
-                && size - received >= LARGE,
+                && received < LARGE_SEGMENT
+                && size - received >= LARGE_SEGMENT,
         )
     };
-    (tcp.lost.iter().any(|size| *size >= LARGE) || is_cut()?).then_some(())?;
-    let streak = report.count((), &[Purpose::Carries(case.server)], goes_on(case));
+    (tcp.lost_segment_size.iter().any(|size| *size >= LARGE_SEGMENT) || is_cut()?).then_some(())?;
+    let streak = report.count((), &[Goal::Carries(case.server)], goes_on(case));
     // If nothing gets through any more, no new connection is accepted.
     (streak.count > 1 && case.known_server().accepted_frame > streak.first.frame)
         .then(|| raise_only_small(case, report))
 }
 
-fn raise_only_small(case: &EventCase, report: &mut Reporter) {
+fn raise_only_small(case: &EventContext, report: &mut Reporter) {
     let cause = say!(
         "Large packets between {host} and {server} get lost, but small ones arrive",
         host = case.client.host,
@@ -88,32 +88,32 @@ fn raise_only_small(case: &EventCase, report: &mut Reporter) {
 }
 
 /// Whether TCP shows that only small packets reach the server of a message, or come from it.
-pub(crate) fn carries_only_small(case: &Case, report: &Reporter) -> bool {
+pub(crate) fn carries_only_small(case: &RuleContext, report: &Reporter) -> bool {
     let accepted_frame = case.state.servers.get(case.server).accepted_frame;
     report.streak(&ONLY_SMALL_PACKETS, case.client.host).is_some_and(|streak| accepted_frame > streak.first.frame)
 }
 
 /// The request of this host that still has not reached the server, on an idle connection.
-fn lost_call<'a>(case: &EventCase<'a>) -> Option<&'a Call<Pending>> {
-    let (connection, request) = case.state.clients.lost.get(&(case.client.host, case.server))?;
+fn lost_call<'a>(case: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    let (connection, request) = case.state.clients.lost_requests.get(&(case.client.host, case.server))?;
     case.state
         .connection(*connection)
-        .calls
-        .next()
+        .exchanges
+        .next_expected()
         .filter(|call| call.request == *request && !case.known_server().is_controller)
 }
 
-fn dropped(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
     // If a new connection works, something in between has forgotten the old one.
     let is_replaced = case.after(TcpEvent::Accepted).and_then(|_| lost_call(case)).is_some();
     if !is_replaced {
         let (tcp, call) = (case.after(TcpEvent::Closed)?, call_of_client(case)?);
         let is_reset = tcp.sender != case.side && tcp.has(seen::RST) && !tcp.has(seen::FIN);
-        let was_idle = case.connection?.calls.silence_before(call) >= IDLE;
+        let was_idle = case.connection?.exchanges.idle_time_before(call) >= IDLE_THRESHOLD;
         (was_idle && (is_reset || given_up(case).is_some_and(|unacknowledged| unacknowledged > 1))).then_some(())?;
     }
     // Connections are dropped after minutes or hours. But a server that was down has lost its idle ones itself.
-    let (server, down) = (case.server, case.known_server().unreached_frame);
+    let (server, down) = (case.server, case.known_server().unreachable_frame);
     let streak = report.count((), &[], |streak| streak.last.frame >= down);
     match streak.count > 1 || is_replaced {
         true => report.raise(
@@ -130,28 +130,29 @@ fn dropped(case: &EventCase, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
-fn lost(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    let tcp = case.after(TcpEvent::Repeats)?;
-    if case.waiting().is_none() {
-        return lost_in_part(case, tcp.lost[case.side as usize], report);
+fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    let tcp = case.after(TcpEvent::DataRetransmitted)?;
+    if case.pending_request().is_none() {
+        return lost_in_part(case, tcp.lost_segment_size[case.side as usize], report);
     }
-    let call = lost_call(case).filter(|lost| case.waiting().is_some_and(|call| call.request == lost.request))?;
-    (case.at.time - call.asked_at >= HANGS).then_some(())?;
-    report.count((), &[Purpose::Served(case.server)], goes_on(case));
+    let call =
+        lost_call(case).filter(|lost| case.pending_request().is_some_and(|call| call.request == lost.request))?;
+    (case.at.time - call.sent_at >= HANGS).then_some(())?;
+    report.count((), &[Goal::Served(case.server)], goes_on(case));
     // What becomes of a new connection says more.
     let known = case.known_server();
     let is_tried =
-        known.accepted_frame > case.state.pdus.frame(call.request)? || known.unreached_frame > known.accepted_frame;
+        known.accepted_frame > case.state.pdus.frame(call.request)? || known.unreachable_frame > known.accepted_frame;
     let cause = say!("An idle connection to {server} was dropped, or the broker is cut off", server = case.server);
     (!is_tried).then(|| report.raise(&REQUEST_LOST, cause, KEEP))
 }
 
 /// A client does not send the rest of a request as long as this segment of `size` bytes is not acknowledged.
-fn lost_in_part(case: &EventCase, size: u32, report: &mut Reporter) -> Option<()> {
-    case.connection.filter(|connection| connection.calls.is_answered() && !connection.is_closed())?;
-    let streak = report.count(case.tcp?.stream, &[Purpose::Works(case.server)], goes_on(case));
+fn lost_in_part(case: &EventContext, size: u32, report: &mut Reporter) -> Option<()> {
+    case.connection.filter(|connection| connection.exchanges.has_seen_response() && !connection.is_closed())?;
+    let streak = report.count(case.tcp?.stream, &[Goal::Works(case.server)], goes_on(case));
     let cause = say!("A request does not reach {server}: TCP repeats its beginning in vain", server = case.server);
-    let remedy = match size >= LARGE {
+    let remedy = match size >= LARGE_SEGMENT {
         true => "Is the host down, a firewall in between, or the MTU of a link too small?",
         false => "Is the host down, or has a firewall, NAT or load balancer dropped the connection?",
     };

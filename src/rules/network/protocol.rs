@@ -1,12 +1,12 @@
 //! The rule for servers that do not answer in Kafka's protocol.
 
-use crate::bytes::expert::Group::Protocol;
+use crate::bytes::expert::ExpertGroup::Protocol;
 use crate::bytes::expert::Severity::Error;
-use crate::findings::check::{ConnectionEvent, EventCase, EventCheck};
+use crate::findings::check::{EventCheck, EventContext, NetworkEvent};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
 use crate::findings::sentence::say;
-use crate::findings::subject::Purpose;
+use crate::findings::subject::Goal;
 use crate::net::framing::ForeignProtocol;
 
 /// Finds them.
@@ -17,9 +17,9 @@ static TLS_ANSWER: Rule =
 static HTTP_ANSWER: Rule =
     Rule::new("http_answer", Error, Protocol, "Web server answers a Kafka client").fails("refused");
 
-fn answers(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    let (ConnectionEvent::Answers(protocol), server) = (case.event, case.server) else { return None };
-    report.count(*protocol == ForeignProtocol::Tls, &[Purpose::Served(server), Purpose::Leader], |_| true);
+fn answers(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    let (NetworkEvent::ForeignResponse(protocol), server) = (case.event, case.server) else { return None };
+    report.count(*protocol == ForeignProtocol::Tls, &[Goal::Served(server), Goal::Leader], |_| true);
     match protocol {
         ForeignProtocol::Tls => report.raise(
             &TLS_ANSWER,

@@ -3,9 +3,9 @@
 //! Only servers that may be controllers count: those that have answered like one, those on a port that the user has configured,
 //! and those on a port that controllers usually have, or one near a controller's (a likely configuration error).
 
-use crate::findings::check::EventCase;
+use crate::findings::check::EventContext;
 use crate::findings::streak::Streak;
-use crate::net::ports::{is_near, is_of_examples};
+use crate::net::ports::{may_be_typo_of, resembles_default_port};
 use crate::net::tcp::seen;
 use crate::rules::stages::LASTING;
 use crate::state::server::ServerKind;
@@ -25,15 +25,15 @@ pub(crate) struct Suspect {
 
 impl Suspect {
     /// The server of an event of TCP, if it may be Kafka's.
-    pub(crate) fn of(case: &EventCase) -> Option<Suspect> {
+    pub(crate) fn of(case: &EventContext) -> Option<Suspect> {
         // Without the start of a connection, nobody knows what the server has said on it.
         let tcp = case.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
         let (servers, known, is_tls) =
             (&case.state.servers, case.known_server(), case.state.streams.is_tls(tcp.stream));
-        let by_address = servers.kind(Some(case.server.host), case.server.port, tcp.is_controllers_port);
-        let of_login = case.login().map(|_| ServerKind::Login);
+        let by_address = servers.kind(Some(case.server.host), case.server.port, tcp.is_controller_port);
+        let of_login = case.pending_sasl_step().map(|_| ServerKind::Sasl);
         let of_kafka = (case.asks_versions() || known.is_kafka).then_some(ServerKind::Kafka);
-        let of_tls = (is_tls && is_of_examples(case.server.port)).then_some(ServerKind::UsualPort);
+        let of_tls = (is_tls && resembles_default_port(case.server.port)).then_some(ServerKind::UsualPort);
         let kind = by_address
             .filter(|kind| *kind != ServerKind::UsualPort)
             .or(of_login)
@@ -42,31 +42,31 @@ impl Suspect {
             .or(of_tls)?;
         let is_certain = case.connection.is_some_and(|connection| connection.client.is_some())
             || match kind {
-                ServerKind::Controller | ServerKind::Login | ServerKind::Kafka => true,
-                ServerKind::Port => servers.has_controllers(),
-                ServerKind::Beside(_) | ServerKind::UsualPort => false,
+                ServerKind::Controller | ServerKind::Sasl | ServerKind::Kafka => true,
+                ServerKind::ConfiguredPort => servers.has_controllers(),
+                ServerKind::NearControllerPort(_) | ServerKind::UsualPort => false,
             };
         Some(Suspect { kind, is_certain, is_tls, was_up: known.is_up })
     }
 
     /// The same, if it is likely meant to be a controller. Other programs may use the usual ports, too.
-    pub(crate) fn controller(case: &EventCase) -> Option<Suspect> {
+    pub(crate) fn controller(case: &EventContext) -> Option<Suspect> {
         Suspect::of(case).filter(|suspect| match suspect.kind {
-            ServerKind::Controller | ServerKind::Port | ServerKind::Login => true,
-            ServerKind::Beside(port) => is_near(case.server.port, port),
+            ServerKind::Controller | ServerKind::ConfiguredPort | ServerKind::Sasl => true,
+            ServerKind::NearControllerPort(port) => may_be_typo_of(case.server.port, port),
             ServerKind::Kafka | ServerKind::UsualPort => false,
         })
     }
 
     /// The same, or if it is known to be Kafka's.
-    pub(crate) fn kafka(case: &EventCase) -> Option<Suspect> {
+    pub(crate) fn kafka(case: &EventContext) -> Option<Suspect> {
         Suspect::controller(case).or_else(|| Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::Kafka))
     }
 
     /// Whether it may be down for a restart, because another controller is the leader.
-    pub(crate) fn is_spared(&self, case: &EventCase, streak: &Streak) -> bool {
+    pub(crate) fn is_spared(&self, case: &EventContext, streak: &Streak) -> bool {
         self.was_up
             && streak.lasts() < LASTING
-            && case.state.servers.another_answers(case.server, streak.first.time, case.at.time)
+            && case.state.servers.has_other_controller_responded(case.server, streak.first.time, case.at.time)
     }
 }

@@ -1,18 +1,18 @@
 //! Rules for new connections that end before the server has answered anything but the greeting.
 
 use super::suspect::Suspect;
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Error, Warn};
-use crate::bytes::time::Span;
-use crate::findings::check::{EventCase, EventCheck};
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
 use crate::findings::sentence::say;
-use crate::findings::subject::Purpose;
-use crate::net::ports::{ZOOKEEPER, is_of_examples};
+use crate::findings::subject::Goal;
+use crate::net::ports::{ZOOKEEPER, resembles_default_port};
 use crate::net::tcp::TcpEvent;
 use crate::rules::stages::{SEVERAL, first_sign, goes_on};
-use crate::state::connection::{Connection, NextInLogin};
+use crate::state::connection::{Connection, SaslTurn};
 use crate::state::server::ServerKind;
 
 /// Finds logins that do not come to their end.
@@ -61,17 +61,17 @@ static SILENT_CONTROLLER: Rule =
         .fails("no answer");
 
 /// Counts a connection that ends like this. Returns how many have, and whether that has gone on for so long.
-fn count(case: &EventCase, report: &mut Reporter, key: impl std::hash::Hash, long: Span) -> (u32, bool) {
-    let streak = report.count(key, &[Purpose::Served(case.server), Purpose::Leader], goes_on(case));
+fn count(case: &EventContext, report: &mut Reporter, key: impl std::hash::Hash, long: TimeDelta) -> (u32, bool) {
+    let streak = report.count(key, &[Goal::Served(case.server), Goal::Leader], goes_on(case));
     (streak.count, streak.count >= SEVERAL && streak.lasts() >= long)
 }
 
-fn login(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.after(TcpEvent::Closed).filter(|_| !case.may_lack_answer())?;
     let (server, waits, by_client) =
-        (case.server, case.login()? == NextInLogin::Server, case.closed_by_client().is_some());
+        (case.server, case.pending_sasl_step()? == SaslTurn::Server, case.closed_by_client().is_some());
     Suspect::controller(case)?;
-    let (count, lasts) = count(case, report, (waits, waits && by_client), Span::secs(1));
+    let (count, lasts) = count(case, report, (waits, waits && by_client), TimeDelta::from_secs(1));
     let (rule, cause, remedy) = match (waits, by_client, lasts) {
         (true, true, false) => (
             &SASL_UNANSWERED,
@@ -110,15 +110,16 @@ fn login(case: &EventCase, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
-fn no_tls(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn no_tls(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.closed_by_server().filter(|_| case.is_unanswered())?;
     let (server, known) = (case.server, case.known_server());
-    let by_port =
-        || Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::UsualPort && is_of_examples(server.port));
+    let by_port = || {
+        Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::UsualPort && resembles_default_port(server.port))
+    };
     let suspect = Suspect::kafka(case).or_else(by_port).filter(|suspect| suspect.is_tls)?;
-    let streak = report.count((), &[Purpose::Encrypts(server), Purpose::Served(server)], goes_on(case));
+    let streak = report.count((), &[Goal::Encrypts(server), Goal::Served(server)], goes_on(case));
     let is_usual = suspect.kind == ServerKind::UsualPort;
-    if known.is_plain {
+    if known.is_plaintext {
         let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
         report.raise(&TLS_CLIENT, cause, "Check `security.protocol` and listener.security.protocol.map");
     } else if streak.count >= SEVERAL && (suspect.is_certain || (is_usual && known.accepted <= streak.count)) {
@@ -136,17 +137,20 @@ fn no_tls(case: &EventCase, report: &mut Reporter) -> Option<()> {
 }
 
 /// Whether the server has lately closed connections of this host at their greeting.
-pub(crate) fn closes_at_once(case: &EventCase, report: &Reporter) -> bool {
+pub(crate) fn closes_at_once(case: &EventContext, report: &Reporter) -> bool {
     report.streak(&CLOSED_UNANSWERED, case.client.host).is_some_and(|streak| goes_on(case)(&streak))
 }
 
-fn closes(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.closed_by_server().filter(|_| !case.asks_controller_in_vain())?;
-    let is_greeted = case.connection.is_some_and(Connection::is_greeted);
+    let is_greeted = case.connection.is_some_and(Connection::is_stuck_after_api_versions);
     let suspect = Suspect::kafka(case).filter(|suspect| is_greeted || (case.is_unanswered() && !suspect.is_tls))?;
     let (server, at_once) = (case.server, !is_greeted && (case.asks_versions() || closes_at_once(case, report)));
-    let (_, lasts) =
-        if at_once { count(case, report, (), Span::secs(1)) } else { count(case, report, "later", Span::secs(1)) };
+    let (_, lasts) = if at_once {
+        count(case, report, (), TimeDelta::from_secs(1))
+    } else {
+        count(case, report, "later", TimeDelta::from_secs(1))
+    };
     let is_kafka = case.known_server().is_kafka;
     let (rule, cause, remedy) = match (at_once, lasts) {
         (false, false) => (
@@ -183,10 +187,10 @@ fn closes(case: &EventCase, report: &mut Reporter) -> Option<()> {
     suspect.is_certain.then(|| report.raise(rule, cause, remedy))
 }
 
-fn silent(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn silent(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.closed_by_client().filter(|_| case.is_unanswered())?;
     let (server, suspect) = (case.server, Suspect::controller(case)?);
-    let (rule, cause, remedy) = match count(case, report, (), Span::secs(5)) {
+    let (rule, cause, remedy) = match count(case, report, (), TimeDelta::from_secs(5)) {
         (_, true) => (
             &SILENT_CONTROLLER,
             say!("{server} accepts connections but does not answer", server),

@@ -1,19 +1,19 @@
 //! Rules for servers that do not accept connections: they refuse them, or do not answer the attempt.
 
 use super::suspect::Suspect;
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::time::{Span, Timestamp};
-use crate::findings::check::{EventCase, EventCheck};
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::{Sentence, say};
 use crate::findings::streak::Streak;
-use crate::findings::subject::Purpose;
-use crate::net::ports::is_brokers;
+use crate::findings::subject::Goal;
+use crate::net::ports::is_common_broker_port;
 use crate::net::tcp::TcpEvent;
 use crate::rules::stages::{first_sign, goes_on};
-use crate::state::advertised::Advertiser;
+use crate::state::advertised::AdvertisedBroker;
 use crate::state::server::ServerKind;
 
 /// Finds clients that do not reach their first broker.
@@ -57,11 +57,11 @@ pub(crate) const OVER_IPV4: Until =
     Until::Shown(|subject, found, state| state.servers.works_over_ipv4(subject.server, found.last.time, &state.names));
 
 /// A restart takes up to ten seconds on a busy machine. After this time a server is considered down.
-pub(crate) const DOWN: Span = Span::secs(11);
+pub(crate) const DOWN: TimeDelta = TimeDelta::from_secs(11);
 /// After this time the address of a controller is considered wrong, and a host that does not respond is reported.
-const WRONG: Span = Span::secs(8);
+const WRONG: TimeDelta = TimeDelta::from_secs(8);
 /// Brokers may be started before their controllers, so a cluster that is just starting gets more time.
-const STARTS: Span = Span::secs(30);
+const STARTS: TimeDelta = TimeDelta::from_secs(30);
 /// The minimum number of attempts in that time. Kafka retries within a second; TCP doubles its intervals.
 const REFUSALS: u32 = 8;
 const SYNS: u32 = 4;
@@ -69,23 +69,24 @@ const SYNS: u32 = 4;
 const ATTEMPTS: u32 = 3;
 
 /// Whether a client of brokers is refused (`true`) or gets no answer, if this is the event.
-pub(crate) fn client_fails(case: &EventCase) -> Option<bool> {
+pub(crate) fn client_fails(case: &EventContext) -> Option<bool> {
     let is_refused = case.after(TcpEvent::Refused).is_some();
-    ((is_refused || case.after(TcpEvent::AskedAgain).is_some()) && !case.known_server().is_controller)
+    ((is_refused || case.after(TcpEvent::SynRetransmitted).is_some()) && !case.known_server().is_controller)
         .then_some(is_refused)
 }
 
 /// Tells whether an attempt belongs to the failures before it. A client that gets through over IPv4 each time has not failed.
-pub(crate) fn still_fails<'a>(case: &'a EventCase) -> impl Fn(&Streak) -> bool + 'a {
+pub(crate) fn still_fails<'a>(case: &'a EventContext) -> impl Fn(&Streak) -> bool + 'a {
     |streak| {
         goes_on(case)(streak) && !case.state.servers.works_over_ipv4(case.server, streak.last.time, &case.state.names)
     }
 }
 
 /// The cause and the remedy, if a client takes localhost for ::1 and does not try 127.0.0.1.
-fn only_over_ipv6(case: &EventCase) -> Option<(Sentence, &'static str)> {
+fn only_over_ipv6(case: &EventContext) -> Option<(Sentence, &'static str)> {
     let (server, servers) = (case.server, &case.state.servers);
-    let is_only = case.state.names.is(server.host, b"::1") && servers.failed_at_localhost.get(&server.port).is_none();
+    let is_only =
+        case.state.names.equals(server.host, b"::1") && servers.failed_at_localhost.get(&server.port).is_none();
     (is_only && !case.known_server().is_up).then(|| {
         let cause = say!("{server} does not accept connections: the client takes localhost for this IPv6 address", server);
         (cause, "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. Else it is down")
@@ -93,34 +94,34 @@ fn only_over_ipv6(case: &EventCase) -> Option<(Sentence, &'static str)> {
 }
 
 /// Nobody accepts connections at a usual port of brokers, and no broker is known.
-fn bootstrap(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn bootstrap(case: &EventContext, report: &mut Reporter) -> Option<()> {
     const FIRST_EPHEMERAL_PORT: u16 = 32768;
     let (server, state) = (case.server, case.state);
-    let is_usual =
-        state.ports.brokers.contains(&server.port) || (is_brokers(server.port) && server.port < FIRST_EPHEMERAL_PORT);
+    let is_usual = state.ports.brokers.contains(&server.port)
+        || (is_common_broker_port(server.port) && server.port < FIRST_EPHEMERAL_PORT);
     client_fails(case).filter(|_| is_usual && state.advertised.is_empty() && !state.clients.is_any_at_work)?;
-    let streak = report.count((), &[Purpose::Connects(server), Purpose::Kafka], still_fails(case));
+    let streak = report.count((), &[Goal::Connects(server), Goal::Kafka], still_fails(case));
     let cause = say!("{server} does not accept connections: is the broker down, or bootstrap.servers wrong?", server);
     // A client that tries 127.0.0.1, too, may take a moment for that.
     let over_ipv6 = only_over_ipv6(case);
-    (over_ipv6.is_none() || streak.lasts() >= Span::secs(1)).then_some(())?;
+    (over_ipv6.is_none() || streak.lasts() >= TimeDelta::from_secs(1)).then_some(())?;
     let (cause, remedy) = over_ipv6.unwrap_or((cause, "Else check its listeners, and firewalls in between"));
     (streak.count >= ATTEMPTS).then(|| report.raise(&NO_BROKER_FOUND, cause, remedy))
 }
 
-fn advertised(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let is_refused = client_fails(case)?;
     // A capture may begin after the clients have learned the addresses.
-    let may_be_controller = case.tcp?.is_controllers_port && case.state.servers.has_controllers();
+    let may_be_controller = case.tcp?.is_controller_port && case.state.servers.has_controllers();
     let was_used = case.known_server().is_kafka && case.state.clients.is_any_at_work && !may_be_controller;
-    let unnamed = was_used.then_some(Advertiser { address: case.server, broker: None, is_certain: true });
-    let Advertiser { address: server, broker: id, is_certain } =
+    let unnamed = was_used.then_some(AdvertisedBroker { address: case.server, broker: None, is_certain: true });
+    let AdvertisedBroker { address: server, broker: id, is_certain } =
         case.state.advertised.find(case.server, &case.state.names).or(unnamed)?;
-    let connects = Purpose::Connects(case.server);
-    let streak = report.count(is_refused, &[connects, id.map_or(connects, Purpose::Broker)], still_fails(case));
+    let connects = Goal::Connects(case.server);
+    let streak = report.count(is_refused, &[connects, id.map_or(connects, Goal::Broker)], still_fails(case));
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
     let is_right = case.known_server().is_up || case.state.clients.is_any_at_work;
-    if streak.count < ATTEMPTS || streak.lasts() < if is_right { DOWN } else { Span::secs(1) } {
+    if streak.count < ATTEMPTS || streak.lasts() < if is_right { DOWN } else { TimeDelta::from_secs(1) } {
         return None;
     }
     let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
@@ -144,20 +145,20 @@ fn advertised(case: &EventCase, report: &mut Reporter) -> Option<()> {
     Some(())
 }
 
-fn refused(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// Kafka's nodes retry every half second.
-    const PAUSE: Span = Span::secs(5);
+    const PAUSE: TimeDelta = TimeDelta::from_secs(5);
     case.after(TcpEvent::Refused)?;
     // That a broker is restarted is no problem of its clients' configuration.
     let (server, suspect) = (case.server, Suspect::of(case).filter(|suspect| suspect.kind != ServerKind::Kafka)?);
-    let streak = report
-        .count((), &[Purpose::Connects(server), Purpose::Leader], |streak| case.at.time - streak.last.time <= PAUSE);
+    let streak =
+        report.count((), &[Goal::Connects(server), Goal::Leader], |streak| case.at.time - streak.last.time <= PAUSE);
     let is_node = !suspect.was_up && is_at_pace(&streak);
     let is_known = (suspect.is_certain || is_node) && suspect.kind != ServerKind::UsualPort;
     if is_known && streak.count >= REFUSALS && !suspect.is_spared(case, &streak) && is_too_long(case, suspect, &streak)
     {
         let (cause, remedy) = match suspect.kind {
-            ServerKind::Beside(port) => (
+            ServerKind::NearControllerPort(port) => (
                 say!(
                     "{server} refuses all connections, a controller here has port {port}: is this one down, or the port in \
                       controller.quorum.bootstrap.servers wrong?",
@@ -168,7 +169,7 @@ fn refused(case: &EventCase, report: &mut Reporter) -> Option<()> {
             ),
             _ if suspect.was_up => (
                 say!("{server} refuses all connections: is this controller down?", server),
-                match case.state.servers.another_answers(server, streak.first.time, case.at.time) {
+                match case.state.servers.has_other_controller_responded(server, streak.first.time, case.at.time) {
                     true => "Check its process and its log. Another controller leads",
                     false => "Check its process and its log. No other controller answers",
                 },
@@ -195,12 +196,12 @@ fn refused(case: &EventCase, report: &mut Reporter) -> Option<()> {
 /// Whether attempts come at the interval of Kafka's nodes. If only the port indicates a controller, this tells them from other programs.
 fn is_at_pace(streak: &Streak) -> bool {
     streak.count >= 6
-        && streak.lasts() >= Span::secs(2)
-        && streak.lasts() <= Span::millis(700) * i64::from(streak.count)
+        && streak.lasts() >= TimeDelta::from_secs(2)
+        && streak.lasts() <= TimeDelta::from_millis(700) * i64::from(streak.count)
 }
 
 /// Whether a server has refused connections for too long, since there are controllers or since there are none.
-fn is_too_long(case: &EventCase, suspect: Suspect, streak: &Streak) -> bool {
+fn is_too_long(case: &EventContext, suspect: Suspect, streak: &Streak) -> bool {
     let servers = &case.state.servers;
     let patience = match suspect.was_up {
         true => DOWN,
@@ -211,14 +212,14 @@ fn is_too_long(case: &EventCase, suspect: Suspect, streak: &Streak) -> bool {
     case.at.time - streak.first.time.max(servers.controllers_since.unwrap_or(Timestamp::MIN)) >= patience
 }
 
-fn unanswered(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    case.after(TcpEvent::AskedAgain)?;
+fn unanswered(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    case.after(TcpEvent::SynRetransmitted)?;
     let (server, suspect) = (case.server, Suspect::controller(case)?);
-    let streak = report.count((), &[Purpose::Connects(server), Purpose::Leader], goes_on(case));
+    let streak = report.count((), &[Goal::Connects(server), Goal::Leader], goes_on(case));
     let lasts = streak.lasts() >= WRONG && streak.count >= SYNS && !suspect.is_spared(case, &streak);
     let cause = say!("{server} does not answer connection attempts", server);
     match suspect.kind {
-        ServerKind::Beside(port) if lasts && !suspect.was_up => {
+        ServerKind::NearControllerPort(port) if lasts && !suspect.was_up => {
             let cause = say!(
                 "{server} does not answer, a controller here has port {port}: is the port in \
                  controller.quorum.bootstrap.servers wrong?",
@@ -227,7 +228,7 @@ fn unanswered(case: &EventCase, report: &mut Reporter) -> Option<()> {
             );
             report.raise(&NOBODY_ANSWERS, cause, "");
         }
-        ServerKind::Beside(_) => {}
+        ServerKind::NearControllerPort(_) => {}
         // Any program repeats its SYN several times.
         _ if lasts && (suspect.is_certain || streak.count >= 2 * SYNS) => {
             report.raise(

@@ -1,11 +1,11 @@
 //! Rules for ApiVersions.
 
-use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::{Error, Note};
-use crate::findings::check::{Case, Check, Rules};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::rules::stages::{NOTABLE, SEVERAL};
 use crate::schema::error_codes;
 use crate::schema::messages::API_VERSIONS_RESPONSE as RESPONSE;
@@ -17,32 +17,32 @@ const RESPONSE_CHECKS: &[Check] = &[
     Check::new(
         Rule::new("version_refused", Note, Response, "ApiVersions version is not supported by the server")
             .until(Until::Succeeds)
-            .tier(Tier::TroubleIf(|_, streak, _| streak.count >= SEVERAL && streak.lasts() >= NOTABLE)),
+            .tier(Tier::ProblemIf(|_, streak, _| streak.count >= SEVERAL && streak.lasts() >= NOTABLE)),
         version_refused,
     )
-    .of_error(UNSUPPORTED_VERSION),
+    .on_error(UNSUPPORTED_VERSION),
     Check::new(
         Rule::new("api_versions_refused", Error, Response, "ApiVersions request was refused")
             .fails("refused")
             .repeats_error(),
         refused,
     )
-    .of_other_errors(),
+    .on_other_errors(),
 ];
 
 const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 
-fn version_refused(case: &Case, report: &mut Reporter) {
+fn version_refused(case: &RuleContext, report: &mut Reporter) {
     report.find_once(
-        case.server, case.place_of_error(),
+        case.server, case.error_place(),
         None,
         "The server does not support this version of ApiVersions and answers in v0; the client has to retry with a supported version (KIP-511)", "",
     );
 }
 
-fn refused(case: &Case, report: &mut Reporter) {
+fn refused(case: &RuleContext, report: &mut Reporter) {
     if let Some((code, place)) = case.error {
-        let cause = say!("The ApiVersions request was refused with {error}", error = Value::Error(code));
+        let cause = say!("The ApiVersions request was refused with {error}", error = Argument::Error(code));
         report.find_once((case.server, code), place, None, cause, "");
     }
 }

@@ -1,32 +1,35 @@
 //! The request of a client that waits when its connection ends.
 
-use crate::bytes::time::Span;
-use crate::findings::check::EventCase;
-use crate::net::call::Call;
-use crate::state::connection::Pending;
+use crate::bytes::time::TimeDelta;
+use crate::findings::check::EventContext;
+use crate::net::correlation::Exchange;
+use crate::state::connection::PendingRequest;
 
 /// Clients give up after `request.timeout.ms` (30 s). Brokers answer much earlier, unless a request asks them to wait.
-pub(crate) const HANGS: Span = Span::secs(10);
+pub(crate) const HANGS: TimeDelta = TimeDelta::from_secs(10);
 
 /// The request that waits, if it is that of a broker's client that is not logging in.
-pub(crate) fn call_of_client<'a>(case: &EventCase<'a>) -> Option<&'a Call<Pending>> {
-    case.waiting()
-        .filter(|call| !call.fact.asked.is_of_node() && case.login().is_none() && !case.known_server().is_controller)
+pub(crate) fn call_of_client<'a>(case: &EventContext<'a>) -> Option<&'a Exchange<PendingRequest>> {
+    case.pending_request().filter(|call| {
+        !call.fact.info.is_controller_request()
+            && case.pending_sasl_step().is_none()
+            && !case.known_server().is_controller
+    })
 }
 
 /// If the client closes the connection because it has waited too long: the number of its bytes that the server has not received. The FIN
 /// counts as one.
-pub(crate) fn given_up(case: &EventCase) -> Option<u32> {
+pub(crate) fn given_up(case: &EventContext) -> Option<u32> {
     let (tcp, call, connection) = (case.closed_by_client()?, call_of_client(case)?, case.connection?);
     // Old clients do not ask for the versions, so nothing is known of their connections.
-    let is_kafka = connection.session.has_greeted || connection.calls.is_answered();
-    let is_late = case.at.time - call.asked_at >= HANGS + connection.wait_of(call.api.0) && !call.waits_for_others();
+    let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
+    let is_late = case.at.time - call.sent_at >= HANGS + connection.max_wait_of(call.api.0) && !call.waits_for_group();
     tcp.unacknowledged[case.side as usize].filter(|_| is_kafka && is_late && !case.may_lack_answer())
 }
 
 /// Why a server may have received a request and not answered it.
-pub(crate) fn why_late(call: &Call<Pending>) -> &'static str {
-    match call.fact.asked.sending().is_some_and(|sending| sending.waits_for_replicas) {
+pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
+    match call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
         true => {
             "With acks=all it waits for its followers: check that they keep up. Else it hangs: check its load, its disks and its log"
         }

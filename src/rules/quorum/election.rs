@@ -1,25 +1,25 @@
 //! Rules about elections: votes, refused votes, new leaders, and quorums without a leader.
 
-use super::case::is_of_quorum;
-use super::case::{QuorumCase, of_quorum};
+use super::context::is_of_quorum;
+use super::context::{QuorumContext, of_quorum};
 use super::endpoints::unreachable_controller;
-use crate::bytes::expert::Group::{Request, Response, Sequence};
+use crate::bytes::expert::ExpertGroup::{Request, Response, Sequence};
 use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
-use crate::bytes::name::Machine;
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
-use crate::facts::quorum::{self, LeaderOfEpoch, QuorumContent, Vote};
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::name::Endpoint;
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
+use crate::facts::quorum::{self, LeaderAndEpoch, QuorumContent, Vote};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::findings::streak::Streak;
 use crate::findings::subject::Subject;
 use crate::rules::until;
 use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
 use crate::state::State;
-use crate::state::quorum::{Leader, LeaderNews, Leaderless, Node, Quorum};
-use crate::state::replication::{follows_another, given_up, leader, lost};
+use crate::state::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum};
+use crate::state::raft::{follows_another_leader, lost_leader, named_leader, resigned_leader};
 
 /// Rules for Vote responses.
 pub(crate) static VOTED: Rules = Rules::of(&VOTE_RESPONSE).checks(VOTE_CHECKS);
@@ -62,20 +62,22 @@ const LEADER_CHECKS: &[Check] = &[
 
 /// This many changes of leader within `MANY` are too many.
 const MANY_CHANGES: usize = 5;
-const OFTEN: Span = Span::secs(60);
+const OFTEN: TimeDelta = TimeDelta::from_secs(60);
 
 /// The vote that a response is about, and whether it was granted.
-fn answered_vote(quorum_case: &QuorumCase, case: &Case) -> Option<(Vote, bool)> {
-    match (quorum_case.quorum_message.what, quorum_case.asked(case)?) {
-        (QuorumContent::Votes { granted }, QuorumContent::Asks(vote)) if quorum_case.quorum_message.error == 0 => {
+fn answered_vote(quorum_case: &QuorumContext, case: &RuleContext) -> Option<(Vote, bool)> {
+    match (quorum_case.quorum_message.content, quorum_case.asked(case)?) {
+        (QuorumContent::VoteResponse { granted }, QuorumContent::VoteRequest(vote))
+            if quorum_case.quorum_message.error == 0 =>
+        {
             Some((vote, granted))
         }
         _ => None,
     }
 }
 
-fn vote_granted(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
+fn vote_granted(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
     let Some((vote, true)) = answered_vote(&quorum_case, case) else { return };
     let before = quorum_case.node(case, vote.candidate).map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
     let voters = quorum_case.quorum.map_or(0, |quorum| quorum.voters().0.len());
@@ -85,36 +87,41 @@ fn vote_granted(case: &Case, report: &mut Reporter) {
     let (candidate, kind) = (vote.candidate, if vote.pre_vote { "pre-votes" } else { "votes" });
     let cause =
         say!("Candidate {candidate} has {votes}{of_all} {kind}, including its own", candidate, votes, of_all, kind);
-    report.find(Place::WHOLE, None, cause, "");
+    report.find(ByteRange::WHOLE_PDU, None, cause, "");
 }
 
 /// Reported once if a candidate repeatedly asks the same voter.
-fn vote_refused(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
+fn vote_refused(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
     let Some((vote, false)) = answered_vote(&quorum_case, case) else { return };
-    if quorum_case.node(case, vote.candidate).is_some_and(|candidate| candidate.was_refused(&vote)) {
+    if quorum_case.node(case, vote.candidate).is_some_and(|candidate| candidate.was_rejected(&vote)) {
         return;
     }
     let voter = vote.voter.and_then(|voter| quorum_case.node(case, voter));
     let candidate = vote.candidate;
     let mut find = |evidence, why: Sentence| {
-        report.find(Place::WHOLE, evidence, say!("Candidate {candidate} was refused: {why}", candidate, why), "");
+        report.find(
+            ByteRange::WHOLE_PDU,
+            evidence,
+            say!("Candidate {candidate} was refused: {why}", candidate, why),
+            "",
+        );
     };
-    if let Some(claim) = quorum_case.quorum_message.claim {
+    if let Some(claim) = quorum_case.quorum_message.leader {
         if claim.epoch > vote.epoch {
             return find(None, say!("this voter is already in a later epoch"));
         }
         if let Some(node) = claim.node {
             let known = quorum_case.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
-            let seen = known.filter(|known| known.node == node).map_or(case.id, |known| known.seen);
+            let seen = known.filter(|known| known.node == node).map_or(case.id, |known| known.pdu);
             return find(Some(seen), say!("this voter follows node {node}, the leader", node));
         }
     }
     if let Some((_, request)) = voter.and_then(|voter| voter.candidacy).filter(|(of, _)| *of == vote.epoch) {
         return find(Some(request), say!("this voter is itself a candidate"));
     }
-    if let Some(voter) = voter.filter(|voter| voter.end > Some(vote.end)) {
-        return find(Some(voter.seen), say!("its log is shorter than this voter's"));
+    if let Some(voter) = voter.filter(|voter| voter.log_end_offset > Some(vote.last_offset)) {
+        return find(Some(voter.last_pdu), say!("its log is shorter than this voter's"));
     }
     if let Some((voters, seen)) =
         quorum_case.quorum.map(Quorum::voters).and_then(|(voters, seen)| Some((voters, seen?)))
@@ -122,7 +129,7 @@ fn vote_refused(case: &Case, report: &mut Reporter) {
         // If this voter is not one of them either, the voters have changed since.
         let is_current = vote.voter.is_none_or(|voter| voters.contains(&voter));
         if is_current && !voters.contains(&vote.candidate) {
-            let voters = Value::nodes(voters.iter().copied());
+            let voters = Argument::nodes(voters.iter().copied());
             return find(Some(seen), say!("it is not a voter. The voters are {voters}", voters));
         }
     }
@@ -130,8 +137,8 @@ fn vote_refused(case: &Case, report: &mut Reporter) {
 }
 
 /// Reported once, until the node fetches the log again or gets a vote.
-fn candidate_cut_off(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
+fn candidate_cut_off(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
     let Some((vote, false)) = answered_vote(&quorum_case, case) else { return };
     // The network is well if the leader has only the wrong address.
     if unreachable_controller(case).is_some() {
@@ -139,16 +146,16 @@ fn candidate_cut_off(case: &Case, report: &mut Reporter) {
     }
     let leader = quorum_case
         .quorum_message
-        .claim
+        .leader
         .and_then(|claim| claim.node)
-        .filter(|_| follows_another(quorum_case.quorum_message, vote));
-    let refused_votes = quorum_case.node(case, vote.candidate).and_then(|node| node.refused_votes);
+        .filter(|_| follows_another_leader(quorum_case.quorum_message, vote));
+    let refused_votes = quorum_case.node(case, vote.candidate).and_then(|node| node.rejected_votes);
     let now = case.now;
     if let (Some(leader), Some(refused)) = (leader, refused_votes.filter(|refused| refused.is_long(now))) {
         let candidate = vote.candidate;
         report.find_once(
             refused.since,
-            Place::WHOLE,
+            ByteRange::WHOLE_PDU,
             Some(refused.since),
             say!(
                 "Node {candidate} is likely cut off from leader {leader}: check the network between them",
@@ -163,49 +170,51 @@ fn candidate_cut_off(case: &Case, report: &mut Reporter) {
 
 /// The candidate has read the log since, or has got a vote.
 fn has_rejoined(subject: &Subject, found: &Streak, state: &State) -> bool {
-    until::node(subject, state).is_some_and(|node| node.refused_votes.is_none_or(|now| now.began > found.last.time))
+    until::node(subject, state).is_some_and(|node| node.rejected_votes.is_none_or(|now| now.began > found.last.time))
 }
 
 /// The node that resigns, and its epoch.
-fn ended(quorum_case: &QuorumCase) -> Option<(i32, i32)> {
-    match (quorum_case.quorum_message.what, quorum_case.quorum_message.claim) {
-        (QuorumContent::Ends, Some(LeaderOfEpoch { node: Some(node), epoch })) => Some((node, epoch)),
+fn ended(quorum_case: &QuorumContext) -> Option<(i32, i32)> {
+    match (quorum_case.quorum_message.content, quorum_case.quorum_message.leader) {
+        (QuorumContent::EndEpoch, Some(LeaderAndEpoch { node: Some(node), epoch })) => Some((node, epoch)),
         _ => None,
     }
 }
 
 /// Reported once, although the leader informs each voter.
-fn leader_resigned(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
+fn leader_resigned(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
     let Some((node, epoch)) = ended(&quorum_case) else { return };
     let is_over = quorum_case.quorum.and_then(Quorum::leader).is_some_and(|leader| leader.epoch > epoch);
-    if is_over || quorum_case.node(case, node).is_some_and(|known| known.has_ended(epoch)) {
+    if is_over || quorum_case.node(case, node).is_some_and(|known| known.has_ended_epoch(epoch)) {
         return;
     }
-    let mut successors = quorum::successors(&case.message).filter_map(|node| node.try_into().ok()).peekable();
+    let mut successors = quorum::preferred_successors(&case.message).filter_map(|node| node.try_into().ok()).peekable();
     if successors.peek().is_none() {
         let cause = say!("Node {node} resigns as leader, as in a shutdown, and names no successor", node);
-        return report.find(Place::WHOLE, None, cause, "");
+        return report.find(ByteRange::WHOLE_PDU, None, cause, "");
     }
     let cause = say!("Node {node} resigns as leader, as in a shutdown", node);
     report.find(
-        Place::WHOLE,
+        ByteRange::WHOLE_PDU,
         None,
         cause,
-        say!("Its preferred successors are {successors}", successors = Value::nodes(successors)),
+        say!("Its preferred successors are {successors}", successors = Argument::nodes(successors)),
     );
 }
 
-fn late_resignation(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
+fn late_resignation(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
     let Some((node, epoch)) = ended(&quorum_case) else { return };
     let later = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| leader.epoch > epoch);
-    if let Some(leader) = later.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_ended(epoch))) {
+    if let Some(leader) =
+        later.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_ended_epoch(epoch)))
+    {
         let cause =
             say!("Node {node} resigns, but node {leader} already leads a later epoch", node, leader = leader.node);
         report.find(
-            Place::WHOLE,
-            Some(leader.seen),
+            ByteRange::WHOLE_PDU,
+            Some(leader.pdu),
             cause,
             say!("Node {node} was likely paused or cut off", node).likely(),
         );
@@ -213,43 +222,43 @@ fn late_resignation(case: &Case, report: &mut Reporter) {
 }
 
 /// The leader that a message names, and what was known about its quorum.
-fn named<'a>(case: &Case<'a>) -> Option<(Leader, &'a Quorum)> {
-    let quorum_case = QuorumCase::of(case)?;
-    Some((leader(quorum_case.quorum_message.claim?, case)?, quorum_case.quorum?))
+fn named<'a>(case: &RuleContext<'a>) -> Option<(Leader, &'a Quorum)> {
+    let quorum_case = QuorumContext::of(case)?;
+    Some((named_leader(quorum_case.quorum_message.leader?, case)?, quorum_case.quorum?))
 }
 
 /// A change of leader: the new one, the previous one, and their quorum.
-fn change<'a>(case: &Case<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
+fn change<'a>(case: &RuleContext<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
     let (new, quorum) = named(case)?;
-    let before = quorum.leader().filter(|_| quorum.compare_leader(new) == LeaderNews::Change)?;
+    let before = quorum.leader().filter(|_| quorum.compare_leader(new) == LeaderUpdate::New)?;
     Some((new, before, quorum))
 }
 
-fn leader_changed(case: &Case, report: &mut Reporter) {
+fn leader_changed(case: &RuleContext, report: &mut Reporter) {
     let Some((new, before, _)) = change(case) else { return };
     let (node, last) = (new.node, before.node);
     match node == last {
         true => {
             let cause = say!("Node {node} is leader again, in a new epoch", node);
-            report.find(Place::WHOLE, Some(before.seen), cause, "");
+            report.find(ByteRange::WHOLE_PDU, Some(before.pdu), cause, "");
         }
         false => {
             let cause = say!("Node {node} is the new leader, after node {last}", node, last);
-            report.find(Place::WHOLE, Some(before.seen), cause, "");
+            report.find(ByteRange::WHOLE_PDU, Some(before.pdu), cause, "");
         }
     }
 }
 
 /// The leader of a quorum has all records that were committed before. Otherwise, these voters are not those that have committed them.
-fn metadata_lost(case: &Case, report: &mut Reporter) {
-    let Some((new, quorum)) = named(case).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderNews::Change)
+fn metadata_lost(case: &RuleContext, report: &mut Reporter) {
+    let Some((new, quorum)) = named(case).filter(|(new, quorum)| quorum.compare_leader(*new) == LeaderUpdate::New)
     else {
         return;
     };
-    let leader = QuorumCase::of(case).and_then(|quorum_case| quorum_case.node(case, new.node));
-    let has_asked = |node: &&Node| node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
+    let leader = QuorumContext::of(case).and_then(|quorum_case| quorum_case.node(case, new.node));
+    let has_asked = |node: &&NodeState| node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
     let Some((node, (last, committed))) =
-        leader.filter(has_asked).and_then(|node| Some((node, node.end.zip(quorum.end())?)))
+        leader.filter(has_asked).and_then(|node| Some((node, node.log_end_offset.zip(quorum.high_watermark())?)))
     else {
         return;
     };
@@ -258,15 +267,15 @@ fn metadata_lost(case: &Case, report: &mut Reporter) {
         let cause = say!("Node {id} leads with {log} metadata log: the cluster has lost its metadata", id, log);
         let remedy = "Were controller.quorum.voters changed, or disks replaced? Stop the controllers, and start the one that has \
                       the old log";
-        of_quorum(case, report).find(Place::WHOLE, Some(node.seen), cause, remedy);
+        of_quorum(case, report).find(ByteRange::WHOLE_PDU, Some(node.last_pdu), cause, remedy);
     }
 }
 
 /// Reported at every fifth change.
-fn leader_changes_often(case: &Case, report: &mut Reporter) {
+fn leader_changes_often(case: &RuleContext, report: &mut Reporter) {
     let Some((new, before, quorum)) = change(case) else { return };
     let is_change = |(a, b): &(Leader, Leader)| a.node != b.node;
-    if new.node == before.node || (quorum.changes() as usize + 1) % MANY_CHANGES != 0 {
+    if new.node == before.node || (quorum.leader_changes() as usize + 1) % MANY_CHANGES != 0 {
         return;
     }
     let newest_first = std::iter::once(new).chain(quorum.leaders().rev());
@@ -274,64 +283,69 @@ fn leader_changes_often(case: &Case, report: &mut Reporter) {
     let Some((first, _)) = pairs.filter(is_change).nth(MANY_CHANGES - 1) else { return };
     if new.began - first.began <= OFTEN {
         let remedy = "Check the controllers for long pauses, and the network between them for packet loss";
-        of_quorum(case, report).find(Place::WHOLE, Some(first.seen), "The leader changes often", remedy);
+        of_quorum(case, report).find(ByteRange::WHOLE_PDU, Some(first.pdu), "The leader changes often", remedy);
     }
 }
 
 /// Reported once per epoch.
-fn leader_gave_up(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let Some((node, epoch)) = given_up(case, quorum_case.quorum_message, case.state) else { return };
+fn leader_gave_up(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let Some((node, epoch)) = resigned_leader(case, quorum_case.quorum_message, case.state) else { return };
     let led = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| (leader.node, leader.epoch) == (node, epoch));
     if let Some(led) = led.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_resigned(epoch))) {
         let cause = say!("Node {node} has resigned as leader", node);
         let why = "It is shutting down, or most voters have stopped fetching from it";
-        report.find(Place::WHOLE, Some(led.seen), cause, why);
+        report.find(ByteRange::WHOLE_PDU, Some(led.pdu), cause, why);
     }
 }
 
 /// Reported once per epoch, and only if the cluster id is known. Otherwise, the leaders may belong to different clusters.
-fn two_leaders(case: &Case, report: &mut Reporter) {
+fn two_leaders(case: &RuleContext, report: &mut Reporter) {
     let Some((new, quorum)) = named(case) else { return };
     let is_named =
-        QuorumCase::of(case).is_some_and(|quorum_case| !case.state.names.bytes(quorum_case.cluster).is_empty());
+        QuorumContext::of(case).is_some_and(|quorum_case| !case.state.names.bytes(quorum_case.cluster).is_empty());
 
-    if let (LeaderNews::Contradiction(known), true) = (quorum.compare_leader(new), is_named) {
+    if let (LeaderUpdate::Conflict(known), true) = (quorum.compare_leader(new), is_named) {
         let (one, other) = (known.node.min(new.node), known.node.max(new.node));
         let cause = say!("Nodes {one} and {other} lead the same epoch", one, other);
         let remedy = "Has a controller lost its metadata log, or do two clusters have the same id?";
-        of_quorum(case, report).find_once(new.epoch, Place::WHOLE, Some(known.seen), cause, remedy);
+        of_quorum(case, report).find_once(new.epoch, ByteRange::WHOLE_PDU, Some(known.pdu), cause, remedy);
     }
 }
 
 /// Reported once for each period without a leader, and only if the current message shows that it still lasts.
-fn no_leader(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let Some(lost) = lost(case, quorum_case.quorum_message, quorum_case.cluster, case.state) else { return };
-    let Leaderless { since, first_epoch, last_epoch, .. } = lost.since;
+fn no_leader(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let Some(lost) = lost_leader(case, quorum_case.quorum_message, quorum_case.cluster, case.state) else { return };
+    let LeaderlessPeriod { since, first_epoch, last_epoch, .. } = lost.period;
     if !of_quorum(case, report).is_new(since) {
         return;
     }
-    if !lost.silent.is_empty() {
-        let silent = Value::nodes(lost.silent.iter().copied());
+    if !lost.silent_voters.is_empty() {
+        let silent = Argument::nodes(lost.silent_voters.iter().copied());
         let cause = say!(
             "No leader, because voters {silent} are silent: are these controllers running, and can they be reached?",
             silent
         );
-        return report.say(Place::WHOLE, Some(since), cause, "");
+        return report.say(ByteRange::WHOLE_PDU, Some(since), cause, "");
     }
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(&quorum_case));
-    if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.fails) {
+    if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.first_server_error) {
         let cause = "No leader, because the controllers fail to answer each other";
-        return report.say(Place::WHOLE, Some(failed), cause, "See their logs. With an authorizer, check super.users");
+        return report.say(
+            ByteRange::WHOLE_PDU,
+            Some(failed),
+            cause,
+            "See their logs. With an authorizer, check super.users",
+        );
     }
     let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
     if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(case)).flatten() {
-        return report.say(Place::WHOLE, Some(since), Sentence::from(cause).likely(), remedy);
+        return report.say(ByteRange::WHOLE_PDU, Some(since), Sentence::from(cause).likely(), remedy);
     }
     let cause = if is_one_epoch { "No leader" } else { "No leader, because nobody wins the elections" };
     report.say(
-        Place::WHOLE,
+        ByteRange::WHOLE_PDU,
         Some(since),
         Sentence::from(cause).symptom(),
         "Check that most controllers are running and can be reached",
@@ -340,18 +354,18 @@ fn no_leader(case: &Case, report: &mut Reporter) {
 
 /// The cause and the remedy, if the traffic between the controllers was captured. An observer goes on fetching. A voter stops after a few
 /// seconds to ask for votes, which nobody sees if it cannot resolve the names of the others.
-fn why_nobody_asks_for_votes(case: &Case) -> Option<(&'static str, &'static str)> {
-    const SILENT: Span = Span::secs(3);
+fn why_nobody_asks_for_votes(case: &RuleContext) -> Option<(&'static str, &'static str)> {
+    const SILENT: TimeDelta = TimeDelta::from_secs(3);
     // Controllers on different machines are clients of each other.
-    let is_up = |server: Machine| case.state.servers.get(server).is_up;
-    let is_of_peers = |client: Machine, server: Machine| {
-        client.host != server.host && is_up(server) && is_up(Machine { port: server.port, ..client })
+    let is_up = |server: Endpoint| case.state.servers.get(server).is_up;
+    let is_of_peers = |client: Endpoint, server: Endpoint| {
+        client.host != server.host && is_up(server) && is_up(Endpoint { port: server.port, ..client })
     };
     let of_peers = case
         .state
         .connections()
-        .filter(|it| is_of_peers(it.ends[0], it.ends[1]) || is_of_peers(it.ends[1], it.ends[0]));
-    let last_at = of_peers.map(|connection| connection.work.map(|work| work.asked_at)).max()?;
+        .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
+    let last_at = of_peers.map(|connection| connection.activity.map(|work| work.last_request_at)).max()?;
     Some(match last_at.is_some_and(|last_at| case.now - last_at >= SILENT) {
         true => (
             "No leader, because no requests for votes are sent: can the voters' host names be resolved?",
@@ -364,9 +378,9 @@ fn why_nobody_asks_for_votes(case: &Case) -> Option<(&'static str, &'static str)
     })
 }
 
-fn epoch_of(quorum_case: &QuorumCase) -> i32 {
-    match quorum_case.quorum_message.what {
-        QuorumContent::Asks(vote) => vote.epoch,
-        _ => quorum_case.quorum_message.claim.map_or(-1, |claim| claim.epoch),
+fn epoch_of(quorum_case: &QuorumContext) -> i32 {
+    match quorum_case.quorum_message.content {
+        QuorumContent::VoteRequest(vote) => vote.epoch,
+        _ => quorum_case.quorum_message.leader.map_or(-1, |claim| claim.epoch),
     }
 }

@@ -1,12 +1,12 @@
 //! Rules for the addresses at which controllers can be reached, and which responses name.
 
-use super::case::is_of_quorum;
-use super::case::{QuorumCase, of_quorum};
-use crate::bytes::expert::Group::Response;
+use super::context::is_of_quorum;
+use super::context::{QuorumContext, of_quorum};
+use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::name::{Machine, NameKind, is_loopback};
-use crate::bytes::tape::Place;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::name::{Endpoint, NameKind, is_loopback};
+use crate::bytes::tape::ByteRange;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::say;
@@ -56,19 +56,19 @@ const LAYOUTS: [EndpointFields; 5] =
     [layout!(FETCHED), layout!(LOADED), layout!(VOTED), layout!(BEGUN), layout!(ENDED)];
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
-pub(crate) fn unreachable_controller(case: &Case) -> Option<(i64, Machine, Place)> {
+pub(crate) fn unreachable_controller(case: &RuleContext) -> Option<(i64, Endpoint, ByteRange)> {
     let (_, [endpoints, node, host, port]) = LAYOUTS.iter().find(|(message, _)| *message == case.kind.id)?;
     // If all nodes run on the same machine, loopback addresses work.
     let mut all = case.message.structs(*endpoints).filter(|_| !case.is_local);
     all.find_map(|endpoint| {
         let (found, port) = (endpoint.find(*host)?, endpoint.int(*port)?.try_into().ok()?);
         let host = found.text().filter(|host| is_loopback(host))?;
-        let machine = Machine { host: case.name(NameKind::Host, host), port };
-        Some((endpoint.int(*node)?, machine, found.place()))
+        let machine = Endpoint { host: case.name(NameKind::Host, host), port };
+        Some((endpoint.int(*node)?, machine, found.range()))
     })
 }
 
-fn local_controller(case: &Case, report: &mut Reporter) {
+fn local_controller(case: &RuleContext, report: &mut Reporter) {
     let Some((node, address, place)) = unreachable_controller(case) else { return };
     of_quorum(case, report).find_once(
         node,
@@ -81,18 +81,18 @@ fn local_controller(case: &Case, report: &mut Reporter) {
 
 /// Only the leader answers without an error. If the same address has answered as another node before, something in front of the
 /// controllers distributes the connections.
-fn shared_address(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0) else {
+fn shared_address(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0) else {
         return;
     };
-    let known = case.state.servers.get(case.server).node.and_then(|number| case.state.members.get(number));
-    let now = quorum_case.quorum_message.claim.and_then(|claim| claim.node);
+    let known = case.state.servers.get(case.server).node.and_then(|number| case.state.quorum_nodes.get(number));
+    let now = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
     let Some((known, now)) = known.map(|known| known.node).zip(now).filter(|(known, now)| known != now) else { return };
     let is_answer = case.kind.id == FETCHED.id || case.kind.id == LOADED.id;
     if is_answer {
         let (server, one, other) = (case.server, known.min(now), known.max(now));
         let cause = say!("{server} leads to several controllers: {one} and {other}", server, one, other);
         let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.bootstrap.servers";
-        of_quorum(case, report).find_once(case.server, Place::WHOLE, None, cause, remedy);
+        of_quorum(case, report).find_once(case.server, ByteRange::WHOLE_PDU, None, cause, remedy);
     }
 }

@@ -4,20 +4,20 @@
 //! The reasons come from Kafka's `ControllerApis` and `KafkaRaftClient`. Some of these errors are normal while the leader
 //! changes.
 
-use super::case::is_of_quorum;
-use super::case::of_quorum;
-use crate::bytes::expert::Group::{Response, Sequence};
+use super::context::is_of_quorum;
+use super::context::of_quorum;
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Chat, Error, Note, Warn};
-use crate::bytes::name::Machine;
+use crate::bytes::name::Endpoint;
 use crate::bytes::pdu::PduId;
-use crate::bytes::tape::Place;
-use crate::bytes::time::Span;
+use crate::bytes::tape::ByteRange;
+use crate::bytes::time::TimeDelta;
 use crate::facts::message::Facts;
-use crate::facts::quorum::{Question, UNKNOWN_SERVER_ERROR};
-use crate::findings::check::{Case, Check, Rules};
+use crate::facts::quorum::{PendingQuorumRequest, UNKNOWN_SERVER_ERROR};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::streak::Streak;
 use crate::findings::subject::Subject;
 use crate::rules::until;
@@ -70,7 +70,7 @@ const CHECKS: &[Check] = &[
     Check::new(Rule::new("quorum_fenced_epoch", Chat, Response, "Request has an old epoch"), fenced_epoch),
     Check::new(
         Rule::new("never_registers", Note, Sequence, "Node reads the metadata log but does not register")
-            .tier(Tier::TroubleIf(has_given_up))
+            .tier(Tier::ProblemIf(has_given_up))
             .until(Until::Shown(has_registered))
             .symptom(),
         never_registers,
@@ -114,46 +114,46 @@ const EXPLAINED: [i64; 15] = [
 ];
 
 /// A node that reads the log this long without registering is reported.
-const LONG: Span = Span::secs(30);
+const LONG: TimeDelta = TimeDelta::from_secs(30);
 
 /// A response from the quorum.
 #[derive(Clone, Copy, Debug)]
-struct Answer {
+struct FetchOutcome {
     code: i64,
-    place: Place,
+    place: ByteRange,
     /// The leader and its epoch.
     leader: Option<i64>,
     epoch: Option<i64>,
     /// The request, if it was captured.
-    question: Question,
+    question: PendingQuorumRequest,
 }
 
 /// Reads a response from the quorum. Returns `None` for a Fetch response about other topics.
-fn answer(facts: &Facts) -> Option<Answer> {
+fn answer(facts: &Facts) -> Option<FetchOutcome> {
     let (quorum_message, _) = facts.quorum_message?;
-    let question = facts.asked.question().copied().unwrap_or_default();
-    Some(Answer {
+    let question = facts.request_info.quorum_request().copied().unwrap_or_default();
+    Some(FetchOutcome {
         code: quorum_message.error,
         place: quorum_message.place,
-        leader: quorum_message.claim.and_then(|claim| claim.node).map(i64::from),
-        epoch: quorum_message.claim.map(|claim| claim.epoch.into()),
+        leader: quorum_message.leader.and_then(|claim| claim.node).map(i64::from),
+        epoch: quorum_message.leader.map(|claim| claim.epoch.into()),
         question,
     })
 }
 
 /// The response, if it has one of these errors.
-fn refused(case: &Case, codes: &[i64]) -> Option<Answer> {
+fn refused(case: &RuleContext, codes: &[i64]) -> Option<FetchOutcome> {
     answer(case).filter(|answer| codes.contains(&answer.code))
 }
 
 /// Distinguishes causes by server and node.
-fn server_and_node(case: &Case, answer: &Answer) -> (Machine, Option<i32>) {
+fn server_and_node(case: &RuleContext, answer: &FetchOutcome) -> (Endpoint, Option<i32>) {
     (case.server, answer.question.node)
 }
 
-fn wrong_cluster(case: &Case, report: &mut Reporter) {
+fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else { return };
-    let (place, Question { node, cluster, .. }, server) = (answer.place, answer.question, case.server);
+    let (place, PendingQuorumRequest { node, cluster, .. }, server) = (answer.place, answer.question, case.server);
     let key = (server_and_node(case, &answer), cluster);
     let compare = "Compare cluster.id in meta.properties";
     let Some((node, cluster)) = node.zip(cluster) else {
@@ -175,7 +175,7 @@ fn wrong_cluster(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn not_authorized(case: &Case, report: &mut Reporter) {
+fn not_authorized(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else { return };
     let (place, user) = (answer.place, case.user);
     let key = (server_and_node(case, &answer), user.is_some());
@@ -202,7 +202,7 @@ fn not_authorized(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn wrong_listener(case: &Case, report: &mut Reporter) {
+fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else { return };
     let (place, server, proof) = (answer.place, case.server, brokers_listener(case));
     let key = (server_and_node(case, &answer), proof.is_some());
@@ -226,12 +226,12 @@ fn wrong_listener(case: &Case, report: &mut Reporter) {
 }
 
 /// The ApiVersions response that proves that the client is connected to a broker. Only brokers support Produce.
-fn brokers_listener(case: &Case) -> Option<PduId> {
-    let offer = case.session.offer?;
-    offer.has(PRODUCE_REQUEST.key).then_some(offer.seen)
+fn brokers_listener(case: &RuleContext) -> Option<PduId> {
+    let offer = case.session.api_versions?;
+    offer.supports(PRODUCE_REQUEST.key).then_some(offer.response)
 }
 
-fn voter_set(case: &Case, report: &mut Reporter) {
+fn voter_set(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INCONSISTENT_VOTER_SET]) else { return };
     let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
     let remedy = "controller.quorum.voters must be the same on all nodes";
@@ -254,7 +254,7 @@ fn voter_set(case: &Case, report: &mut Reporter) {
 
 const NO_DIRECTORY: [u8; 16] = [0; 16];
 
-fn voter_key(case: &Case, report: &mut Reporter) {
+fn voter_key(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else { return };
     report.meant_for(answer.question.voter.map(|(voter, _)| voter));
     let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
@@ -278,7 +278,7 @@ fn voter_key(case: &Case, report: &mut Reporter) {
             );
         }
         Some((voter, Some(directory))) => {
-            let directory = Value::Uuid(directory);
+            let directory = Argument::Uuid(directory);
             let cause = say!("This node is not voter {voter} with directory id {directory}", voter, directory);
             report.find_once(key, place, None, cause, say!("Was its storage reformatted? {describe}", describe));
         }
@@ -286,7 +286,7 @@ fn voter_key(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn out_of_range(case: &Case, report: &mut Reporter) {
+fn out_of_range(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[OFFSET_OUT_OF_RANGE, POSITION_OUT_OF_RANGE]) else { return };
     let who = answer.question.node.map_or(say!("The node"), |node| say!("Node {node}", node));
     let cause = say!("{who} wants to read what the leader does not have, and starts over", who);
@@ -294,12 +294,12 @@ fn out_of_range(case: &Case, report: &mut Reporter) {
     report.find_once(server_and_node(case, &answer), answer.place, None, cause, remedy);
 }
 
-fn otherwise_refused(case: &Case, report: &mut Reporter) {
+fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = answer(case) else { return };
     // A controller that restarts may be a candidate for a moment, in an epoch that already has a leader. It follows that one soon.
     let is_late_vote = case.kind.id == VOTE.id && answer.code == INVALID_REQUEST && answer.leader.is_some();
     if !EXPLAINED.contains(&answer.code) && !is_late_vote && !is_before_leader(case, &answer) {
-        let (server, error) = (case.server, Value::Error(answer.code));
+        let (server, error) = (case.server, Argument::Error(answer.code));
         let key = (server_and_node(case, &answer), answer.code, case.kind.key);
         let cause = say!("Controller {server} refused the request with {error}", server, error);
         report.find_once(key, answer.place, None, cause, "See its log for the reason");
@@ -307,14 +307,14 @@ fn otherwise_refused(case: &Case, report: &mut Reporter) {
 }
 
 /// Whether a controller fails on a request before there has been any leader.
-fn is_before_leader(case: &Case, answer: &Answer) -> bool {
-    let quorum = case.quorum_message.and_then(|(_, cluster)| case.state.quorums.of(cluster));
+fn is_before_leader(case: &RuleContext, answer: &FetchOutcome) -> bool {
+    let quorum = case.quorum_message.and_then(|(_, cluster)| case.state.quorums.get(cluster));
     answer.code == UNKNOWN_SERVER_ERROR && quorum.is_none_or(|quorum| quorum.leader().is_none())
 }
 
 /// The authorizer reads its rules in the metadata log, which it cannot read before there is a leader. Until then, it only knows the
 /// super users (Kafka's `AuthorizerNotReadyException`).
-fn authorizer_not_ready(case: &Case, report: &mut Reporter) {
+fn authorizer_not_ready(case: &RuleContext, report: &mut Reporter) {
     let answer = answer(case).filter(|answer| is_before_leader(case, answer));
     if let Some(answer) = answer {
         let cause =
@@ -326,21 +326,21 @@ fn authorizer_not_ready(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn unknown_epoch(case: &Case, report: &mut Reporter) {
+fn unknown_epoch(case: &RuleContext, report: &mut Reporter) {
     if let Some(answer) = refused(case, &[UNKNOWN_LEADER_EPOCH]) {
         let cause = say!("{server} is still in an older epoch than the node that asks", server = case.server);
         report.find_once(server_and_node(case, &answer), answer.place, None, cause, "That is normal for a moment");
     }
 }
 
-fn snapshot_gone(case: &Case, report: &mut Reporter) {
+fn snapshot_gone(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[SNAPSHOT_NOT_FOUND]) else { return };
     let whose = answer.question.node.map(|node| say!(" that node {node} fetches", node));
     let cause = say!("The snapshot{whose} no longer exists", whose);
     report.find_once(server_and_node(case, &answer), answer.place, None, cause, "The node will fetch a newer one");
 }
 
-fn shutting_down(case: &Case, report: &mut Reporter) {
+fn shutting_down(case: &RuleContext, report: &mut Reporter) {
     if let Some(answer) = refused(case, &[BROKER_NOT_AVAILABLE]) {
         let cause = say!("Controller {server} is likely shutting down", server = case.server).likely();
         report.find_once(case.server, answer.place, None, cause, "The node will look for the new leader");
@@ -348,7 +348,7 @@ fn shutting_down(case: &Case, report: &mut Reporter) {
 }
 
 /// Normal during an election, when all nodes look for the leader.
-fn not_leader(case: &Case, report: &mut Reporter) {
+fn not_leader(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[NOT_LEADER]) else { return };
     let server = case.server;
     let who = match (answer.leader, answer.epoch) {
@@ -360,7 +360,7 @@ fn not_leader(case: &Case, report: &mut Reporter) {
     report.find_once((case.server, answer.leader, answer.epoch.is_some()), answer.place, None, cause, "");
 }
 
-fn fenced_epoch(case: &Case, report: &mut Reporter) {
+fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[FENCED_LEADER_EPOCH]) else { return };
     let then = match (answer.question.epoch.and(answer.epoch), answer.leader) {
         (Some(_), Some(leader)) => say!(": node {leader} is the new leader", leader),
@@ -377,22 +377,28 @@ fn fenced_epoch(case: &Case, report: &mut Reporter) {
     );
 }
 
-fn never_registers(case: &Case, report: &mut Reporter) {
-    let node = case.asked.question().and_then(|question| question.node);
-    let Some((node, reader)) = node.and_then(|node| Some((node, case.state.reader(node)?))) else { return };
+fn never_registers(case: &RuleContext, report: &mut Reporter) {
+    let node = case.request_info.quorum_request().and_then(|question| question.node);
+    let Some((node, reader)) = node.and_then(|node| Some((node, case.state.unidentified_log_reader(node)?))) else {
+        return;
+    };
     if case.now - reader.began >= LONG {
         let cause = say!("Node {node} reads the metadata log but does not register", node);
         let remedy = "If it is a broker: does its controller.quorum.voters name the leader? See its log for what it is waiting for";
-        report.find_once(node, Place::WHOLE, Some(reader.first), cause, remedy);
+        report.find_once(node, ByteRange::WHOLE_PDU, Some(reader.first), cause, remedy);
     }
 }
 
 fn has_registered(subject: &Subject, _: &Streak, state: &State) -> bool {
-    subject.who.id().is_none_or(|node| state.reader(node).is_none())
+    subject.who.id().is_none_or(|node| state.unidentified_log_reader(node).is_none())
 }
 
 /// A broker gives up a minute after its start (`initial.broker.registration.timeout.ms`).
 fn has_given_up(subject: &Subject, _: &Streak, state: &State) -> bool {
-    const PATIENCE: Span = Span::secs(45);
-    subject.who.id().and_then(|node| state.reader(node)).is_some_and(|reader| state.now - reader.began >= PATIENCE)
+    const PATIENCE: TimeDelta = TimeDelta::from_secs(45);
+    subject
+        .who
+        .id()
+        .and_then(|node| state.unidentified_log_reader(node))
+        .is_some_and(|reader| state.now - reader.began >= PATIENCE)
 }

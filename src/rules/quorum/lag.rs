@@ -1,16 +1,16 @@
 //! Rules for nodes that are stuck in the metadata log, and for voters that have stopped reading it.
 
-use super::case::is_of_quorum;
-use super::case::{QuorumCase, of_quorum};
-use crate::bytes::expert::Group::{Response, Sequence};
+use super::context::is_of_quorum;
+use super::context::{QuorumContext, of_quorum};
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Error, Note, Warn};
-use crate::bytes::name::Machine;
-use crate::bytes::tape::Place;
+use crate::bytes::name::Endpoint;
+use crate::bytes::tape::ByteRange;
 use crate::facts::quorum::QuorumContent;
-use crate::findings::check::{Case, Check, Rules};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::streak::Streak;
 use crate::findings::subject::Subject;
 use crate::rules::broker::twins;
@@ -18,8 +18,8 @@ use crate::rules::network::path::carries_only_small;
 use crate::rules::until;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
 use crate::state::State;
-use crate::state::quorum::{LONG, Node, Quorum};
-use crate::state::replication::{SLOW, asks_itself, is_second, silent_voters, turn};
+use crate::state::quorum::{LONG_FETCH_PAUSE, NodeState, Quorum};
+use crate::state::raft::{SLOW_SNAPSHOT, fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
 
 /// Rules for Fetch requests.
 pub(crate) static FETCHES: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(FETCH_CHECKS);
@@ -80,45 +80,48 @@ const SNAPSHOT_CHECKS: &[Check] = &[Check::new(
 )];
 
 /// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
-fn asking<'a>(case: &Case<'a>) -> Option<(i32, i64, &'a Node, &'a Quorum)> {
-    let quorum_case = QuorumCase::of(case)?;
-    let QuorumContent::Fetches { replica: Some(replica), offset, .. } = quorum_case.quorum_message.what else {
+fn asking<'a>(case: &RuleContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
+    let quorum_case = QuorumContext::of(case)?;
+    let QuorumContent::FetchRequest { replica: Some(replica), offset, .. } = quorum_case.quorum_message.content else {
         return None;
     };
     Some((replica, offset, quorum_case.node(case, replica)?, quorum_case.quorum?))
 }
 
 /// Reported once per node.
-fn node_id_twice(case: &Case, report: &mut Reporter) {
+fn node_id_twice(case: &RuleContext, report: &mut Reporter) {
     let Some((replica, _, node, _)) = asking(case) else { return };
-    let Some(rival) = turn(case).and_then(|turn| node.turns.is_double(turn)) else { return };
+    let Some(rival) = log_fetch(case).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else { return };
     let rivals = case.state.connection(rival.connection);
-    let other = rivals.client.map_or(Machine::UNKNOWN, |side| Machine::at(rivals.ends[side as usize].host));
-    let clients = [other, Machine::at(case.client.host)];
+    let other =
+        rivals.client.map_or(Endpoint::UNKNOWN, |side| Endpoint::host_only(rivals.endpoints[side as usize].host));
+    let clients = [other, Endpoint::host_only(case.client.host)];
     let remedy = "Both read the metadata log";
     match twins::pair(clients).or_else(|| registered(case, replica)) {
         Some([one, other]) => {
             let cause =
                 say!("Two processes have node.id {replica}, change one: {one} and {other}", replica, one, other);
-            report.find(Place::WHOLE, Some(rival.request), cause, remedy);
+            report.find(ByteRange::WHOLE_PDU, Some(rival.request), cause, remedy);
         }
         None => {
             let cause = say!("Two processes have node.id {replica}: change one of them", replica);
-            report.find(Place::WHOLE, Some(rival.request), cause, remedy);
+            report.find(ByteRange::WHOLE_PDU, Some(rival.request), cause, remedy);
         }
     }
 }
 
 /// Another process than the controller has its id. It asks that controller for the log.
-fn controller_id_twice(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let QuorumContent::Fetches { replica: Some(node), .. } = quorum_case.quorum_message.what else { return };
+fn controller_id_twice(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let QuorumContent::FetchRequest { replica: Some(node), .. } = quorum_case.quorum_message.content else { return };
     let id = (quorum_case.cluster, node);
-    if asks_itself(case.facts, id, case.state) && is_second(case.facts, quorum_case.quorum_message, id, case.state) {
+    if fetches_from_itself(case.facts, id, case.state)
+        && is_duplicate_node(case.facts, quorum_case.quorum_message, id, case.state)
+    {
         let (server, client) = (case.server, case.client.host);
         report.find_once(
             (quorum_case.cluster, node),
-            Place::WHOLE,
+            ByteRange::WHOLE_PDU,
             None,
             say!(
                 "Two nodes have node.id {node}, change one: controller {server} and a node at {client}",
@@ -132,18 +135,18 @@ fn controller_id_twice(case: &Case, report: &mut Reporter) {
 }
 
 /// Reported when the node learns the same leader again, after its process has ended right after the first time.
-fn stops_at_leader(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error != 0) else {
+fn stops_at_leader(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case).filter(|quorum_case| quorum_case.quorum_message.error != 0) else {
         return;
     };
     let replica = case.session.replica;
-    let leader = quorum_case.quorum_message.claim.and_then(|claim| claim.node);
+    let leader = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
     let Some((node, leader)) = replica.zip(leader) else { return };
-    if quorum_case.node(case, node).and_then(|known| known.stopped_at) == Some(leader) {
+    if quorum_case.node(case, node).and_then(|known| known.stopped_after_redirect_to) == Some(leader) {
         let cause = say!("Node {node} stops each time it learns that node {leader} is the leader", node, leader);
         let remedy =
             say!("Is {leader} missing in its controller.quorum.voters? See the log of node {node}", leader, node);
-        report.find_once((quorum_case.cluster, node, leader), Place::WHOLE, None, cause, remedy);
+        report.find_once((quorum_case.cluster, node, leader), ByteRange::WHOLE_PDU, None, cause, remedy);
     }
 }
 
@@ -151,39 +154,40 @@ fn stops_at_leader(case: &Case, report: &mut Reporter) {
 const MANY_BEGINNINGS: u32 = 3;
 
 /// Reported once per snapshot.
-fn snapshot_again(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let QuorumContent::Loads { replica: Some(node), end, position: 0 } = quorum_case.quorum_message.what else {
+fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let QuorumContent::SnapshotRequest { replica: Some(node), end, position: 0 } = quorum_case.quorum_message.content
+    else {
         return;
     };
-    let known = quorum_case.node(case, node).filter(|known| known.beginnings + 1 == MANY_BEGINNINGS);
+    let known = quorum_case.node(case, node).filter(|known| known.snapshot_starts + 1 == MANY_BEGINNINGS);
     // If TCP shows that large packets get lost, another rule says so.
     let Some(known) = known.filter(|_| !carries_only_small(case, report)) else { return };
-    let Some((_, first, _)) = known.loading.filter(|(of, ..)| *of == end) else { return };
+    let Some((_, first, _)) = known.snapshot.filter(|(of, ..)| *of == end) else { return };
     let cause = say!("Node {node} begins the metadata snapshot again and again: it never arrives in time", node);
     let remedy = "Check the speed of the network, or raise controller.quorum.request.timeout.ms";
-    report.find(Place::WHOLE, Some(first), cause, remedy);
+    report.find(ByteRange::WHOLE_PDU, Some(first), cause, remedy);
 }
 
 /// The addresses of two processes that have registered, or tried to, as the same broker.
-fn registered(case: &Case, id: i32) -> Option<[Machine; 2]> {
-    let broker = case.state.broker(QuorumCase::of(case)?.cluster, id)?;
-    let (accepted, last) = (broker.accepted?, broker.last?);
+fn registered(case: &RuleContext, id: i32) -> Option<[Endpoint; 2]> {
+    let broker = case.state.broker(QuorumContext::of(case)?.cluster, id)?;
+    let (accepted, last) = (broker.accepted?, broker.last_attempt?);
     (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
 }
 
 /// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
-fn replica_stalled(case: &Case, report: &mut Reporter) {
+fn replica_stalled(case: &RuleContext, report: &mut Reporter) {
     let Some((replica, offset, node, quorum)) = asking(case) else { return };
-    let Some(stalled) = node.stalled(case.now) else { return };
-    let Some(reading) = node.reading.filter(|reading| reading.offset == offset) else { return };
+    let Some(stalled) = node.stalled_for(case.now) else { return };
+    let Some(reading) = node.progress.filter(|reading| reading.offset == offset) else { return };
     // A node that fetches a snapshot does not get on in the log.
-    if stalled >= LONG && node.loading.is_none() && quorum.leaderless().is_none() {
+    if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() && quorum.leaderless().is_none() {
         let since = reading.behind.map_or(reading.since, |(since, _)| since);
         let cause = say!("Node {replica} is stuck in the metadata log", replica);
         report.find_once(
             reading.since,
-            Place::WHOLE,
+            ByteRange::WHOLE_PDU,
             Some(since),
             cause,
             "Check the node's log and its metadata directory",
@@ -193,39 +197,39 @@ fn replica_stalled(case: &Case, report: &mut Reporter) {
 
 /// Reported only if the previous request was answered and the connection is older. Otherwise, the node was restarted or
 /// disconnected.
-fn fetch_gap(case: &Case, report: &mut Reporter) {
+fn fetch_gap(case: &RuleContext, report: &mut Reporter) {
     let Some((replica, _, node, quorum)) = asking(case) else { return };
     let is_known = case.session.replica == Some(replica);
-    let Some(reading) = node.reading.filter(|_| is_known) else { return };
-    let (Some(answered), Some(_)) = (reading.answered_at, reading.growth(quorum)) else { return };
+    let Some(reading) = node.progress.filter(|_| is_known) else { return };
+    let (Some(answered), Some(_)) = (reading.response_at, reading.growth(quorum)) else { return };
     let silent = case.now - answered;
-    if silent >= LONG {
+    if silent >= LONG_FETCH_PAUSE {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
         let remedy = "Was its process paused (garbage collection, SIGSTOP, a frozen machine)?";
-        report.find(Place::WHOLE, Some(reading.last), cause, remedy);
+        report.find(ByteRange::WHOLE_PDU, Some(reading.last), cause, remedy);
     }
 }
 
 /// Reported once, and not if the node is stopped soon after its removal.
-fn removed_voter_goes_on(case: &Case, report: &mut Reporter) {
+fn removed_voter_goes_on(case: &RuleContext, report: &mut Reporter) {
     let Some((replica, _, node, _)) = asking(case) else { return };
-    if let Some((removed, _)) = node.removed.filter(|_| node.still_runs(case.now)) {
+    if let Some((removed, _)) = node.removed.filter(|_| node.is_running_after_removal(case.now)) {
         let cause = say!("Node {replica} was removed from the voters but is still running, as an observer", replica);
-        report.find_once(removed, Place::WHOLE, Some(removed), cause, "Stop it, or add it again");
+        report.find_once(removed, ByteRange::WHOLE_PDU, Some(removed), cause, "Stop it, or add it again");
     }
 }
 
 /// Reported once, until one of the voters fetches again.
-fn majority_silent(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
+fn majority_silent(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
 
     let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.now, case.state);
     let Some((silent, last)) = silent else { return };
-    let voters = Value::nodes(silent.iter().copied());
+    let voters = Argument::nodes(silent.iter().copied());
     let cause = say!("No majority, because voters {voters} have stopped fetching", voters);
     of_quorum(case, report).find_once(
         last.last,
-        Place::WHOLE,
+        ByteRange::WHOLE_PDU,
         Some(last.last),
         cause,
         "Check these controllers: nothing can be committed",
@@ -233,18 +237,18 @@ fn majority_silent(case: &Case, report: &mut Reporter) {
 }
 
 /// Reported once per snapshot.
-fn snapshot_slow(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let QuorumContent::Loaded { read, size } = quorum_case.quorum_message.what else { return };
+fn snapshot_slow(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let QuorumContent::SnapshotResponse { read, size } = quorum_case.quorum_message.content else { return };
     let Some(replica) = case.session.replica else { return };
     let Some(node) = quorum_case.node(case, replica) else { return };
-    let Some((_, since, began)) = node.loading else { return };
+    let Some((_, since, began)) = node.snapshot else { return };
     let lasted = case.now - began;
-    if lasted >= SLOW && quorum_case.quorum_message.error == 0 && read < size {
+    if lasted >= SLOW_SNAPSHOT && quorum_case.quorum_message.error == 0 && read < size {
         let cause = say!("Node {replica} fetches the metadata snapshot slowly", replica);
         report.find_once(
             since,
-            Place::WHOLE,
+            ByteRange::WHOLE_PDU,
             Some(since),
             cause,
             "Until it has all of it, its metadata is out of date",
@@ -254,8 +258,8 @@ fn snapshot_slow(case: &Case, report: &mut Reporter) {
 
 /// The node has the whole snapshot, or reads the log behind it.
 fn has_snapshot(subject: &Subject, _: &Streak, state: &State) -> bool {
-    let is_behind = |node: &Node, end| node.reading.is_some_and(|reading| reading.offset >= end);
-    until::node(subject, state).is_some_and(|node| node.loading.is_none_or(|(end, ..)| is_behind(node, end)))
+    let is_behind = |node: &NodeState, end| node.progress.is_some_and(|reading| reading.offset >= end);
+    until::node(subject, state).is_some_and(|node| node.snapshot.is_none_or(|(end, ..)| is_behind(node, end)))
 }
 
 /// A leader was elected since, or most voters have fetched again.
@@ -266,7 +270,7 @@ fn has_majority(subject: &Subject, found: &Streak, state: &State) -> bool {
         state
             .quorums
             .node(cluster, **voter)
-            .and_then(|node| node.reading)
+            .and_then(|node| node.progress)
             .is_some_and(|reading| reading.last_at > found.last.time)
     };
     leader.is_some_and(|leader| leader.began > found.last.time)

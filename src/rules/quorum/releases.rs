@@ -1,21 +1,21 @@
 //! Rules for nodes that are too old for the metadata log that they read.
 
-use super::case::QuorumCase;
-use super::case::is_of_quorum;
-use crate::bytes::expert::Group::Sequence;
+use super::context::QuorumContext;
+use super::context::is_of_quorum;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Error;
 use crate::bytes::name::NameKind;
-use crate::bytes::tape::Place;
+use crate::bytes::tape::ByteRange;
 use crate::facts::quorum::QuorumContent;
 use crate::facts::versions::Release;
-use crate::findings::check::{Case, Check, Rules};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::messages::FETCH_REQUEST;
 use crate::schema::values;
-use crate::state::replication::turn;
+use crate::state::raft::log_fetch;
 
 /// Rules for nodes that read the metadata log.
 pub(crate) static READS: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(CHECKS);
@@ -25,17 +25,17 @@ const CHECKS: &[Check] =
 
 /// Only reported if the process is a new one: it ends each time that it reads the level. A broker goes on and is refused when it
 /// registers, which other rules explain.
-fn old_node(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let QuorumContent::Fetches { replica: Some(node), .. } = quorum_case.quorum_message.what else { return };
-    let is_restart = || quorum_case.node(case, node)?.turns.is_restart(turn(case)?).then_some(());
+fn old_node(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let QuorumContent::FetchRequest { replica: Some(node), .. } = quorum_case.quorum_message.content else { return };
+    let is_restart = || quorum_case.node(case, node)?.fetches.is_restart(log_fetch(case)?).then_some(());
     let Some(release) = case.session.release else { return };
-    let feature = case.name(NameKind::Term, METADATA_VERSION);
-    let known = case.state.log(quorum_case.cluster).and_then(|log| log.levels.get(&feature));
+    let feature = case.name(NameKind::Keyword, METADATA_VERSION);
+    let known = case.state.log(quorum_case.cluster).and_then(|log| log.feature_levels.get(&feature));
     let Some(&(level, seen)) = known.filter(|_| is_restart().is_some()) else { return };
-    let needed = values::metadata_version(level.into()).and_then(|name| Release::of(name.as_bytes()));
+    let needed = values::metadata_version(level.into()).and_then(|name| Release::parse(name.as_bytes()));
     if needed.is_some_and(|needed| release < needed) {
-        let level = Value::Level(level.into());
+        let level = Argument::Level(level.into());
         let (major, minor) = (u16::from(release.0), u16::from(release.1));
         let cause = say!(
             "Node {node} runs Kafka {major}.{minor}, but metadata.version {level} is finalized",
@@ -45,6 +45,6 @@ fn old_node(case: &Case, report: &mut Reporter) {
             level
         );
         let remedy = "It stops when it reads that in the metadata log: upgrade it";
-        report.find_once((quorum_case.cluster, node), Place::WHOLE, Some(seen), cause, remedy);
+        report.find_once((quorum_case.cluster, node), ByteRange::WHOLE_PDU, Some(seen), cause, remedy);
     }
 }

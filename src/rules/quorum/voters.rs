@@ -1,18 +1,18 @@
 //! Rules for changes of the voters, and for controllers that cannot register.
 
-use super::case::QuorumCase;
-use crate::bytes::expert::Group::{Response, Sequence};
+use super::context::QuorumContext;
+use crate::bytes::expert::ExpertGroup::{Response, Sequence};
 use crate::bytes::expert::Severity::{Chat, Note, Warn};
-use crate::bytes::tape::Place;
+use crate::bytes::tape::ByteRange;
 use crate::facts::quorum::{QuorumContent, VoterChange};
-use crate::findings::check::{Case, Check, Rules};
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, CONTROLLER_REGISTRATION_REQUEST, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
 };
-use crate::state::replication::MANY_TRIES;
+use crate::state::raft::MANY_REGISTRATION_ATTEMPTS;
 
 /// Rules for added voters.
 pub(crate) static ADDED: Rules = Rules::of(&ADD_RAFT_VOTER_RESPONSE).checks(ADD_CHECKS);
@@ -38,50 +38,50 @@ const REGISTRATION_CHECKS: &[Check] = &[Check::new(
 )];
 
 /// The voter of a change that has succeeded.
-fn changed(case: &Case, change: VoterChange) -> Option<i32> {
-    let quorum_case = QuorumCase::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0)?;
+fn changed(case: &RuleContext, change: VoterChange) -> Option<i32> {
+    let quorum_case = QuorumContext::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0)?;
     match quorum_case.asked(case) {
-        Some(QuorumContent::Changes(asked, voter)) if asked == change => Some(voter),
+        Some(QuorumContent::VoterChangeRequest(asked, voter)) if asked == change => Some(voter),
         _ => None,
     }
 }
 
-fn added(case: &Case, report: &mut Reporter) {
+fn added(case: &RuleContext, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Add) {
-        report.find(Place::WHOLE, case.request, say!("Controller {voter} was added to the voters", voter), "");
+        report.find(ByteRange::WHOLE_PDU, case.request, say!("Controller {voter} was added to the voters", voter), "");
     }
 }
 
-fn removed(case: &Case, report: &mut Reporter) {
+fn removed(case: &RuleContext, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Remove) {
         let cause = say!("Controller {voter} was removed from the voters", voter);
-        report.find(Place::WHOLE, case.request, cause, "Stop it, unless it should stay as an observer");
+        report.find(ByteRange::WHOLE_PDU, case.request, cause, "Stop it, unless it should stay as an observer");
     }
 }
 
-fn updated(case: &Case, report: &mut Reporter) {
+fn updated(case: &RuleContext, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Update) {
         let cause = say!("The leader updated the listeners and versions of voter {voter}", voter);
-        report.find(Place::WHOLE, case.request, cause, "");
+        report.find(ByteRange::WHOLE_PDU, case.request, cause, "");
     }
 }
 
 /// Reported once, after enough failed attempts.
-fn controller_unregistered(case: &Case, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumCase::of(case) else { return };
-    let QuorumContent::Registers { controller } = quorum_case.quorum_message.what else { return };
+fn controller_unregistered(case: &RuleContext, report: &mut Reporter) {
+    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let QuorumContent::RegistrationRequest { controller } = quorum_case.quorum_message.content else { return };
     let Some((first, tries, error)) = quorum_case.node(case, controller).and_then(|node| node.registering) else {
         return;
     };
-    if tries + 1 == MANY_TRIES {
-        match error.map(Value::Error) {
+    if tries + 1 == MANY_REGISTRATION_ATTEMPTS {
+        match error.map(Argument::Error) {
             Some(error) => {
                 let cause = say!("Controller {controller} cannot register", controller);
-                report.find(Place::WHOLE, Some(first), cause, say!("The last response was {error}", error));
+                report.find(ByteRange::WHOLE_PDU, Some(first), cause, say!("The last response was {error}", error));
             }
             None => {
                 let cause = say!("Controller {controller} cannot register, because it gets no response", controller);
-                report.find(Place::WHOLE, Some(first), cause, "Does the quorum have a leader?");
+                report.find(ByteRange::WHOLE_PDU, Some(first), cause, "Does the quorum have a leader?");
             }
         }
     }

@@ -1,10 +1,10 @@
 //! The rule for clients that lack a right: who, which right, and on what.
 
-use crate::bytes::expert::Group::Response;
+use crate::bytes::expert::ExpertGroup::Response;
 use crate::bytes::expert::Severity::Error;
 use crate::bytes::name::{Name, NameKind};
-use crate::facts::errors::{Refusal, Target};
-use crate::findings::check::{Case, Check};
+use crate::facts::errors::{ResponseError, TopicPartition};
+use crate::findings::check::{Check, RuleContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
 use crate::findings::sentence::{Sentence, say};
@@ -45,15 +45,15 @@ const ADD: &str = "Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to p
 const IDEMPOTENT: &str =
     "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no right on the cluster is needed";
 
-fn access_denied(case: &Case, report: &mut Reporter) {
+fn access_denied(case: &RuleContext, report: &mut Reporter) {
     // Changes of the voters have a rule of their own.
     if report.is_explained(CLUSTER) {
         return;
     }
-    for refusal in case.refusals.with_code(CODES) {
+    for refusal in case.errors.with_code(CODES) {
         let key =
             (refusal.code, case.kind.key, refusal.group, refusal.resource.and(refusal.name), implied(case, refusal));
-        if report.of_user(case.user).about(refusal.topic.map(Target::topic)).is_new(key) {
+        if report.of_user(case.user).about(refusal.topic.map(TopicPartition::topic)).is_new(key) {
             let (missing, remedy) = missing(case, refusal);
             report.say(refusal.place, None, say!("{who} {missing}", who = user_or_client(case), missing), remedy);
         }
@@ -61,18 +61,18 @@ fn access_denied(case: &Case, report: &mut Reporter) {
 }
 
 /// What a refusal is about if the response does not name it: what the client has asked for last.
-fn implied(case: &Case, refusal: &Refusal) -> Option<Name> {
+fn implied(case: &RuleContext, refusal: &ResponseError) -> Option<Name> {
     let client = case.known_client();
     match refusal.code {
-        GROUP if refusal.group.is_none() => case.aim().or_else(|| client?.sought_group),
-        TRANSACTION => client?.transaction,
+        GROUP if refusal.group.is_none() => case.group_or_transaction().or_else(|| client?.coordinator_group),
+        TRANSACTION => client?.transactional_id,
         CLUSTER if case.kind.key == INIT_PRODUCER_ID_REQUEST.key => client?.topic,
         _ => None,
     }
 }
 
 /// The right that is missing, and what to do.
-fn missing(case: &Case, refusal: &Refusal) -> (Sentence, &'static str) {
+fn missing(case: &RuleContext, refusal: &ResponseError) -> (Sentence, &'static str) {
     let (key, implied) = (case.kind.key, implied(case, refusal));
     let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
         Some(name) => say!("lacks {right} on {kind} {name}", right, kind, name),

@@ -3,19 +3,19 @@
 //! A port alone does not make TLS Kafka's. A client that offers an application protocol (ALPN), as those of HTTPS do, never gets here. Of
 //! the others, only those count that have a message too short for HTTP.
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
-use crate::bytes::name::{Machine, is_loopback};
-use crate::bytes::time::{Span, Timestamp};
-use crate::findings::check::{ConnectionEvent, EventCase, EventCheck};
+use crate::bytes::name::{Endpoint, is_loopback};
+use crate::bytes::time::{TimeDelta, Timestamp};
+use crate::findings::check::{EventCheck, EventContext, NetworkEvent};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier};
 use crate::findings::sentence::say;
-use crate::findings::subject::Purpose;
-use crate::net::exchange::{Exchange, SHORT};
-use crate::net::ports::is_of_examples;
-use crate::net::tcp::{OVERDUE, TcpEvent};
+use crate::findings::subject::Goal;
+use crate::net::ports::resembles_default_port;
+use crate::net::tcp::{LOSS_TIMEOUT, TcpEvent};
 use crate::net::tls::TlsEvent;
+use crate::net::tls_session::{MAX_SHORT_RECORD, TlsSession};
 use crate::rules::network::path::KEEP;
 use crate::rules::network::unreached::{DOWN, OVER_IPV4, client_fails, still_fails};
 use crate::rules::network::waiting::HANGS;
@@ -48,7 +48,7 @@ static IDLE_DROPPED: Rule =
 // When a new connection works, the rule above tells more. So this one is not among the earlier troubles.
 static REQUEST_LOST: Rule =
     Rule::new("tls_request_lost", Warn, Sequence, "Request on an idle encrypted connection does not reach the broker")
-        .tier(Tier::TroubleIf(|_, _, _| true))
+        .tier(Tier::ProblemIf(|_, _, _| true))
         .fails("no answer");
 static ADVERTISED_ADDRESS: Rule = Rule::new(
     "tls_advertised_address",
@@ -69,30 +69,32 @@ static ADVERTISED_NAME: Rule =
 pub(crate) const LOGIN_REQUESTS: u32 = 5;
 
 /// The records of the connection, if it cannot be decrypted and the capture lacks none of them, and its server by name.
-fn unread<'a>(case: &EventCase<'a>) -> Option<(&'a Exchange, Machine)> {
-    let exchange = case.connection?.unread_and_whole()?;
-    Some((exchange, case.state.by_name(case.server, exchange)))
+fn unread<'a>(case: &EventContext<'a>) -> Option<(&'a TlsSession, Endpoint)> {
+    let exchange = case.connection?.undecrypted_without_gaps()?;
+    Some((exchange, case.state.server_by_sni(case.server, exchange)))
 }
 
 /// The same, and when it has happened, if the server ends a connection that was captured from its start.
-fn ended_by_server<'a>(case: &EventCase<'a>) -> Option<(&'a Exchange, Machine, Timestamp)> {
+fn ended_by_server<'a>(case: &EventContext<'a>) -> Option<(&'a TlsSession, Endpoint, Timestamp)> {
     let (tcp, (exchange, server)) = (case.after(TcpEvent::Closed)?, unread(case)?);
     let (by, at) = exchange.alert.unwrap_or((tcp.sender, case.at.time));
-    (by != case.side && exchange.has_start && exchange.is_terse).then_some((exchange, server, at))
+    (by != case.side && exchange.has_client_hello && exchange.has_short_record).then_some((exchange, server, at))
 }
 
 /// A broker holds a refusal back (`connection.failed.authentication.delay.ms`, 100 ms), sends it, and closes the connection.
-fn login(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    const HELD_BACK: Span = Span::millis(90);
-    const AT_ONCE: Span = Span::millis(100);
+fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    const HELD_BACK: TimeDelta = TimeDelta::from_millis(90);
+    const AT_ONCE: TimeDelta = TimeDelta::from_millis(100);
     const LONGEST_REFUSAL: usize = 450;
     let (exchange, server, ended_at) = ended_by_server(case)?;
-    let is_early = exchange.answers <= LOGIN_REQUESTS && exchange.waiting.is_none();
-    let reply = exchange.reply.filter(|it| is_early && it.length <= LONGEST_REFUSAL && ended_at - it.at <= AT_ONCE)?;
+    let is_early = exchange.responses <= LOGIN_REQUESTS && exchange.pending_request.is_none();
+    let reply = exchange
+        .last_response
+        .filter(|it| is_early && it.length <= LONGEST_REFUSAL && ended_at - it.started_at <= AT_ONCE)?;
     let is_held_back = reply.delay >= HELD_BACK;
     // A login has several steps. Only a client that begins with its mechanism can be refused at the first one.
-    (exchange.answers > 1 || (is_held_back && reply.length <= SHORT)).then_some(())?;
-    let streak = report.count((), &[Purpose::Admits(case.server)], goes_on(case));
+    (exchange.responses > 1 || (is_held_back && reply.length <= MAX_SHORT_RECORD)).then_some(())?;
+    let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
     let cause = say!("{server} likely refuses the SASL login of {client}", server, client = case.client).likely();
     let remedy = "It ends the encrypted connection after its first answers. Check user and password (`sasl.jaas.config`), \
                   `sasl.mechanism`, and the log of the broker";
@@ -100,14 +102,14 @@ fn login(case: &EventCase, report: &mut Reporter) -> Option<()> {
 }
 
 /// Before a login, a broker only answers ApiVersions. A broker that stops closes connections like this, too, but not one after the other.
-fn no_login(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// Some clients ask for the versions twice, because the broker does not know their first request.
     const GREETINGS: u32 = 2;
     let (exchange, server, ended_at) = ended_by_server(case)?;
-    let ticket_at = exchange.reply.filter(|_| exchange.may_be_ticket()).map(|ticket| ticket.at);
-    let asked_at = exchange.waiting.map(|request| request.at).or(ticket_at)?;
-    (exchange.answers <= GREETINGS && ended_at - asked_at <= OVERDUE).then_some(())?;
-    let streak = report.count((), &[Purpose::Admits(case.server)], goes_on(case));
+    let ticket_at = exchange.last_response.filter(|_| exchange.may_be_ticket()).map(|ticket| ticket.started_at);
+    let asked_at = exchange.pending_request.map(|request| request.started_at).or(ticket_at)?;
+    (exchange.responses <= GREETINGS && ended_at - asked_at <= LOSS_TIMEOUT).then_some(())?;
+    let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
     let is_again = streak.count >= SEVERAL && case.known_server().accepted_frame > streak.first.frame;
     let cause = say!("{server} likely requires SASL, but its clients do not log in", server).likely();
     let remedy = "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
@@ -115,12 +117,12 @@ fn no_login(case: &EventCase, report: &mut Reporter) -> Option<()> {
     is_again.then(|| report.raise(&SASL_REQUIRED, cause, remedy))
 }
 
-fn hangs(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    const LONG: Span = Span::millis(7500);
-    let is_repeated = case.connection.is_some_and(|connection| connection.repeated_at.is_some());
+fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    const LONG: TimeDelta = TimeDelta::from_millis(7500);
+    let is_repeated = case.connection.is_some_and(|connection| connection.retransmitted_at.is_some());
     (!case.known_server().is_kafka && !is_repeated).then_some(())?;
     let (server, waited) = silent_at_start(case).or_else(|| Some((silent_at_work(case)?, LONG)))?;
-    let streak = report.count((), &[Purpose::Served(case.server)], goes_on(case));
+    let streak = report.count((), &[Goal::Served(case.server)], goes_on(case));
     let cause = say!("{server} likely hangs: it receives requests but does not answer", server).likely();
     let remedy = "Check its process, its load, its disks and its log. If it is a load balancer, check its targets";
     let lasts = waited >= LONG || (streak.count >= SEVERAL && streak.lasts() >= LONG);
@@ -128,77 +130,86 @@ fn hangs(case: &EventCase, report: &mut Reporter) -> Option<()> {
 }
 
 /// The server, and how long a client has waited for the answer to its hello or its first request. A broker gives both at once.
-fn silent_at_start(case: &EventCase) -> Option<(Machine, Span)> {
+fn silent_at_start(case: &EventContext) -> Option<(Endpoint, TimeDelta)> {
     /// The shortest timeout of clients for a connection is 1 s (KafkaJS). That of Java is 8 to 12 s.
-    const GIVEN_UP: Span = Span::millis(900);
-    let (exchange, server) = unread(case).filter(|(exchange, _)| exchange.has_start && exchange.answers == 0)?;
-    let late_hello = exchange.hello_took.filter(|took| *took >= HANGS);
-    if *case.event == ConnectionEvent::Tls(TlsEvent::Works) {
+    const GIVEN_UP: TimeDelta = TimeDelta::from_millis(900);
+    let (exchange, server) =
+        unread(case).filter(|(exchange, _)| exchange.has_client_hello && exchange.responses == 0)?;
+    let late_hello = exchange.hello_latency.filter(|took| *took >= HANGS);
+    if *case.event == NetworkEvent::Tls(TlsEvent::Established) {
         return Some((server, late_hello?));
     }
     // This is only known if both directions were captured.
     case.closed_by_client()?.unacknowledged[case.side as usize]?;
-    let is_first = case.is_unanswered() || (exchange.hello_took.is_some() && exchange.is_terse);
-    let given_up = exchange.waiting.map(|it| case.at.time - it.at).filter(|waited| is_first && *waited >= GIVEN_UP);
+    let is_first = case.is_unanswered() || (exchange.hello_latency.is_some() && exchange.has_short_record);
+    let given_up = exchange
+        .pending_request
+        .map(|it| case.at.time - it.started_at)
+        .filter(|waited| is_first && *waited >= GIVEN_UP);
     Some((server, late_hello.or(given_up)?))
 }
 
 /// The server, if a client tries again after an overdue request. Waiting alone is no sign: JoinGroup may take minutes.
-fn silent_at_work(case: &EventCase) -> Option<Machine> {
+fn silent_at_work(case: &EventContext) -> Option<Endpoint> {
     /// A program that was stopped takes longer to come back.
-    const RECONNECTS: Span = Span::millis(1200);
-    if *case.event == ConnectionEvent::Tls(TlsEvent::AsksAgain) {
-        return unread(case).filter(|(exchange, _)| exchange.is_terse).map(|(_, server)| server);
+    const RECONNECTS: TimeDelta = TimeDelta::from_millis(1200);
+    if *case.event == NetworkEvent::Tls(TlsEvent::RequestRetried) {
+        return unread(case).filter(|(exchange, _)| exchange.has_short_record).map(|(_, server)| server);
     }
     let (_, known) = (case.after(TcpEvent::Accepted)?, &case.state.encrypted);
-    let given_up_at = *known.given_up.get(&(case.client.host, case.server))?;
+    let given_up_at = *known.abandoned_at.get(&(case.client.host, case.server))?;
     known.servers.get(&case.server).copied().filter(|_| case.at.time - given_up_at <= RECONNECTS)
 }
 
 /// If a new connection works, something in between has forgotten the old one. But a server that was down has done so itself.
-fn dropped(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    let (_, server) = unread(case).filter(|_| *case.event == ConnectionEvent::Tls(TlsEvent::Works))?;
-    let (old, since) = case.state.encrypted.lost.get(&(case.client.host, case.server))?;
-    let is_answered = case.state.connection(*old).unread().is_some_and(|old| old.waiting.is_none());
-    (!is_answered && case.known_server().unreached_frame < since.frame).then_some(())?;
+fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    let (_, server) = unread(case).filter(|_| *case.event == NetworkEvent::Tls(TlsEvent::Established))?;
+    let (old, since) = case.state.encrypted.lost_requests.get(&(case.client.host, case.server))?;
+    let is_answered = case.state.connection(*old).undecrypted().is_some_and(|old| old.pending_request.is_none());
+    (!is_answered && case.known_server().unreachable_frame < since.frame).then_some(())?;
     report.count((), &[], |_| true);
     let cause = say!("Idle connections to {server} are likely dropped by something in between", server).likely();
     report.raise(&IDLE_DROPPED, cause, KEEP);
     Some(())
 }
 
-fn lost(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    let (_, (exchange, server)) = (case.after(TcpEvent::Repeats)?, unread(case)?);
-    let (old, _) = case.state.encrypted.lost.get(&(case.client.host, case.server))?;
+fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    let (_, (exchange, server)) = (case.after(TcpEvent::DataRetransmitted)?, unread(case)?);
+    let (old, _) = case.state.encrypted.lost_requests.get(&(case.client.host, case.server))?;
     let is_it = std::ptr::eq(case.state.connection(*old), case.connection?);
-    (is_it && case.at.time - exchange.waiting?.at >= HANGS).then_some(())?;
-    report.count((), &[Purpose::Served(case.server)], goes_on(case));
+    (is_it && case.at.time - exchange.pending_request?.started_at >= HANGS).then_some(())?;
+    report.count((), &[Goal::Served(case.server)], goes_on(case));
     let cause = say!("An idle connection to {server} was likely dropped, or the broker is cut off", server).likely();
     report.raise(&REQUEST_LOST, cause, KEEP);
     Some(())
 }
 
 /// It counts each attempt at a port of brokers, also if it says nothing: the rules behind it think that the client knows no broker.
-fn address(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A client tries an address within this time after it has learned it.
-    const SOON: Span = Span::secs(5);
+    const SOON: TimeDelta = TimeDelta::from_secs(5);
     let (is_refused, state, server) = (client_fails(case)?, case.state, case.server);
     let contact =
         state.encrypted.contact_of(case.client.host, &state.names).filter(|_| !case.known_server().is_kafka)?;
     let is_alike = server.port == contact.server.port;
-    let is_brokers =
-        state.ports.has_servers(server.port) || state.ports.has_tls(server.port) || is_of_examples(server.port);
-    (is_alike || (is_brokers && !case.tcp?.is_controllers_port)).then_some(())?;
-    let streak = report.count(is_refused, &[Purpose::Connects(server)], still_fails(case));
-    let is_local = |machine: Machine| is_loopback(&state.names.bytes(machine.host));
+    let is_brokers = state.ports.is_server_port(server.port)
+        || state.ports.is_tls_only_port(server.port)
+        || resembles_default_port(server.port);
+    (is_alike || (is_brokers && !case.tcp?.is_controller_port)).then_some(())?;
+    let streak = report.count(is_refused, &[Goal::Connects(server)], still_fails(case));
+    let is_local = |machine: Endpoint| is_loopback(&state.names.bytes(machine.host));
     let is_new = !case.known_server().is_up && contact.opened_at.is_some_and(|at| streak.first.time - at <= SOON);
     // A broker that restarts refuses connections, too. But then its clients have others to go on with.
-    let is_wrong = is_new && (!contact.has_gone_on || (is_local(server) && !is_local(contact.server)));
-    (streak.count >= SEVERAL && streak.lasts() >= if is_wrong { OVERDUE } else { DOWN }).then_some(())?;
+    let is_wrong = is_new && (!contact.has_moved_on || (is_local(server) && !is_local(contact.server)));
+    (streak.count >= SEVERAL && streak.lasts() >= if is_wrong { LOSS_TIMEOUT } else { DOWN }).then_some(())?;
     let fails = if is_refused { "refuses" } else { "does not answer" };
     if is_new {
-        let cause =
-            say!("{server} {fails} clients, but {first} likely advertises it", server, fails, first = contact.named);
+        let cause = say!(
+            "{server} {fails} clients, but {first} likely advertises it",
+            server,
+            fails,
+            first = contact.server_by_name
+        );
         let remedy = "Check advertised.listeners of all brokers: clients must be able to reach each of them. Else that broker is down";
         report.raise(&ADVERTISED_ADDRESS, cause.likely(), remedy);
     } else if is_alike {
@@ -210,17 +221,20 @@ fn address(case: &EventCase, report: &mut Reporter) -> Option<()> {
 }
 
 /// A program may look for other names, too. So the name must be like a broker's, or its client must not get to any broker.
-fn name(case: &EventCase, report: &mut Reporter) -> Option<()> {
+fn name(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A resolver has tried all its search domains within this time.
-    const AGAIN: Span = Span::secs(2);
-    let ConnectionEvent::Unknown { name, since } = *case.event else { return None };
+    const AGAIN: TimeDelta = TimeDelta::from_secs(2);
+    let NetworkEvent::UnknownHost { name, since } = *case.event else { return None };
     let (contact, bytes) = (case.state.encrypted.contacts.get(&case.client.host)?, case.state.names.bytes(name));
     let label = String::from_utf8_lossy(first_label(&bytes));
     let is_brokers = label.contains("kafka") || label.contains("broker");
-    ((is_brokers || !contact.has_gone_on) && case.at.time - since >= AGAIN).then_some(())?;
-    report.count(name, &[Purpose::Connects(Machine::at(name))], |_| true);
-    let cause =
-        say!("{server} likely advertises {name}, which the name server does not know", server = contact.named, name);
+    ((is_brokers || !contact.has_moved_on) && case.at.time - since >= AGAIN).then_some(())?;
+    report.count(name, &[Goal::Connects(Endpoint::host_only(name))], |_| true);
+    let cause = say!(
+        "{server} likely advertises {name}, which the name server does not know",
+        server = contact.server_by_name,
+        name
+    );
     report.raise(
         &ADVERTISED_NAME,
         cause.likely(),

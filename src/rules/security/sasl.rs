@@ -1,16 +1,16 @@
 //! Rules for SASL: unsupported mechanisms and failed logins. Findings never contain passwords, proofs or keys.
 
-use crate::bytes::expert::Group::{Request, Response};
+use crate::bytes::expert::ExpertGroup::{Request, Response};
 use crate::bytes::expert::Severity::{Error, Warn};
 use crate::bytes::name::{Name, NameKind};
-use crate::bytes::tape::Place;
-use crate::bytes::text::beginning;
-use crate::bytes::time::Span;
-use crate::facts::message::Content;
-use crate::findings::check::{Case, Check, Rules};
+use crate::bytes::tape::ByteRange;
+use crate::bytes::text::truncate_utf8;
+use crate::bytes::time::TimeDelta;
+use crate::facts::message::MessageContent;
+use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::rules::words;
 use crate::schema::error_codes;
 use crate::schema::messages::{
@@ -33,7 +33,7 @@ pub(crate) static ASKED: Rules = Rules::of_each(&[
     CONTROLLER_REGISTRATION_REQUEST.id,
     VOTE_REQUEST.id,
 ])
-.only_if(|case| case.session.expires.is_some() && case.state.connection(case.connection).is_whole())
+.only_if(|case| case.session.expires.is_some() && case.state.connection(case.connection).is_complete())
 .checks(SESSION_CHECKS);
 
 const MECHANISM_CHECKS: &[Check] = &[
@@ -41,19 +41,19 @@ const MECHANISM_CHECKS: &[Check] = &[
         Rule::new("sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server").fails("refused"),
         mechanism_refused,
     )
-    .of_error(UNSUPPORTED_SASL_MECHANISM),
+    .on_error(UNSUPPORTED_SASL_MECHANISM),
     Check::new(
         Rule::new("sasl_not_used", Error, Response, "Client logs in to a listener without SASL").fails("refused"),
         listener_without_sasl,
     )
-    .of_error(ILLEGAL_SASL_STATE),
+    .on_error(ILLEGAL_SASL_STATE),
 ];
 
 const LOGIN_CHECKS: &[Check] = &[Check::new(
     Rule::new("sasl_failed", Error, Response, "SASL authentication failed").fails("refused"),
     login_refused,
 )
-.of_error(SASL_AUTHENTICATION_FAILED)];
+.on_error(SASL_AUTHENTICATION_FAILED)];
 
 const TOKEN_CHECKS: &[Check] = &[Check::new(
     Rule::new("sasl_token_expired", Warn, Request, "Login with a token that has expired").until(Until::Succeeds),
@@ -74,12 +74,12 @@ const MOST_MECHANISMS: usize = 4;
 /// The maximum length of a mechanism in a text.
 const MAX_NAME: usize = 64;
 
-fn mechanism_refused(case: &Case, report: &mut Reporter) {
+fn mechanism_refused(case: &RuleContext, report: &mut Reporter) {
     let asked = case.session.mechanism;
     let enabled = enabled(case);
     let key = (case.server, asked, enabled);
     let mut find =
-        |cause: Sentence, remedy: &'static str| report.find_once(key, case.place_of_error(), None, cause, remedy);
+        |cause: Sentence, remedy: &'static str| report.find_once(key, case.error_place(), None, cause, remedy);
     let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
     match (asked, enabled) {
         (Some(asked), Some(only)) => {
@@ -96,15 +96,15 @@ fn mechanism_refused(case: &Case, report: &mut Reporter) {
     }
 }
 
-fn listener_without_sasl(case: &Case, report: &mut Reporter) {
+fn listener_without_sasl(case: &RuleContext, report: &mut Reporter) {
     let server = case.server;
     let cause = say!("{server} does not use SASL, but a client logs in", server);
     let remedy = "Check `security.protocol` of the client: this listener needs PLAINTEXT or SSL";
-    report.find_once(case.server, case.place_of_error(), None, cause, remedy);
+    report.find_once(case.server, case.error_place(), None, cause, remedy);
 }
 
 /// The enabled mechanisms of the server, as one text.
-fn enabled(case: &Case) -> Option<Name> {
+fn enabled(case: &RuleContext) -> Option<Name> {
     let mut all = Vec::new();
     for mechanism in
         case.message.values(SHAKEN.ord("Mechanisms")).take(MOST_MECHANISMS).filter_map(|found| found.text())
@@ -112,31 +112,31 @@ fn enabled(case: &Case) -> Option<Name> {
         if !all.is_empty() {
             all.extend_from_slice(b", ");
         }
-        all.extend_from_slice(beginning(mechanism, MAX_NAME / 2));
+        all.extend_from_slice(truncate_utf8(mechanism, MAX_NAME / 2));
     }
-    (!all.is_empty()).then(|| case.name(NameKind::Term, &all))
+    (!all.is_empty()).then(|| case.name(NameKind::Keyword, &all))
 }
 
 /// Whether somebody logs in to a controller with a password that only the metadata log has.
-fn needs_log(case: &Case) -> bool {
+fn needs_log(case: &RuleContext) -> bool {
     let is_scram = case.session.mechanism.is_some_and(|name| case.state.names.bytes(name).starts_with(b"SCRAM"));
     // Brokers offer Produce, controllers do not.
-    is_scram && case.session.offer.is_some_and(|offer| !offer.has(PRODUCE_REQUEST.key))
+    is_scram && case.session.api_versions.is_some_and(|offer| !offer.supports(PRODUCE_REQUEST.key))
 }
 
 /// Whether a quorum has stopped working. Its nodes fetch twice a second.
-fn is_quorum_silent(case: &Case) -> bool {
-    const SILENT: Span = Span::secs(2);
-    case.state.quorum_heard_at.is_some_and(|heard_at| case.now - heard_at >= SILENT)
+fn is_quorum_silent(case: &RuleContext) -> bool {
+    const SILENT: TimeDelta = TimeDelta::from_secs(2);
+    case.state.last_quorum_response_at.is_some_and(|heard_at| case.now - heard_at >= SILENT)
 }
 
-fn login_refused(case: &Case, report: &mut Reporter) {
+fn login_refused(case: &RuleContext, report: &mut Reporter) {
     report.of_user(case.user);
     let said = case.message.text(AUTHENTICATED.ord("ErrorMessage")).filter(|said| !said.is_empty());
 
     let user = case.session.user;
-    let (key, place) = ((case.server, user, said), case.place_of_error());
-    if let Some(late) = case.session.token_late {
+    let (key, place) = ((case.server, user, said), case.error_place());
+    if let Some(late) = case.session.token_expired_for {
         return report_expired(late, place, case, report);
     }
     if case.session.repeats_nonce {
@@ -172,9 +172,9 @@ fn login_refused(case: &Case, report: &mut Reporter) {
 }
 
 /// Kafka refuses such a login from 3.8.1 on, with the same words as for a wrong password. Older releases accept it.
-fn repeated_nonce(case: &Case) -> (Sentence, &'static str) {
+fn repeated_nonce(case: &RuleContext) -> (Sentence, &'static str) {
     let who = case.session.user.map_or(say!("The SASL login"), |user| say!("SASL user {user}", user));
-    match case.session.offer.is_some_and(|offer| offer.is_kafka_4) {
+    match case.session.api_versions.is_some_and(|offer| offer.is_kafka_4) {
         true => (
             say!("{who} was refused because its librdkafka repeats the SCRAM nonce", who),
             "Upgrade librdkafka to 2.6.1 or newer. The password may be right: Kafka 4 refuses this login with any",
@@ -186,16 +186,16 @@ fn repeated_nonce(case: &Case) -> (Sentence, &'static str) {
     }
 }
 
-fn token_expired(case: &Case, report: &mut Reporter) {
-    let Content::Login(step) = case.content else { return };
-    if let Some((late, place)) = step.expired(case.now) {
+fn token_expired(case: &RuleContext, report: &mut Reporter) {
+    let MessageContent::Sasl(step) = case.content else { return };
+    if let Some((late, place)) = step.expired_for(case.now) {
         report_expired(late, place, case, report);
     }
 }
 
 /// The request and its refusal have the same text, so the story tells them once.
-fn report_expired(late: Span, place: Place, case: &Case, report: &mut Reporter) {
-    let (late, unit) = match late.seconds() as i64 {
+fn report_expired(late: TimeDelta, place: ByteRange, case: &RuleContext, report: &mut Reporter) {
+    let (late, unit) = match late.as_secs_f64() as i64 {
         seconds @ ..120 => (seconds, "s"),
         seconds @ 120..7200 => (seconds / 60, "min"),
         seconds => (seconds / 3600, "h"),
@@ -204,19 +204,19 @@ fn report_expired(late: Span, place: Place, case: &Case, report: &mut Reporter) 
         case.server,
         place,
         None,
-        say!("The OAUTHBEARER token had expired {late} {unit} before this login", late = Value::Measure(late), unit),
+        say!("The OAUTHBEARER token had expired {late} {unit} before this login", late = Argument::Measure(late), unit),
         "Check the clock of the client, and whether it gets a new token in time",
     );
 }
 
 /// A server checks the expiry time when it receives a request. Only a new login keeps the connection alive.
-fn session_expired(case: &Case, report: &mut Reporter) {
+fn session_expired(case: &RuleContext, report: &mut Reporter) {
     let session = case.session;
     let Some((_, seen)) = session.expires.filter(|(ends_at, _)| case.now > *ends_at) else { return };
     let whose = session.user.map(|user| say!(" of {user}", user));
     report.find_once(
         (case.server, session.user),
-        Place::WHOLE,
+        ByteRange::WHOLE_PDU,
         Some(seen),
         say!("The SASL session{whose} is over: the server closes the connection", whose),
         "The client must log in again in time (KIP-368)",
@@ -224,7 +224,7 @@ fn session_expired(case: &Case, report: &mut Reporter) {
 }
 
 /// What may be wrong with the credentials. Only some mechanisms have a password.
-fn what_to_check(case: &Case, has_logged_in: bool) -> &'static str {
+fn what_to_check(case: &RuleContext, has_logged_in: bool) -> &'static str {
     match case.session.mechanism.map(|name| case.state.names.bytes(name)).as_deref() {
         Some(b"OAUTHBEARER") => {
             "Compare audience, issuer, scope and signing key of the token with sasl.oauthbearer.* of the server."

@@ -2,18 +2,18 @@
 //!
 //! The first failed handshake is a note. If three of a client fail in a row, there is a warning.
 
-use crate::bytes::expert::Group::{Sequence, Undecoded};
+use crate::bytes::expert::ExpertGroup::{Sequence, Undecoded};
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::name::{Machine, NameKind};
+use crate::bytes::name::{Endpoint, NameKind};
 use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
-use crate::findings::check::{ConnectionEvent, EventCase, EventCheck};
+use crate::findings::check::{EventCheck, EventContext, NetworkEvent};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::Rule;
-use crate::findings::sentence::{Sentence, Value, say};
-use crate::findings::subject::{Purpose, Who};
+use crate::findings::sentence::{Argument, Sentence, say};
+use crate::findings::subject::{Goal, Who};
 use crate::net::certificate::Certificate;
-use crate::net::tls::{TlsCause, TlsEvent, TlsFailure, alert};
+use crate::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
 use crate::rules::stages::first_sign;
 
 /// After this number of failed handshakes in a row, there is a warning.
@@ -30,62 +30,62 @@ static HANDSHAKE_FAILED_AGAIN: Rule =
 static UNREADABLE: Rule =
     Rule::new("tls_unreadable", Note, Undecoded, "Encrypted connections cannot be read without their secrets");
 
-fn fails(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    let ConnectionEvent::Tls(TlsEvent::Fails(failure)) = case.event else { return None };
-    let streak = report.count(failure.cause, &[Purpose::Encrypts(case.server)], |_| true);
+fn fails(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    let NetworkEvent::Tls(TlsEvent::Failed(failure)) = case.event else { return None };
+    let streak = report.count(failure.cause, &[Goal::Encrypts(case.server)], |_| true);
     let (cause, remedy) = explain(failure, case);
     report.raise(if streak.count >= IN_A_ROW { &HANDSHAKE_FAILED_AGAIN } else { &HANDSHAKE_FAILED }, cause, remedy);
     Some(())
 }
 
-fn hides(case: &EventCase, report: &mut Reporter) -> Option<()> {
-    let ConnectionEvent::Tls(TlsEvent::Unreadable { has_start }) = case.event else { return None };
+fn hides(case: &EventContext, report: &mut Reporter) -> Option<()> {
+    let NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) = case.event else { return None };
     // It does not matter whose they are.
     report.of(Who::Client(ClientKey { host: case.server.host, id: None })).count((), &[], |_| true);
     let lacks =
         if *has_start { "the secrets to read this one are missing" } else { "the capture lacks the start of this one" };
-    let server = case.state.by_name(case.server, case.connection?.unread()?);
+    let server = case.state.server_by_sni(case.server, case.connection?.undecrypted()?);
     let cause = say!("{server} encrypts its connections (TLS), and {lacks}", server, lacks);
     report.raise(&UNREADABLE, cause, "To decrypt TLS, see docs/tls.md");
     Some(())
 }
 
 /// The cause, and what to do.
-fn explain(failure: &TlsFailure, case: &EventCase) -> (Sentence, Sentence) {
+fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
     let (server, client) = (case.server, case.client.host);
     let (cause, remedy) = match failure.cause {
-        TlsCause::ServerCertificate => {
+        TlsFailureCause::ServerCertificate => {
             return out_of_date(failure, server, case).unwrap_or_else(|| server_certificate(failure, case));
         }
-        TlsCause::ClientCertificate => match out_of_date(failure, Machine::at(client), case) {
+        TlsFailureCause::ClientCertificate => match out_of_date(failure, Endpoint::host_only(client), case) {
             Some(words) => return words,
             None => (
                 say!("{server} refuses the certificate of {client}", server, client).symptom(),
                 "Does the truststore of the server have its CA, and is it still valid? See the log of the server",
             ),
         },
-        TlsCause::NoClientCertificate => (
+        TlsFailureCause::NoClientCertificate => (
             say!("{client} sends no certificate, but {server} requires one", client, server),
             "Its keystore has none, or none whose authority (CA) is in the truststore of this server",
         ),
-        TlsCause::NothingInCommon if failure.alert == Some(alert::PROTOCOL_VERSION) => (
-            say!("{client} and {server} have no common TLS version", client = Value::Party(client), server),
+        TlsFailureCause::NoCommonVersionOrCipher if failure.alert == Some(alert::PROTOCOL_VERSION) => (
+            say!("{client} and {server} have no common TLS version", client = Argument::Party(client), server),
             "Compare ssl.enabled.protocols of both sides",
         ),
-        TlsCause::NothingInCommon => (
-            say!("{client} and {server} have no common TLS cipher", client = Value::Party(client), server),
+        TlsFailureCause::NoCommonVersionOrCipher => (
+            say!("{client} and {server} have no common TLS cipher", client = Argument::Party(client), server),
             "Compare ssl.cipher.suites of both sides, and check that the keystore of the server has a key",
         ),
     };
     (cause, remedy.into())
 }
 
-fn server_certificate(failure: &TlsFailure, case: &EventCase) -> (Sentence, Sentence) {
-    let (server, client) = (case.server, Value::Party(case.client.host));
-    let name = |host: &str| case.state.names.of(NameKind::Host, host.as_bytes());
+fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
+    let (server, client) = (case.server, Argument::Party(case.client.host));
+    let name = |host: &str| case.state.names.intern(NameKind::Host, host.as_bytes());
     let refuses = say!("{client} refuses the certificate of {server}", client, server);
     let is_other = |certificate: &&Certificate| {
-        !certificate.names.is_empty() && failure.host.as_deref().is_some_and(|host| !certificate.is_for(host))
+        !certificate.names.is_empty() && failure.host.as_deref().is_some_and(|host| !certificate.matches_host(host))
     };
     match (failure.alert, failure.host.as_deref().map(name), failure.certificate.as_ref().filter(is_other)) {
         (Some(alert::UNKNOWN_CA), ..) => (
@@ -114,15 +114,15 @@ fn server_certificate(failure: &TlsFailure, case: &EventCase) -> (Sentence, Sent
 }
 
 /// The words if a refused certificate is not valid at the time of the frame.
-fn out_of_date(failure: &TlsFailure, owner: Machine, case: &EventCase) -> Option<(Sentence, Sentence)> {
-    let valid = &failure.certificate.as_ref()?.valid;
+fn out_of_date(failure: &TlsFailure, owner: Endpoint, case: &EventContext) -> Option<(Sentence, Sentence)> {
+    let valid = &failure.certificate.as_ref()?.validity;
     let [start, end] = [valid.start, valid.end].map(Timestamp::from_secs);
     if case.at.time > end {
-        let cause = say!("The certificate of {owner} expired on {day}", owner, day = Value::Day(end));
+        let cause = say!("The certificate of {owner} expired on {day}", owner, day = Argument::Day(end));
         return Some((cause, "Renew it in the keystore there (ssl.keystore.location)".into()));
     }
     (case.at.time < start).then(|| {
-        let cause = say!("The certificate of {owner} is only valid from {day} on", owner, day = Value::Day(start));
+        let cause = say!("The certificate of {owner} is only valid from {day} on", owner, day = Argument::Day(start));
         (cause, "Is the clock wrong there, or where the certificate was made?".into())
     })
 }

@@ -4,16 +4,16 @@ use foldhash::HashMap;
 
 use crate::bytes::name::Name;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
+use crate::facts::errors::TopicPartition;
 use crate::findings::check::Conclusion;
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::findings::subject::Who;
 use crate::rules::stages::{NOTABLE, SEVERAL};
 use crate::rules::words::consumer;
 use crate::state::State;
-use crate::state::group::Pace;
-use crate::state::reading::Reading;
-use crate::state::repeats::Repeats;
+use crate::state::group::LagTrend;
+use crate::state::occurrences::Occurrences;
+use crate::state::partition::ConsumedPartition;
 
 /// A consumer falls behind in a partition.
 #[derive(Clone, Copy, Debug)]
@@ -21,42 +21,46 @@ pub(super) struct Backlog {
     /// The consumer.
     pub(super) client: ClientKey,
     /// The partition.
-    pub(super) target: Target,
+    pub(super) target: TopicPartition,
     /// Whether it fetches in time, and only its commits fall behind. librdkafka fetches ahead of its application.
     pub(super) is_fetched: bool,
     group: Option<Name>,
-    pace: Pace,
-    seen: Repeats,
+    pace: LagTrend,
+    seen: Occurrences,
 }
 
 /// The largest backlog that grows of each consumer.
 pub(super) fn growing(state: &State) -> HashMap<ClientKey, Backlog> {
     let mut all: Vec<Backlog> =
-        state.readings.iter().filter_map(|(key, reading)| Backlog::of(key, reading, state)).collect();
+        state.consumed.iter().filter_map(|(key, reading)| Backlog::of(key, reading, state)).collect();
     all.sort_by_key(|backlog| backlog.pace.last.lag);
     all.into_iter().map(|backlog| (backlog.client, backlog)).collect()
 }
 
 impl Backlog {
-    fn of((client, target): (ClientKey, Target), reading: &Reading, state: &State) -> Option<Backlog> {
-        let (last, group) = (reading.last?.seen, reading.group.or_else(|| state.clients.get(client)?.group()));
+    fn of(
+        (client, target): (ClientKey, TopicPartition),
+        reading: &ConsumedPartition,
+        state: &State,
+    ) -> Option<Backlog> {
+        let (last, group) = (reading.last?.response, reading.group.or_else(|| state.clients.get(client)?.group()));
         let progress = group.and_then(|group| state.groups.get(&group)?.partitions.get(&target));
         let own = reading
-            .pace
+            .backlog_trend
             .as_deref()
             .filter(|(pace, times)| *times >= SEVERAL && pace.last.time - pace.best.time >= NOTABLE);
         // Another member may have taken the partition over.
-        let of_group = progress.and_then(|it| it.pace).filter(|pace| pace.last.time == last.time);
-        if let Some(pace) = of_group.into_iter().chain(own.map(|(pace, _)| *pace)).find(Pace::loses_ground) {
-            return Some(Backlog { client, target, is_fetched: false, group, pace, seen: Repeats::once(last) });
+        let of_group = progress.and_then(|it| it.fetch_trend).filter(|pace| pace.last.time == last.time);
+        if let Some(pace) = of_group.into_iter().chain(own.map(|(pace, _)| *pace)).find(LagTrend::is_growing) {
+            return Some(Backlog { client, target, is_fetched: false, group, pace, seen: Occurrences::once(last) });
         }
-        let ((pace, seen), (by, _)) = (**progress?.handling.as_ref()?, progress?.committed?.by?);
+        let ((pace, seen), (by, _)) = (**progress?.commit_trend.as_ref()?, progress?.committed?.by?);
         let grows =
-            by == client && seen.count >= SEVERAL && seen.last.time - pace.best.time >= NOTABLE && pace.loses_ground();
+            by == client && seen.count >= SEVERAL && seen.last.time - pace.best.time >= NOTABLE && pace.is_growing();
         grows.then_some(Backlog {
             client,
             target,
-            is_fetched: reading.last?.next >= reading.last?.end,
+            is_fetched: reading.last?.next_offset >= reading.last?.end_offset,
             group,
             pace,
             seen,
@@ -65,9 +69,9 @@ impl Backlog {
 
     /// A finding that begins with the symptom.
     pub(super) fn conclude(&self, why: Sentence, remedy: impl Into<Sentence>) -> Conclusion {
-        let Backlog { client, target, pace: Pace { best, last, .. }, .. } = *self;
+        let Backlog { client, target, pace: LagTrend { best, last, .. }, .. } = *self;
         let who = self.group.map_or_else(|| consumer(client), |group| say!("Group {group}", group));
-        let (from, to) = (Value::Measure(best.lag), Value::Measure(last.lag));
+        let (from, to) = (Argument::Measure(best.lag), Argument::Measure(last.lag));
         let cause = say!(
             "{who} falls behind in {target}: its lag has grown from {from} to {to} records. {why}",
             who,
@@ -84,7 +88,7 @@ impl Backlog {
 pub(super) fn with_several(state: &State) -> impl Fn(ClientKey) -> bool + use<> {
     let mut counts: HashMap<ClientKey, u32> = HashMap::default();
     state
-        .readings
+        .consumed
         .iter()
         .filter(|(_, reading)| reading.last.is_some())
         .for_each(|((client, _), _)| *counts.entry(client).or_default() += 1);

@@ -1,12 +1,12 @@
-//! Rules for clients that are slow although nothing fails. They read the accounts of [time](crate::state::time) at the end.
+//! Rules for clients that are slow although nothing fails. They read the accounts of [time](crate::state::latency) at the end.
 //!
 //! A share alone is no finding: a healthy producer far away spends most of its time on the network. So a cause is a trouble only if it holds
 //! somebody up, and otherwise a note.
 
-mod accounts;
 mod backlog;
-pub(crate) mod habits;
+mod breakdowns;
+pub(crate) mod fetch;
 pub(crate) mod link;
-pub(crate) mod reads;
+pub(crate) mod patterns;
+pub(crate) mod produce;
 pub(crate) mod symptoms;
-pub(crate) mod writes;

@@ -2,19 +2,19 @@
 
 use foldhash::HashMap;
 
-use super::accounts::{Judged, of_clients};
 use super::backlog::{Backlog, faster, growing, with_several};
-use crate::bytes::expert::Group::Sequence;
+use super::breakdowns::{AssessedBreakdown, of_clients};
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
 use crate::facts::client::ClientKey;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::journal::Journal;
 use crate::findings::rule::{Depth, Rule};
-use crate::findings::sentence::{Sentence, Value, say};
+use crate::findings::sentence::{Argument, Sentence, say};
 use crate::findings::subject::Who;
 use crate::rules::words::{api_name, consumer};
 use crate::state::State;
-use crate::state::time::account::{Job, Owner, Shares};
+use crate::state::latency::breakdown::{ConnectionRole, Phase, PhaseTimes};
 
 /// Finds consumers whose lag grows.
 pub(crate) static BACKLOG: EndCheck = EndCheck {
@@ -30,33 +30,33 @@ const fn symptom(name: &'static str, summary: &'static str) -> Rule {
 }
 
 /// Who owns most of some time in an account, and where to look.
-fn owner(shares: &Shares, of: &Judged, state: &State) -> (Sentence, &'static str) {
+fn owner(shares: &PhaseTimes, of: &AssessedBreakdown, state: &State) -> (Sentence, &'static str) {
     let (owner, server) = (shares.largest(), of.key.server);
     let (place, remedy) = match owner {
-        Owner::Client | Owner::Unread => {
+        Phase::Client | Phase::ClientZeroWindow => {
             (say!("in the client itself"), "Look at its CPU, its GC pauses, and what its threads wait for")
         }
-        Owner::Network => (
+        Phase::Network => (
             say!("on the way to {server} and back", server),
             "Move it closer to the brokers, or let it send and fetch more at a time",
         ),
-        Owner::Transfer => (
+        Phase::Transfer => (
             say!("in the transfer of large messages"),
             "The link may be full, or one side slow to read or write. Compress the records, and compare with a capture at the other end",
         ),
-        Owner::Loss => {
+        Phase::Retransmission => {
             (say!("in the wait for retransmissions"), "Look for drops on the way, and at both hosts (ip -s link)")
         }
-        Owner::Queue => (
+        Phase::Queue => (
             say!("behind earlier requests on the connection"),
             "Send fewer, larger requests. The table time shows what the earlier ones wait for",
         ),
-        Owner::Follower => {
+        Phase::SlowFollower => {
             (say!("in the wait for a follower"), "Check the load of the followers, and their links to the leader")
         }
         _ => (say!("at {server}", server), of.where_to_look(state)),
     };
-    (say!("{share} % of the time is spent {place}", share = Value::Measure(shares.percent(&[owner])), place), remedy)
+    (say!("{share} % of the time is spent {place}", share = Argument::Measure(shares.percent(&[owner])), place), remedy)
 }
 
 fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
@@ -64,9 +64,10 @@ fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
     if backlogs.is_empty() {
         return Vec::new();
     }
-    let mut all: Vec<Judged> = of_clients(state).filter(|it| it.key.job == Job::Reads).collect();
-    all.sort_by_key(|it| it.reads.behind);
-    let (busiest, has_several): (HashMap<ClientKey, Judged>, _) =
+    let mut all: Vec<AssessedBreakdown> =
+        of_clients(state).filter(|it| it.key.role == ConnectionRole::Consumer).collect();
+    all.sort_by_key(|it| it.fetches.with_backlog);
+    let (busiest, has_several): (HashMap<ClientKey, AssessedBreakdown>, _) =
         (all.into_iter().map(|it| (it.key.client, it)).collect(), with_several(state));
     let conclude = |backlog: &Backlog| {
         let faster = faster(has_several(backlog.client));
@@ -74,8 +75,8 @@ fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
             _ if backlog.is_fetched => {
                 (say!("{who} gets them in time, so its application is slow", who = consumer(backlog.client)), faster)
             }
-            Some(it) if it.shares.largest() == Owner::Client => (owner(&it.shares, it, state).0, faster),
-            Some(it) => owner(&it.shares, it, state),
+            Some(it) if it.phases.largest() == Phase::Client => (owner(&it.phases, it, state).0, faster),
+            Some(it) => owner(&it.phases, it, state),
             None => (say!("The capture does not show where the time goes"), "Capture for longer, and without gaps"),
         };
         backlog.conclude(why, remedy)
@@ -84,19 +85,19 @@ fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
 }
 
 fn slow_calls(state: &State, _: &Journal) -> Vec<Conclusion> {
-    let conclude = |it: Judged| {
+    let conclude = |it: AssessedBreakdown| {
         let ((slow, is_over), client) = (it.slow_calls()?, it.key.client);
-        let (each, (longest, api)) = (Value::Time(slow.shares.total() / slow.seen.count.into()), slow.longest);
-        let (why, remedy) = owner(&slow.shares, &it, state);
+        let (each, (longest, api)) = (Argument::Time(slow.phases.total() / slow.responses.count.into()), slow.longest);
+        let (why, remedy) = owner(&slow.phases, &it, state);
         let cause = say!(
             "Calls of {client} take {each}, and {api} up to {longest}. {why}",
             client,
             each,
             api = api_name(api),
-            longest = Value::Time(longest),
+            longest = Argument::Time(longest),
             why
         );
-        Some(Conclusion::of(Who::Client(client), slow.seen, cause, remedy).over_if(is_over))
+        Some(Conclusion::of(Who::Client(client), slow.responses, cause, remedy).resolved_if(is_over))
     };
     of_clients(state).filter_map(conclude).collect()
 }

@@ -1,6 +1,6 @@
 //! Rules for brokers that are not in their cluster at the end.
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::bytes::name::Name;
 use crate::bytes::pdu::PduId;
@@ -12,9 +12,9 @@ use crate::findings::subject::Who;
 use crate::rules::broker::request::RETRY;
 use crate::rules::broker::response::NOT_ACTIVE;
 use crate::state::State;
-use crate::state::broker::{Attempt, Broker, Standing};
-use crate::state::pulse::SessionEnd;
-use crate::state::standing::BrokerState;
+use crate::state::broker::{Broker, BrokerStatus, RegistrationAttempt};
+use crate::state::heartbeat::SessionEnd;
+use crate::state::status::ProcessStatus;
 
 /// Finds brokers that keep trying to register, although nobody refuses them.
 pub(crate) static CANNOT_REGISTER: EndCheck = EndCheck {
@@ -40,17 +40,17 @@ pub(crate) static SHUT_DOWN: EndCheck = EndCheck {
 };
 
 /// The brokers that have asked to register and have no decision, each with its last attempt and whether it is stuck.
-fn registering(state: &State) -> impl Iterator<Item = (Name, i32, Attempt, bool)> {
+fn registering(state: &State) -> impl Iterator<Item = (Name, i32, RegistrationAttempt, bool)> {
     let asking = state.brokers.iter().filter(|((cluster, id), _)| state.processes.is_registering(*cluster, *id));
     asking.filter_map(|((cluster, id), broker)| {
-        Some((cluster, id, broker.last?, state.retrying_since(cluster, id).is_some()))
+        Some((cluster, id, broker.last_attempt?, state.retrying_since(cluster, id).is_some()))
     })
 }
 
 fn cannot_register(state: &State, journal: &Journal) -> Vec<Conclusion> {
     let found = |pdu: PduId, rule: &Rule| journal.findings_of(pdu).iter().find(|finding| finding.rule == rule);
     let answer = |request: PduId| state.pdus.partner_id(request);
-    let conclude = |(cluster, id, last, _): (Name, i32, Attempt, bool)| {
+    let conclude = |(cluster, id, last, _): (Name, i32, RegistrationAttempt, bool)| {
         // The newest news: the answer to the last attempt, or else what has become of the one before.
         let retry = found(last.request, &RETRY);
         let finding = match answer(last.request).or_else(|| answer(retry?.evidence?)) {
@@ -75,7 +75,7 @@ fn cannot_register(state: &State, journal: &Journal) -> Vec<Conclusion> {
 }
 
 fn not_accepted(state: &State, _: &Journal) -> Vec<Conclusion> {
-    let conclude = |(cluster, id, last, _): (Name, i32, Attempt, bool)| {
+    let conclude = |(cluster, id, last, _): (Name, i32, RegistrationAttempt, bool)| {
         let words = (
             say!("The capture does not show that broker {id} was accepted", id),
             say!("Capture for longer, or on the machine of the broker"),
@@ -86,20 +86,26 @@ fn not_accepted(state: &State, _: &Journal) -> Vec<Conclusion> {
 }
 
 /// The newest process of each broker that has sent heartbeats: who it is, what is known of it, and its state.
-fn beating(state: &State) -> impl Iterator<Item = (Who, &Broker, BrokerState)> {
+fn beating(state: &State) -> impl Iterator<Item = (Who, &Broker, ProcessStatus)> {
     state.processes.newest().filter_map(|(number, process)| {
-        let cluster = state.sending(process.cluster, process.broker)?;
-        Some((Who::Broker(cluster, process.broker), state.broker(cluster, process.broker)?, state.standing(number)))
+        let cluster = state.stored_cluster(process.cluster, process.broker)?;
+        Some((
+            Who::Broker(cluster, process.broker),
+            state.broker(cluster, process.broker)?,
+            state.process_status(number),
+        ))
     })
 }
 
 fn silent(state: &State, _: &Journal) -> Vec<Conclusion> {
-    let conclude = |(who, broker, standing): (Who, &Broker, BrokerState)| {
-        let (BrokerState::Over(heartbeat, end), None) = (standing, broker.shutting_down) else { return None };
+    let conclude = |(who, broker, standing): (Who, &Broker, ProcessStatus)| {
+        let (ProcessStatus::SessionEnded(heartbeat, end), None) = (standing, broker.shutting_down) else { return None };
         let id = who.id()?;
         let cause = match end {
-            SessionEnd::Logged(_) => say!("Broker {id} sends no heartbeats, so the controller has fenced it", id),
-            SessionEnd::Silent(_) => say!("Broker {id} has sent no heartbeat for longer than the session timeout", id),
+            SessionEnd::FencedInLog(_) => say!("Broker {id} sends no heartbeats, so the controller has fenced it", id),
+            SessionEnd::TimedOut(_) => {
+                say!("Broker {id} has sent no heartbeat for longer than the session timeout", id)
+            }
         };
         let remedy = say!("Does it hang, has it crashed, or is it cut off from the controllers? See its log");
         Conclusion::at(who, [heartbeat; 2], 1, (cause, remedy), state)
@@ -108,8 +114,10 @@ fn silent(state: &State, _: &Journal) -> Vec<Conclusion> {
 }
 
 fn shut_down(state: &State, _: &Journal) -> Vec<Conclusion> {
-    let conclude = |(who, broker, standing): (Who, &Broker, BrokerState)| {
-        let (BrokerState::Is(Standing::Gone), Some((_, answer))) = (standing, broker.left) else { return None };
+    let conclude = |(who, broker, standing): (Who, &Broker, ProcessStatus)| {
+        let (ProcessStatus::Known(BrokerStatus::Gone), Some((_, answer))) = (standing, broker.shutdown_granted) else {
+            return None;
+        };
         let cause = say!("Broker {id} has shut down, as it had announced", id = who.id()?);
         Conclusion::at(who, [answer; 2], 1, (cause, say!("")), state)
     };

@@ -2,19 +2,19 @@
 
 use foldhash::HashMap;
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::bytes::name::Name;
 
 use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
-use crate::facts::errors::Target;
+use crate::facts::errors::TopicPartition;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::journal::Journal;
 use crate::findings::rule::{Depth, Rule, Tier};
-use crate::findings::sentence::{Value, say};
+use crate::findings::sentence::{Argument, say};
 use crate::findings::subject::Who;
-use crate::net::call::Call;
+use crate::net::correlation::Exchange;
 use crate::rules::stages::{LASTING, NOTABLE, SEVERAL};
 use crate::rules::words::consumer;
 use crate::schema::Direction;
@@ -23,7 +23,7 @@ use crate::state::State;
 use crate::state::client::Client;
 use crate::state::connection::Connection;
 use crate::state::group::{ConsumerGroup, GroupMember};
-use crate::state::repeats::Repeats;
+use crate::state::occurrences::Occurrences;
 
 /// Finds members that have partitions and do not fetch them.
 pub(crate) static IDLE: EndCheck = EndCheck {
@@ -72,45 +72,46 @@ const fn note(name: &'static str, summary: &'static str) -> Rule {
 /// The members of all groups that are not being rebalanced.
 fn members(state: &State) -> impl Iterator<Item = (Name, &GroupMember)> {
     let stable = state.groups.iter().filter(|(_, group)| group.rebalance.is_none());
-    stable.flat_map(|(name, group)| group.present(state.now).map(move |member| (name, member)))
+    stable.flat_map(|(name, group)| group.live_members(state.now).map(move |member| (name, member)))
 }
 
 /// Whether the capture would have the Fetch requests of a client. That of one broker lacks those that go to others.
 fn would_show_fetches(key: ClientKey, client: &Client, member: &GroupMember, state: &State) -> bool {
     let since_assigned = client.fetches.filter(|it| member.assigned.is_none_or(|(_, seen)| seen.pdu < it.last.pdu));
-    let has_stayed = since_assigned.and_then(|it| it.on).is_some_and(|on| !state.connection(on).is_closed());
+    let has_stayed = since_assigned.and_then(|it| it.connection).is_some_and(|on| !state.connection(on).is_closed());
     let mut servers = state.connections_of(key).filter_map(|connection| connection.server());
     let has_several = servers.next().is_some_and(|first| servers.any(|other| other != first));
     has_stayed || has_several || client.brokers.as_ref().is_some_and(|brokers| brokers.count == 1)
 }
 
 /// The time in which a member has neither fetched nor committed more, and whether that is too long for sure.
-fn pause(member: &GroupMember, state: &State) -> Option<(Repeats, bool)> {
+fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences, bool)> {
     let (key, client) = (member.client, state.clients.get(member.client)?);
-    let signs = [client.fetches.map(|it| it.last), member.assigned.map(|(_, seen)| seen), member.advanced];
-    let pause = Repeats::from_to(signs.into_iter().flatten().max_by_key(|seen| seen.pdu)?, member.heard);
+    let signs = [client.fetches.map(|it| it.last), member.assigned.map(|(_, seen)| seen), member.last_advance];
+    let pause = Occurrences::spanning(signs.into_iter().flatten().max_by_key(|seen| seen.pdu)?, member.last_request);
     // Some consumers take long for each batch.
-    let is_unusual = pause.lasts() >= NOTABLE && client.fetches.is_none_or(|it| pause.lasts() >= it.longest_pause * 2);
+    let is_unusual =
+        pause.duration() >= NOTABLE && client.fetches.is_none_or(|it| pause.duration() >= it.longest_pause * 2);
     let has_partitions = member
         .assigned
-        .map_or(member.advanced.is_some() || client.group().is_some() && client.fetches.is_some(), |(count, _)| {
+        .map_or(member.last_advance.is_some() || client.group().is_some() && client.fetches.is_some(), |(count, _)| {
             count > 0
         });
     let waits = || {
-        state
-            .connections_of(key)
-            .any(|it| !it.is_closed() && it.calls.next().is_some_and(|call| call.api.0 == FETCH_REQUEST.key))
+        state.connections_of(key).any(|it| {
+            !it.is_closed() && it.exchanges.next_expected().is_some_and(|call| call.api.0 == FETCH_REQUEST.key)
+        })
     };
-    let is_seen_whole = || state.connections_of(key).all(|it| it.is_closed() || !it.gaps.may_hide_answer());
+    let is_seen_whole = || state.connections_of(key).all(|it| it.is_closed() || !it.gaps.may_hide_response());
     (is_unusual && has_partitions && is_seen_whole() && !waits()).then_some(())?;
     let is_seen = would_show_fetches(key, client, member, state);
-    (is_seen || state.clients.traffic_at.is_none()).then_some((pause, is_seen && pause.lasts() >= LASTING))
+    (is_seen || state.clients.last_traffic_at.is_none()).then_some((pause, is_seen && pause.duration() >= LASTING))
 }
 
 fn idle(state: &State, is_sure: bool) -> Vec<Conclusion> {
     let conclude = |(group, member): (Name, &GroupMember)| {
         let (pause, _) = pause(member, state).filter(|(_, is_too_long)| *is_too_long == is_sure)?;
-        let (who, seconds) = (consumer(member.client), Value::Measure(pause.lasts().seconds() as i64));
+        let (who, seconds) = (consumer(member.client), Argument::Measure(pause.duration().as_secs_f64() as i64));
         let cause = say!(
             "{who} sends heartbeats to group {group}, but the capture has no Fetch of it for the last {seconds} s",
             who,
@@ -127,7 +128,7 @@ fn idle(state: &State, is_sure: bool) -> Vec<Conclusion> {
 fn spare(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(group, member): (Name, &GroupMember)| {
         let (0, since) = member.assigned? else { return None };
-        let seen = Some(Repeats::from_to(since, member.heard)).filter(|seen| seen.lasts() >= NOTABLE)?;
+        let seen = Some(Occurrences::spanning(since, member.last_request)).filter(|seen| seen.duration() >= NOTABLE)?;
         let cause = say!(
             "{who} has no partition in group {group}, so it gets no records",
             who = consumer(member.client),
@@ -144,17 +145,19 @@ fn rebalance_hangs(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
         let (seen, client) = group.rebalance?;
         let waits = state.connections_of(client).any(|it| {
-            !it.is_closed() && !it.gaps.may_hide_answer() && it.calls.next().is_some_and(Call::waits_for_others)
+            !it.is_closed()
+                && !it.gaps.may_hide_response()
+                && it.exchanges.next_expected().is_some_and(Exchange::waits_for_group)
         });
-        let lasts = if waits { state.now - seen.first.time } else { seen.lasts() };
-        let seconds = Value::Measure(lasts.seconds() as i64);
+        let lasts = if waits { state.now - seen.first.time } else { seen.duration() };
+        let seconds = Argument::Measure(lasts.as_secs_f64() as i64);
         let cause = say!(
             "Group {group} has not finished its rebalance in {seconds} s, so {client} gets no partitions",
             group = name,
             seconds,
             client
         );
-        let remedy = match waits && seen.lasts() < NOTABLE {
+        let remedy = match waits && seen.duration() < NOTABLE {
             true => {
                 "It waits for a member that does not join again: one that is busy (up to `max.poll.interval.ms`) or dead (up to `session.timeout.ms`)"
             }
@@ -162,7 +165,7 @@ fn rebalance_hangs(state: &State, _: &Journal) -> Vec<Conclusion> {
                 "Does its leader fail while it assigns the partitions? See the logs of the members, and the reasons for rebalances in that of the coordinator"
             }
         };
-        (lasts >= LASTING && state.connections_of(client).all(Connection::is_whole))
+        (lasts >= LASTING && state.connections_of(client).all(Connection::is_complete))
             .then(|| Conclusion::of(Who::Client(client), seen, cause, remedy))
     };
     state.groups.iter().filter_map(conclude).collect()
@@ -172,11 +175,13 @@ fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
     /// Each consumer that is restarted makes at least two rebalances.
     const SOME: u32 = 5;
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
-        let (seen, client) = group.rebalances.filter(|(seen, _)| seen.lasts() >= LASTING && seen.goes_on(state.now))?;
+        let (seen, client) =
+            group.rebalances.filter(|(seen, _)| seen.duration() >= LASTING && seen.is_ongoing(state.now))?;
         let gets_on = group.lag() == Some(0) || group.advanced_at.is_some_and(|at| state.now - at < LASTING);
         // In a rolling restart, each member comes back once.
-        let comes_back =
-            || group.newcomer.and_then(|it| state.clients.get(it)?.membership).is_some_and(|it| it.joins > SEVERAL);
+        let comes_back = || {
+            group.last_joined.and_then(|it| state.clients.get(it)?.membership).is_some_and(|it| it.join_count > SEVERAL)
+        };
         let cause = say!(
             "Group {group} does not become stable: it distributes its partitions anew again and again",
             group = name
@@ -190,19 +195,21 @@ fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
 
 /// On the machine of a consumer, nobody sees who takes its place. A capture that has the writes of other machines is not from there.
 fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
-    let mut writes: HashMap<Target, (Timestamp, Name)> = HashMap::default();
-    for ((client, target), writing) in state.writings.iter() {
+    let mut writes: HashMap<TopicPartition, (Timestamp, Name)> = HashMap::default();
+    for ((client, target), writing) in state.produced.iter() {
         writes.insert(target, (writing.last.2, client.host));
     }
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
         let last = group
             .members
             .values()
-            .max_by_key(|member| member.heard.pdu)
-            .filter(|_| group.present(state.now).next().is_none())?;
+            .max_by_key(|member| member.last_request.pdu)
+            .filter(|_| group.live_members(state.now).next().is_none())?;
         let has_ended = state.connection(last.connection).closed_by() == Some(Direction::Request);
-        let is_written = |target: &Target| {
-            writes.get(target).is_some_and(|(at, host)| *at - last.heard.time >= LASTING && *host != last.client.host)
+        let is_written = |target: &TopicPartition| {
+            writes
+                .get(target)
+                .is_some_and(|(at, host)| *at - last.last_request.time >= LASTING && *host != last.client.host)
         };
         let target = group.partitions.iter().map(|(target, _)| target).find(is_written).filter(|_| has_ended)?;
         let cause = say!(
@@ -213,7 +220,7 @@ fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
         );
         Some(Conclusion::of(
             Who::Client(last.client),
-            Repeats::once(last.heard),
+            Occurrences::once(last.last_request),
             cause,
             "See its log, and start it again",
         ))

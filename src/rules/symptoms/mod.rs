@@ -2,9 +2,9 @@
 //! out of their cluster. If another rule knows the cause, the report names that.
 
 pub(crate) mod brokers;
-pub(crate) mod calls;
+pub(crate) mod errors;
 pub(crate) mod members;
 pub(crate) mod offsets;
-pub(crate) mod refusals;
+mod operations;
 pub(crate) mod replicas;
-mod wishes;
+pub(crate) mod requests;

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use crate::bytes::expert::Group::Sequence;
+use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
-use crate::bytes::time::Span;
-use crate::facts::errors::Target;
+use crate::bytes::time::TimeDelta;
+use crate::facts::errors::TopicPartition;
 use crate::findings::check::{Conclusion, EndCheck};
 use crate::findings::rule::{Rule, Tier};
 use crate::findings::sentence::say;
 use crate::findings::subject::Who;
 use crate::rules::stages::LASTING;
 use crate::state::State;
-use crate::state::replicas::{Absence, Source};
+use crate::state::replicas::{IsrSource, OutOfSyncReplica};
 
 /// Finds replicas that have left the ISR and have not returned.
 pub(crate) static OUT_OF_SYNC: EndCheck = EndCheck {
@@ -31,28 +31,32 @@ pub(crate) static NOT_IN_SYNC: EndCheck = EndCheck {
 const MOST_BROKERS: usize = 1000;
 
 /// Whether the capture shows that a replica has been behind for long, and still is.
-fn has_dropped_out(absence: &Absence, state: &State) -> bool {
+fn has_dropped_out(absence: &OutOfSyncReplica, state: &State) -> bool {
     /// What a client was told before may be out of date.
-    const RECENT: Span = Span::secs(15);
+    const RECENT: TimeDelta = TimeDelta::from_secs(15);
     absence.is_lost
         && match absence.source {
-            Source::Leader => true,
-            Source::Log => state.now - absence.seen.first.time >= LASTING,
-            Source::Metadata => absence.seen.lasts() >= LASTING && state.now - absence.seen.last.time <= RECENT,
+            IsrSource::AlterPartition => true,
+            IsrSource::Log => state.now - absence.occurrences.first.time >= LASTING,
+            IsrSource::Metadata => {
+                absence.occurrences.duration() >= LASTING && state.now - absence.occurrences.last.time <= RECENT
+            }
         }
 }
 
 /// One conclusion for each broker: the partition that it has lacked longest, and the number of others.
 fn absent(state: &State, are_dropped: bool) -> Vec<Conclusion> {
-    let mut brokers: BTreeMap<i32, (Target, Absence, usize)> = BTreeMap::new();
-    for ((id, number), replicas) in state.replicas.incomplete() {
-        let target =
-            Target { topic: replicas.topic.unwrap_or_else(|| state.names.topic_or_id(id)), partition: Some(number) };
-        for absence in &replicas.absent {
+    let mut brokers: BTreeMap<i32, (TopicPartition, OutOfSyncReplica, usize)> = BTreeMap::new();
+    for ((id, number), replicas) in state.replicas.under_replicated() {
+        let target = TopicPartition {
+            topic: replicas.topic.unwrap_or_else(|| state.names.topic_name_or_id(id)),
+            partition: Some(number),
+        };
+        for absence in &replicas.out_of_sync {
             if brokers.len() == MOST_BROKERS && !brokers.contains_key(&absence.broker) {
                 continue;
             }
-            let rank = |it: &Absence| (!has_dropped_out(it, state), it.seen.first.pdu);
+            let rank = |it: &OutOfSyncReplica| (!has_dropped_out(it, state), it.occurrences.first.pdu);
             let known = brokers.entry(absence.broker).or_insert((target, *absence, 0));
             *known = if rank(absence) < rank(&known.1) {
                 (target, *absence, known.2 + 1)
@@ -61,9 +65,10 @@ fn absent(state: &State, are_dropped: bool) -> Vec<Conclusion> {
             };
         }
     }
-    brokers
-        .retain(|id, (_, absence, _)| has_dropped_out(absence, state) == are_dropped && !state.has_said_goodbye(*id));
-    let conclude = |(id, (target, absence, count)): (i32, (Target, Absence, usize))| {
+    brokers.retain(|id, (_, absence, _)| {
+        has_dropped_out(absence, state) == are_dropped && !state.has_announced_shutdown(*id)
+    });
+    let conclude = |(id, (target, absence, count)): (i32, (TopicPartition, OutOfSyncReplica, usize))| {
         let others = (count > 1).then(|| say!(" and {others} more", others = count - 1));
         let (cause, remedy) = match are_dropped {
             true => (
@@ -85,7 +90,7 @@ fn absent(state: &State, are_dropped: bool) -> Vec<Conclusion> {
                 "It may be catching up. See kafka-topics.sh --describe --under-replicated-partitions",
             ),
         };
-        Conclusion::of(Who::Broker(state.no_cluster(), id), absence.seen, cause, remedy)
+        Conclusion::of(Who::Broker(state.unknown_cluster(), id), absence.occurrences, cause, remedy)
     };
     brokers.into_iter().map(conclude).collect()
 }

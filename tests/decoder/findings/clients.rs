@@ -409,7 +409,7 @@ fn misses(talk: &mut Talk, seconds: i64) {
 /// The same. The name server answers that the name of the broker does not exist.
 fn is_not_found(talk: &mut Talk, connects: bool) {
     finds(talk, 0);
-    talk.analysis.state.advertised.record_unknown(b"kafka-1.internal");
+    talk.analysis.state.advertised.record_nxdomain(b"kafka-1.internal");
     searches(talk, connects);
 }
 

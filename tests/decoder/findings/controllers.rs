@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use kraft::internals::analysis::Analysis;
-use kraft::internals::bytes::pdu::Sighting;
+use kraft::internals::bytes::pdu::FrameRef;
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::{TcpFrame, seen};
-use kraft::internals::state::connection::NextInLogin;
+use kraft::internals::state::connection::SaslTurn;
 
 use super::SHOWN;
 use crate::support::told::{Told, of_connections};
@@ -34,7 +34,7 @@ struct OneClient {
     /// The time in tenths of a second. It is also the number of each connection and of its last frame.
     tenths: u32,
     is_tls: bool,
-    login: Option<NextInLogin>,
+    login: Option<SaslTurn>,
     /// The bytes that the server and the client have sent, unless only the client has sent some.
     sent: Option<[u32; 2]>,
 }
@@ -50,19 +50,19 @@ impl OneClient {
     /// A voter has not been seen yet.
     fn awaiting_voter(mut self) -> OneClient {
         let state = &mut self.analysis.state;
-        state.quorums.of_mut(state.no_cluster());
+        state.quorums.get_or_insert(state.unknown_cluster());
         self
     }
 
-    fn now(&self) -> Sighting {
-        Sighting { frame: self.tenths, time: Timestamp::from_millis(100 * i64::from(self.tenths)) }
+    fn now(&self) -> FrameRef {
+        FrameRef { frame: self.tenths, time: Timestamp::from_millis(100 * i64::from(self.tenths)) }
     }
 
     /// A controller answers a heartbeat in plaintext.
     fn answers(&mut self, server: &str) {
-        let (server, now) = (self.analysis.state.names.machine(ends(server)[0]), self.now().time);
-        self.analysis.state.servers.answers(server, true);
-        self.analysis.state.servers.controller_answers(server, now);
+        let (server, now) = (self.analysis.state.names.endpoint(ends(server)[0]), self.now().time);
+        self.analysis.state.servers.record_first_response(server, true);
+        self.analysis.state.servers.record_controller_response(server, now);
     }
 
     /// So many connections to a server end in the same way, one every so many tenths of a second.
@@ -72,28 +72,28 @@ impl OneClient {
             self.tenths += every;
             let last = TcpFrame {
                 stream: if bits == seen::SYN { 0 } else { self.tenths },
-                bits,
-                sighting: self.now(),
+                completeness: bits,
+                frame_ref: self.now(),
                 sender,
                 client: Some(CLIENT),
-                ends,
-                is_controllers_port: ends[0].port() == 9093,
+                addresses: ends,
+                is_controller_port: ends[0].port() == 9093,
                 is_tls: self.is_tls,
                 sent: self.sent.unwrap_or([0, 100]).map(Some),
                 unacknowledged: [None; 2],
-                lost: [0; 2],
-                fit: Default::default(),
-                acknowledges: None,
+                lost_segment_size: [0; 2],
+                seq_analysis: Default::default(),
+                last_ack: None,
             };
             let connection = self.login.map(|login| {
-                let id = self.analysis.state.connect(Some(ends));
-                self.analysis.state.connection_mut(id).session.login = Some(login);
+                let id = self.analysis.state.add_connection(Some(ends));
+                self.analysis.state.connection_mut(id).session.sasl_turn = Some(login);
                 id
             });
             if last.has(seen::DATA) {
-                self.analysis.see_tcp(&TcpFrame { bits: OPEN, sender: CLIENT, ..last }, connection);
+                self.analysis.on_tcp_frame(&TcpFrame { completeness: OPEN, sender: CLIENT, ..last }, connection);
             }
-            self.analysis.see_tcp(&last, connection);
+            self.analysis.on_tcp_frame(&last, connection);
         }
         self
     }
@@ -126,8 +126,8 @@ fn lasting_problems_are_warnings() {
 fn refusals_are_one_trouble_until_the_server_accepts() {
     let mut client = OneClient::knowing(ONE);
     client.come_to(ONE, 2, 5, REFUSED).come_to(ONE, 1, 5, ACCEPTED).come_to(ONE, 1, 5, REFUSED);
-    let troubles = client.analysis.journal.troubles();
-    let counts: Vec<_> = troubles.iter().map(|(_, it)| (it.streak.count, it.ended.is_some())).collect();
+    let troubles = client.analysis.journal.problems();
+    let counts: Vec<_> = troubles.iter().map(|(_, it)| (it.occurrences.count, it.resolved_at.is_some())).collect();
     assert_eq!(counts, [(2, true), (1, false)]);
 }
 
@@ -245,10 +245,10 @@ fn unfinished_logins_are_reported_on_any_port() {
     let rules = |login, end| {
         OneClient { login: Some(login), ..OneClient::default() }.come_to("10.0.0.1:7777", 9, 5, end).rules()
     };
-    assert_eq!(rules(NextInLogin::Server, GIVEN_UP), ["sasl_unanswered", "sasl_silent"]);
-    assert_eq!(rules(NextInLogin::Server, CLOSED), ["sasl_cut", "sasl_cut_again"]);
+    assert_eq!(rules(SaslTurn::Server, GIVEN_UP), ["sasl_unanswered", "sasl_silent"]);
+    assert_eq!(rules(SaslTurn::Server, CLOSED), ["sasl_cut", "sasl_cut_again"]);
     for end in [GIVEN_UP, CLOSED] {
-        assert_eq!(rules(NextInLogin::Client, end), ["sasl_unfinished", "sasl_never_finished"]);
+        assert_eq!(rules(SaslTurn::Client, end), ["sasl_unfinished", "sasl_never_finished"]);
     }
 }
 

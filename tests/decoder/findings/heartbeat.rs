@@ -9,7 +9,7 @@ use super::scenes::{beats, joins};
 use crate::support::batches::{batch, fence, record};
 use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_1, HOST_2, Line, Talk};
 
-use kraft::internals::bytes::time::Span;
+use kraft::internals::bytes::time::TimeDelta;
 
 /// All pairs.
 pub const PAIRS: &[&[Pair]] = &[REQUEST, RESPONSE, API_VERSIONS];
@@ -28,11 +28,11 @@ const REQUEST: &[Pair] = &[
         // The other timeout is a preference.
         rule: "heartbeat_gap",
         said: |talk| {
-            talk.analysis.state.assumed_timeout = Some(Span::secs(6));
+            talk.analysis.state.assumed_timeout = Some(TimeDelta::from_secs(6));
             silent_for(talk, 8_500, 7);
         },
         unsaid: |talk| {
-            talk.analysis.state.assumed_timeout = Some(Span::millis(18_500));
+            talk.analysis.state.assumed_timeout = Some(TimeDelta::from_millis(18_500));
             silent_for(talk, 18_500, 7);
         },
         at: "",

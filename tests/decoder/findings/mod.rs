@@ -24,11 +24,11 @@ use std::collections::BTreeSet;
 use std::iter;
 
 use edit::up_to;
-use kraft::internals::bytes::fault::RULES;
+use kraft::internals::bytes::fault::FAULT_EXPERT_INFOS;
 use kraft::internals::bytes::name::NameKind;
-use kraft::internals::bytes::tape::{Event, Place};
+use kraft::internals::bytes::tape::{ByteRange, TapeEvent};
 use kraft::internals::findings::check::Check;
-use kraft::internals::findings::trouble::Finding;
+use kraft::internals::findings::problem::Finding;
 use kraft::internals::state::State;
 use messages::{
     CLUSTER, OTHER_CLUSTER, alive, directory, feature, finalized, heartbeat, incarnation, refused, registration,
@@ -56,7 +56,7 @@ fn no_rule_applies_where_it_should_not() {
 #[test]
 fn every_rule_has_a_test_case() {
     let with_pair: BTreeSet<&str> = pairs().map(|pair| pair.rule).collect();
-    let rules = checks().flat_map(Check::rules).map(|rule| &rule.info).chain(&RULES).map(|rule| rule.name);
+    let rules = checks().flat_map(Check::rules).map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS).map(|rule| rule.name);
     let missing: BTreeSet<&str> = rules.filter(|rule| !with_pair.contains(rule)).collect();
     assert!(missing.is_empty(), "no test case for {missing:?}");
 }
@@ -65,7 +65,7 @@ fn every_rule_has_a_test_case() {
 fn every_rule_has_a_name_of_its_own() {
     // Messages may share rules, but not names alone.
     let mut named = std::collections::BTreeMap::new();
-    for rule in kraft::internals::rules::rules().map(|rule| &rule.info).chain(&RULES) {
+    for rule in kraft::internals::rules::rules().map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS) {
         let known = named.entry(rule.name).or_insert(rule);
         let same = (known.severity, known.group, known.summary) == (rule.severity, rule.group, rule.summary);
         assert!(same, "two rules are called {}", rule.name);
@@ -78,7 +78,7 @@ fn every_finding_stands_on_exactly_one_item() {
         for said in &talk.said {
             for finding in talk.analysis.journal.findings_of(said.summary.id.expect("it is recorded")).iter() {
                 let items = said.tape.events().iter().filter(|event| is_item(event, finding.place)).count();
-                assert!(items == 1 || finding.place == Place::WHOLE, "{}: {items}", rule_name(finding));
+                assert!(items == 1 || finding.place == ByteRange::WHOLE_PDU, "{}: {items}", rule_name(finding));
             }
         }
     }
@@ -208,17 +208,17 @@ fn a_failed_log_directory_is_reported_once() {
 fn the_brokers_that_were_idle_make_room_for_new_ones() {
     let mut talk = Talk::new();
     let state = &mut talk.analysis.state;
-    let cluster = state.names.of(NameKind::Cluster, CLUSTER.as_bytes());
+    let cluster = state.names.intern(NameKind::Cluster, CLUSTER.as_bytes());
     let is_full = |id: &i32| {
         state.brokers.entry((cluster, *id));
-        state.brokers.forgotten() > 0
+        state.brokers.evictions() > 0
     };
     let last = (1..1_000_000).find(is_full).expect("there is a limit");
     asks(&mut talk, &registration(last + 1));
     asks(&mut talk, &registration(last + 1));
     assert_eq!(spoken(&talk, "retry").len(), 1);
     assert!(talk.analysis.state.broker(cluster, 2).is_none());
-    assert!(talk.analysis.state.forgotten().contains(&("brokers or nodes", 2)));
+    assert!(talk.analysis.state.evictions().contains(&("brokers or nodes", 2)));
 }
 
 #[test]
@@ -364,10 +364,10 @@ fn rule_name(finding: &Finding) -> &'static str {
 }
 
 /// Whether an event is an item that a finding can stand on.
-fn is_item(event: &Event, place: Place) -> bool {
+fn is_item(event: &TapeEvent, place: ByteRange) -> bool {
     match *event {
-        Event::Open { field, at, len, .. } => field.ord > 0 && place == Place { at, len },
-        Event::Leaf { at, len, .. } => place == Place { at, len },
+        TapeEvent::Open { field, at, len, .. } => field.ord > 0 && place == ByteRange { at, len },
+        TapeEvent::Leaf { at, len, .. } => place == ByteRange { at, len },
         _ => false,
     }
 }
@@ -391,7 +391,7 @@ fn last_told(talk: &Talk, rule: &str) -> String {
 /// Names of clusters and hosts until there is no room for more.
 fn fill_texts(state: &State) {
     for kind in [NameKind::Cluster, NameKind::Host] {
-        let filled = (0..1_000_000_i64).find(|i| !state.names.of(kind, &i.to_be_bytes()).is_known());
+        let filled = (0..1_000_000_i64).find(|i| !state.names.intern(kind, &i.to_be_bytes()).is_known());
         assert!(filled.is_some(), "the names have no limit");
     }
 }

@@ -1,6 +1,6 @@
 //! A pair of almost identical conversations: a rule applies to one of them, but not to the other.
 
-use kraft::internals::bytes::tape::Place;
+use kraft::internals::bytes::tape::ByteRange;
 
 use crate::support::rows::{Row, rows};
 use crate::support::talk::{Dissected, Talk};
@@ -72,14 +72,14 @@ fn kind(talk: &Talk) -> Option<u16> {
 }
 
 /// The field that stands in this place: `Rack`, `Rack length`, `Rack text`.
-fn spot(place: Place, rows: &[Row]) -> String {
-    if place == Place::WHOLE {
+fn spot(place: ByteRange, rows: &[Row]) -> String {
+    if place == ByteRange::WHOLE_PDU {
         return String::new();
     }
-    let whole = |row: &Row| Place { at: row.at, len: row.len };
-    let length = |row: &Row| Place { at: row.at, len: row.prefix.into() };
-    let text = |row: &Row| Place { at: row.at + u32::from(row.prefix), len: row.len - u32::from(row.prefix) };
-    let find = |part: &dyn Fn(&Row) -> Place, name: &str| {
+    let whole = |row: &Row| ByteRange { at: row.at, len: row.len };
+    let length = |row: &Row| ByteRange { at: row.at, len: row.prefix.into() };
+    let text = |row: &Row| ByteRange { at: row.at + u32::from(row.prefix), len: row.len - u32::from(row.prefix) };
+    let find = |part: &dyn Fn(&Row) -> ByteRange, name: &str| {
         rows.iter().find(|row| part(row) == place).map(|row| format!("{}{name}", row.path))
     };
     let found = find(&whole, "").or_else(|| find(&length, " length")).or_else(|| find(&text, " text"));

@@ -769,7 +769,7 @@ fn old_leaders_are_not_new_leaders() {
     });
     assert_eq!(spoken(&talk, "leader_changed"), 0);
     let quorums = &talk.analysis.state.quorums;
-    let quorum = quorums.of(quorums.only().expect("one cluster")).expect("it is known");
+    let quorum = quorums.get(quorums.only_cluster().expect("one cluster")).expect("it is known");
     let leaders: Vec<(i32, i32)> = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     assert_eq!((leaders, quorum.voters().0), (vec![(7, 1), (9, 2)], &[1, 2, 3][..]));
 }

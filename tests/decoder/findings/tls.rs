@@ -4,18 +4,18 @@ use std::ops::Range;
 
 use kraft::internals::analysis::{Analysis, TlsSegment};
 use kraft::internals::bytes::expert::Severity;
-use kraft::internals::bytes::pdu::Sighting;
+use kraft::internals::bytes::pdu::FrameRef;
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::facts::client::ClientKey;
-use kraft::internals::findings::check::{ConnectionEvent, EventCase, EventCheck};
-use kraft::internals::findings::reporter::{Occasion, Reporter};
+use kraft::internals::findings::check::{EventCheck, EventContext, NetworkEvent};
+use kraft::internals::findings::problem::Site;
+use kraft::internals::findings::reporter::{Reporter, Trigger};
 use kraft::internals::findings::subject::{Subject, Who};
-use kraft::internals::findings::trouble::Site;
 use kraft::internals::net::certificate::Certificate;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tls::{TlsCause, TlsEvent, TlsFailure, alert};
-use kraft::internals::rules::OF_EVENTS;
+use kraft::internals::net::tls::{TlsEvent, TlsFailure, TlsFailureCause, alert};
+use kraft::internals::rules::EVENT_RULES;
 
 use super::SHOWN;
 use crate::support::told::{Told, of_connections};
@@ -26,23 +26,23 @@ const DAY_S: i64 = 86_400;
 fn findings(failure: &TlsFailure) -> Vec<Told> {
     let mut analysis = Analysis::new();
     let Analysis { state, journal, .. } = &mut analysis;
-    let server = state.names.machine(([10, 0, 0, 1], 9093).into());
+    let server = state.names.endpoint(([10, 0, 0, 1], 9093).into());
     let client = ClientKey { host: state.names.host([10, 0, 0, 9].into()), id: None };
     let subject = Subject { who: Who::Client(client), scope: None, target: None, server };
-    let event = &ConnectionEvent::Tls(TlsEvent::Fails(failure.clone()));
+    let event = &NetworkEvent::Tls(TlsEvent::Failed(failure.clone()));
     for day in 1..=3 {
-        let at = Sighting { frame: day, time: Timestamp::from_secs(i64::from(day) * DAY_S) };
-        let case = EventCase { event, at, tcp: None, side: Side::A, client, server, connection: None, state };
-        let occasion = Occasion {
+        let at = FrameRef { frame: day, time: Timestamp::from_secs(i64::from(day) * DAY_S) };
+        let case = EventContext { event, at, tcp: None, side: Side::A, client, server, connection: None, state };
+        let occasion = Trigger {
             at,
             site: Site::Frame(day),
-            sign: None,
+            event: None,
             subject,
             api: None,
-            aim: None,
+            group_or_transaction: None,
             library: Default::default(),
         };
-        EventCheck::look_at(OF_EVENTS, &case, &mut Reporter::new(journal, occasion));
+        EventCheck::run_all(EVENT_RULES, &case, &mut Reporter::new(journal, occasion));
     }
     of_connections(&analysis).into_iter().map(|(_, told)| told).collect()
 }
@@ -55,14 +55,14 @@ fn warning(failure: &TlsFailure) -> String {
     all.remove(1).text
 }
 
-fn refused(cause: TlsCause, valid: Range<i64>, names: &[&str]) -> TlsFailure {
-    let certificate = Certificate { valid, names: names.iter().map(|name| (*name).into()).collect() };
+fn refused(cause: TlsFailureCause, valid: Range<i64>, names: &[&str]) -> TlsFailure {
+    let certificate = Certificate { validity: valid, names: names.iter().map(|name| (*name).into()).collect() };
     TlsFailure { cause, alert: Some(46), certificate: Some(certificate), host: Some("c1.example.test".into()) }
 }
 
 #[test]
 fn a_readable_certificate_tells_what_is_wrong_with_it() {
-    let of_server = |valid, names: &[&str]| warning(&refused(TlsCause::ServerCertificate, valid, names));
+    let of_server = |valid, names: &[&str]| warning(&refused(TlsFailureCause::ServerCertificate, valid, names));
     assert!(of_server(0..DAY_S / 2, &[]).starts_with("The certificate of 10.0.0.1:9093 expired on 1970-01-01. "));
     let early = of_server(5 * DAY_S..9 * DAY_S, &[]);
     assert!(early.starts_with("The certificate of 10.0.0.1:9093 is only valid from 1970-01-06 on. "), "{early}");
@@ -70,7 +70,7 @@ fn a_readable_certificate_tells_what_is_wrong_with_it() {
     assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not for c1.example.test, only for a, b ..."));
     let fits = of_server(0..9 * DAY_S, &["*.example.test"]);
     assert!(fits.starts_with("10.0.0.9 refuses the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
-    let of_client = warning(&refused(TlsCause::ClientCertificate, 0..DAY_S / 2, &[]));
+    let of_client = warning(&refused(TlsFailureCause::ClientCertificate, 0..DAY_S / 2, &[]));
     assert!(of_client.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "), "{of_client}");
 }
 
@@ -78,12 +78,12 @@ fn a_readable_certificate_tells_what_is_wrong_with_it() {
 fn each_cause_has_its_own_text() {
     let text = |cause, alert| warning(&TlsFailure { cause, alert, certificate: None, host: None });
     let texts = [
-        text(TlsCause::ServerCertificate, None),
-        text(TlsCause::ServerCertificate, Some(alert::UNKNOWN_CA)),
-        text(TlsCause::ClientCertificate, None),
-        text(TlsCause::NoClientCertificate, None),
-        text(TlsCause::NothingInCommon, Some(alert::HANDSHAKE_FAILURE)),
-        text(TlsCause::NothingInCommon, Some(alert::PROTOCOL_VERSION)),
+        text(TlsFailureCause::ServerCertificate, None),
+        text(TlsFailureCause::ServerCertificate, Some(alert::UNKNOWN_CA)),
+        text(TlsFailureCause::ClientCertificate, None),
+        text(TlsFailureCause::NoClientCertificate, None),
+        text(TlsFailureCause::NoCommonVersionOrCipher, Some(alert::HANDSHAKE_FAILURE)),
+        text(TlsFailureCause::NoCommonVersionOrCipher, Some(alert::PROTOCOL_VERSION)),
     ];
     let causes = texts.map(|text| text.split_once(". ").expect("it says what to do").0.to_owned());
     assert_eq!(
@@ -108,10 +108,11 @@ fn only_a_working_handshake_of_the_same_host_ends_a_row_of_failures() {
         let mut analysis = Analysis::new();
         for (frame, (host, answer)) in (1..).zip(answers) {
             let ends = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
-            let (connection, sighting) = (analysis.state.connect(Some(ends)), Sighting { frame, time: Timestamp(0) });
+            let (connection, sighting) =
+                (analysis.state.add_connection(Some(ends)), FrameRef { frame, time: Timestamp(0) });
             for (sender, captured) in [(Side::A, HELLO), (Side::B, answer)] {
                 let segment = Segment { captured, length: captured.len() as u32, sequence: None, max_size: 0 };
-                analysis.see_tls(&TlsSegment { segment, connection, sighting, sender });
+                analysis.on_tls_segment(&TlsSegment { segment, connection, frame: sighting, sender });
             }
         }
         of_connections(&analysis).iter().any(|(_, told)| told.rule.severity == Severity::Warn)

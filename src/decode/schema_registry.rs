@@ -1,0 +1,109 @@
+//! Recognizes the prefix that the serializers of a Schema Registry put before keys and values: byte 0, and a schema id of four bytes.
+//!
+//! Nothing proves such a prefix, and other data start with 0, too. So there are two questions: whether bytes [can have one](split), and
+//! whether nothing else is [as likely](schema_id). Source: Confluent's documentation, "Wire format".
+
+use crate::bytes::reader::{ByteReader, zigzag_decode};
+
+/// A registry counts its ids from 1, Confluent Cloud from 100,001. Text in UTF-16, and data after a version or length of two bytes, would
+/// have larger ones.
+const IDS: std::ops::Range<u32> = 1..1 << 24;
+
+/// The schema id and the bytes after it, if the bytes can start with a prefix. Only `None` says that they lack one.
+pub fn split_prefix(bytes: &[u8]) -> Option<(u32, &[u8])> {
+    let ([0, id @ ..], data) = bytes.split_first_chunk::<5>()? else { return None };
+    Some((u32::from_be_bytes(*id), data)).filter(|(id, _)| IDS.contains(id))
+}
+
+/// The schema id of a key or value, unless its bytes may as well be big-endian numbers. Do not ask for [internal topics](is_internal).
+pub fn schema_id(bytes: &[u8]) -> Option<u32> {
+    let (id, data) = split_prefix(bytes)?;
+    // A time in milliseconds has the same first bytes as an id of Confluent Cloud.
+    let is_long = bytes.len() == size_of::<i64>();
+    let starts_with_length = (id >> 8) as usize == bytes.len() - size_of::<i32>();
+    // For example, Kafka Streams puts the time of a window after an integer key.
+    let are_numbers = bytes.len() % size_of::<i32>() == 0 && id & 0xff == 0 && data.first() == Some(&0);
+    (!is_long && !starts_with_length && !are_numbers).then_some(id)
+}
+
+/// Whether a topic is one of Kafka's own. Their keys and values start with a version, which is often 0.
+pub fn is_internal_topic(topic: &[u8]) -> bool {
+    matches!(topic, b"__consumer_offsets" | b"__transaction_state" | b"__share_group_state" | b"__remote_log_metadata")
+}
+
+/// The JSON after a prefix, or else all bytes. Avro often looks like other text, because strings are in it as they are.
+pub fn json_payload(bytes: &[u8]) -> &[u8] {
+    split_prefix(bytes).map(|(_, data)| data).filter(|data| matches!(data, [b'{' | b'[', ..])).unwrap_or(bytes)
+}
+
+/// The Protobuf message after a prefix and its message indexes, or else all bytes. No message starts with 0.
+pub fn protobuf_payload(bytes: &[u8]) -> &[u8] {
+    split_prefix(bytes).and_then(|(_, data)| skip_message_indexes(data)).unwrap_or(bytes)
+}
+
+/// Skips the path to a message type in its schema: a count, and that many indexes.
+fn skip_message_indexes(data: &[u8]) -> Option<&[u8]> {
+    let mut reader = ByteReader::new(data, data.len() as u32);
+    let mut number = || u32::try_from(zigzag_decode(reader.varint().ok()?.value)).ok();
+    for _ in 0..number()? {
+        number()?;
+    }
+    Some(reader.rest())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_the_id_before_avro_protobuf_and_json() {
+        assert_eq!(schema_id(b"\0\0\0\0\x01\xce\x49\x12green tea"), Some(1));
+        assert_eq!(schema_id(b"\0\0\0\x01\0\0\x08\xe7\x24"), Some(256));
+        assert_eq!(schema_id(b"\0\0\x01\x86\xa1{}"), Some(100_001));
+        assert_eq!(schema_id(b"\0\0\0\0\x07"), Some(7), "Avro needs no byte for a record without fields");
+    }
+
+    #[test]
+    fn other_bytes_that_start_with_0_have_no_schema_id() {
+        let time = 1_798_248_806_000_i64.to_be_bytes();
+        let others: [(&str, &[u8]); 8] = [
+            ("an integer", &4711_i32.to_be_bytes()),
+            ("a small long", &4711_i64.to_be_bytes()),
+            ("a time", &time),
+            ("an integer and a time", &[&7_i32.to_be_bytes()[..], &time].concat()),
+            ("text after its length", b"\0\0\0\x07shop-tx"),
+            ("text in UTF-16", b"\0t\0e\0a"),
+            ("the key of a group", b"\0\x02\0\x07billing"),
+            ("zeros", &[0; 9]),
+        ];
+        for (what, bytes) in others {
+            assert_eq!(schema_id(bytes), None, "{what}");
+        }
+    }
+
+    #[test]
+    fn json_starts_after_the_prefix() {
+        assert_eq!(json_payload(b"\0\0\0\0\x03[1]"), b"[1]");
+        for whole in [&b"[1]"[..], b"\0\0\0\0\x01 sixteen letters!", b"\0[\x001\0]"] {
+            assert_eq!(json_payload(whole), whole);
+        }
+    }
+
+    #[test]
+    fn protobuf_starts_after_the_message_indexes() {
+        let after = |indexes: &[u8]| [b"\0\0\0\0\x02", indexes, b"\x08\x01"].concat();
+        for indexes in [&[0][..], &[2, 2], &[4, 0x80, 0x01, 0]] {
+            assert_eq!(protobuf_payload(&after(indexes)), b"\x08\x01", "{indexes:?}");
+        }
+        // No prefix, a negative count, and one that is too large.
+        for whole in [b"\x08\x01".to_vec(), after(&[1]), after(&[0xfe, 0xff, 0xff, 0xff, 0x0f])] {
+            assert_eq!(protobuf_payload(&whole), whole);
+        }
+    }
+
+    #[test]
+    fn eight_bytes_may_have_a_prefix_but_json_has_none() {
+        assert_eq!(split_prefix(b"\0\0\0\0\x02\0\x08\x01"), Some((2, &b"\0\x08\x01"[..])));
+        assert_eq!(split_prefix(br#"{"id": 4716}"#), None);
+    }
+}

@@ -1,0 +1,104 @@
+//! The time account as bars.
+
+use maud::{Markup, html};
+
+use super::limits::{PageLimits, omitted_note};
+use crate::report::Report;
+use crate::report::rows::{Cell, Cells};
+
+/// The maximum number of bars.
+const MOST_BARS: usize = 12;
+
+/// The shares: the name that their key begins with, the class with their color, and what they are.
+const PHASES: [(&str, &str, &str); 11] = [
+    ("client", "orange", "the client has work, but does not ask"),
+    ("network", "sky", "a message is on its way"),
+    ("transfer", "blue", "a large message passes"),
+    ("loss", "red", "a lost packet is not yet sent again"),
+    ("broker", "pink", "the broker serves a request"),
+    ("replicas", "purple", "the broker stores a write or a commit, and waits for its followers"),
+    ("group", "yellow", "the coordinator waits for other members"),
+    ("throttle", "black", "a quota makes the client pause"),
+    ("asked", "green", "the broker waits for records, as asked"),
+    ("idle", "pale", "the client has nothing to do"),
+    ("unseen", "grey", "the capture lacks messages"),
+];
+
+/// The section, with the clients that have waited longest. Brokers and nodes come last.
+pub(super) fn section(report: &Report, room: PageLimits) -> Markup {
+    let mut rows: Vec<&Cells> =
+        report.tables.get("time").into_iter().flatten().filter(|row| shares(row).next().is_some()).collect();
+    rows.sort_by(|one, other| waited(other).total_cmp(&waited(one)));
+    rows.sort_by_key(|row| row.get("job").is_some_and(|job| *job == "cluster"));
+    let shown = &rows[..rows.len().min(MOST_BARS).min(room.rows)];
+    let is_used = |name: &str| shown.iter().any(|row| percent(row, name) > 0);
+    html! {
+        @if !shown.is_empty() {
+            section {
+                h2 { "Where the time goes" }
+                p { "Each moment of a connection has one owner. A large share is no trouble by itself." }
+                ul.legend {
+                    @for (name, color, meaning) in PHASES.into_iter().filter(|(name, ..)| is_used(name)) {
+                        li { i class=(color) {} b { (name) } ": " (meaning) }
+                    }
+                }
+                @for row in shown { (bar(row, room)) }
+                (omitted_note((rows.len() - shown.len()) as u64, "bar"))
+            }
+        }
+    }
+}
+
+fn percent(row: &Cells, share: &str) -> i64 {
+    if let Some(Cell::Number(percent)) = row.get(&format!("{share}_percent")) { *percent } else { 0 }
+}
+
+/// The shares that a row has, each with its color and its percent.
+fn shares(row: &Cells) -> impl Iterator<Item = (&'static str, &'static str, i64)> {
+    PHASES.into_iter().map(|(name, color, _)| (name, color, percent(row, name))).filter(|(.., percent)| *percent > 0)
+}
+
+/// For how many seconds a client has had something to do.
+fn waited(row: &Cells) -> f64 {
+    let busy = 100.0 - percent(row, "idle") as f64 - percent(row, "asked") as f64;
+    if let Some(Cell::Seconds(time)) = row.get("time") { time * busy.max(0.0) / 100.0 } else { 0.0 }
+}
+
+fn bar(row: &Cells, room: PageLimits) -> Markup {
+    let cell = |key| row.get(key).map(|cell| room.truncate(&cell.to_string())).unwrap_or_default();
+    html! {
+        .account {
+            p {
+                b { (cell("client")) } " at " (cell("broker")) " "
+                span.faint { "(" (cell("job")) ", " (cell("time")) ", calls: " (cell("calls")) ")" }
+            }
+            .bar {
+                @for (name, color, percent) in shares(row) {
+                    span class=(color) style={ "flex-grow:" (percent) } title={ (name) " " (percent) " %" } {
+                        @if percent >= 10 { span.wide[percent < 30] { (name) " " } span.wide[percent < 15] { (percent) " %" } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PHASES;
+    use crate::analysis::Analysis;
+    use crate::report::selection::Selection;
+    use crate::report::tables::latency::LatencyTable;
+    use crate::report::tables::table::Table;
+
+    #[test]
+    fn each_share_of_the_table_has_a_color() {
+        let sections = LatencyTable::default().sections(&Analysis::new(), &Selection::default());
+        let shares = sections[0].columns.iter().filter_map(|(name, _)| name.strip_suffix(" %"));
+        let (mut in_table, mut in_bars) =
+            (shares.map(str::to_lowercase).collect::<Vec<_>>(), PHASES.map(|(name, ..)| name));
+        in_table.sort_unstable();
+        in_bars.sort_unstable();
+        assert_eq!(in_table, in_bars);
+    }
+}

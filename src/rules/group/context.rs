@@ -1,0 +1,13 @@
+//! What the rules of this folder look at.
+
+use crate::facts::group::{GroupResponse, PendingGroupRequest};
+use crate::facts::message::MessageContent;
+use crate::findings::check::RuleContext;
+
+/// A response with the request that it answers.
+pub(crate) fn answer<'a>(case: &RuleContext<'a>) -> Option<(&'a PendingGroupRequest, &'a GroupResponse<'a>)> {
+    match (case.facts.request_info.group_request(), case.facts.content) {
+        (Some(asked), MessageContent::GroupResponse(response)) => Some((asked, response)),
+        _ => None,
+    }
+}

@@ -1,0 +1,152 @@
+//! Rules for Produce requests that take long at the broker.
+
+use foldhash::HashMap;
+
+use super::breakdowns::{AssessedBreakdown, STEADY, cause, rate, unhindered};
+use crate::bytes::time::TimeDelta;
+use crate::facts::client::ClientKey;
+use crate::findings::check::{Conclusion, EndCheck};
+use crate::findings::journal::Journal;
+use crate::findings::sentence::{Argument, say};
+use crate::state::State;
+use crate::state::latency::breakdown::{ConnectionRole, NOTICEABLE_DELAY, Phase, SlowRequests};
+
+/// Finds followers for which writes wait.
+pub(crate) static FOLLOWER: EndCheck =
+    EndCheck { rule: cause("follower_slow", "Writes wait for one follower"), look: follower };
+/// Finds producers that send more requests than the broker finishes.
+pub(crate) static QUEUE: EndCheck =
+    EndCheck { rule: cause("requests_queue_up", "Produce requests wait behind each other"), look: queue };
+/// Finds brokers that take long for each write.
+pub(crate) static BROKER: EndCheck =
+    EndCheck { rule: cause("writes_slow", "Broker takes long for each write"), look: broker };
+
+/// Why writes are slow.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SlowCause {
+    /// This follower takes this time of each.
+    Follower(i32, TimeDelta),
+    Queue,
+    Broker,
+}
+
+/// A producer whose writes are slow.
+struct Slow<'a> {
+    of: AssessedBreakdown<'a>,
+    why: SlowCause,
+    /// The means. Pauses of a broker hit only a few requests, so a median would hide them.
+    queue: TimeDelta,
+    service: TimeDelta,
+    /// The service at its fastest broker, if that is far shorter.
+    elsewhere: Option<TimeDelta>,
+}
+
+impl Slow<'_> {
+    /// Whether the producer waits most of the time and for long, or for seconds.
+    fn holds_up(&self) -> bool {
+        let is_long = self.queue + self.service >= NOTICEABLE_DELAY * 2 || self.elsewhere.is_some();
+        self.of.phases.captured() >= STEADY
+            && ((is_long && self.of.is_saturated()) || self.of.slow_calls().is_some_and(|(_, is_over)| !is_over))
+    }
+}
+
+/// The producers with enough writes to a broker, each with their mean service.
+fn timed(state: &State) -> impl Iterator<Item = (AssessedBreakdown<'_>, TimeDelta)> {
+    unhindered(ConnectionRole::Producer, state)
+        .filter(|it| it.load.timed >= 5)
+        .filter_map(|it| Some((it, it.load.mean(it.load.service)?)))
+}
+
+fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
+    let mut fastest: HashMap<ClientKey, TimeDelta> = HashMap::default();
+    for (it, service) in timed(state) {
+        fastest.entry(it.key.client).and_modify(|known| *known = service.min(*known)).or_insert(service);
+    }
+    timed(state).filter_map(move |(it, service)| {
+        let (load, serving, queue) = (it.load, it.phases.sum(&Phase::SERVING), it.load.mean(it.load.queue)?);
+        // The first write to a partition may wait for its leader.
+        let usual = (load.service - load.longest) / i64::from(load.timed - 1);
+        let is_full = load.timed >= 20 && it.phases.percent(&Phase::SERVING) >= 80 && load.queued >= load.timed / 2;
+        let elsewhere =
+            Some(fastest[&it.key.client]).filter(|other| *other * 5 <= usual && queue + usual >= NOTICEABLE_DELAY);
+        let why = match it.followers.iter().max_by_key(|(_, time)| *time) {
+            Some(&(follower, time)) if time * 2 >= serving => SlowCause::Follower(follower, time / load.timed.into()),
+            _ if is_full && elsewhere.is_none() && queue >= service * 10 => SlowCause::Queue,
+            _ => SlowCause::Broker,
+        };
+        let is_past =
+            it.slow_calls().is_some_and(|(slow, is_over)| is_over && slow.phases.sum(&Phase::SERVING) * 2 >= serving);
+        let is_slow = usual >= NOTICEABLE_DELAY || is_full || elsewhere.is_some();
+        (is_slow && !is_past).then_some(Slow { of: it, why, queue, service, elsewhere })
+    })
+}
+
+fn follower(state: &State, _: &Journal) -> Vec<Conclusion> {
+    let conclude = |it: Slow| {
+        let SlowCause::Follower(follower, time) = it.why else { return None };
+        let (client, time, service) = (it.of.key.client, Argument::Time(time), Argument::Time(it.service));
+        let cause = say!(
+            "Writes of {client} wait for follower {follower} (acks=all): it takes {time} of the {service} that each one needs",
+            client,
+            follower,
+            time,
+            service
+        );
+        let remedy = say!(
+            "Check the load, the disks and the GC pauses of broker {follower}, and its link to the leader",
+            follower
+        );
+        Some(it.of.conclude(cause, remedy).problem_if(it.holds_up()))
+    };
+    slow(state).filter_map(conclude).collect()
+}
+
+fn queue(state: &State, _: &Journal) -> Vec<Conclusion> {
+    let conclude = |it: Slow| {
+        let (client, load, (queue, requests)) =
+            (it.of.key.client, it.of.load, (Argument::Time(it.queue), rate(1, it.service)));
+        let records =
+            Some((load.records as f64 / f64::from(load.requests)).round() as i64).filter(|records| *records > 0);
+        let each = records.map(|records| match records {
+            1 => say!(", with one record in each"),
+            _ => say!(", with {records} records in each", records = Argument::Measure(records)),
+        });
+        let cause = say!(
+            "Requests of {client} queue up for {queue}: it sends more than the {requests} a second that a broker serves on one connection{each}",
+            client,
+            queue,
+            requests,
+            each
+        );
+        let remedy = say!(
+            "Send fewer, larger requests: raise `linger.ms` and `batch.size`. If {service} for one is too much, look at {server} and its followers",
+            service = Argument::Time(it.service),
+            server = it.of.key.server
+        );
+        it.of.conclude(cause, remedy).problem_if(it.holds_up() && it.queue * 2 >= SlowRequests::THRESHOLD)
+    };
+    slow(state).filter(|it| it.why == SlowCause::Queue).map(conclude).collect()
+}
+
+fn broker(state: &State, _: &Journal) -> Vec<Conclusion> {
+    let conclude = |it: Slow| {
+        let (client, server, service) = (it.of.key.client, it.of.key.server, Argument::Time(it.service));
+        let compared =
+            it.elsewhere.map(|other| say!(", and another broker only {other}", other = Argument::Time(other)));
+        let queued = (it.queue >= NOTICEABLE_DELAY)
+            .then(|| say!(". Each also waits for {queue} behind those before it", queue = Argument::Time(it.queue)));
+        let fewer = (queued.is_some() && compared.is_none())
+            .then(|| say!(". Fewer, larger requests help, too: raise `linger.ms`"));
+        let cause = say!(
+            "{server} takes {service} for each write of {client}{compared}{queued}",
+            server,
+            service,
+            client,
+            compared,
+            queued
+        );
+        let remedy = say!("{look}{fewer}", look = it.of.where_to_look(state), fewer);
+        it.of.conclude(cause.symptom(), remedy).problem_if(it.holds_up())
+    };
+    slow(state).filter(|it| it.why == SlowCause::Broker).map(conclude).collect()
+}

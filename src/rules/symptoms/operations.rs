@@ -1,0 +1,115 @@
+//! What a client wanted with a request that was refused, in words: `write to partition orders-0`.
+
+use crate::bytes::name::NameKind;
+use crate::facts::errors::ResponseError;
+use crate::findings::check::RuleContext;
+use crate::findings::sentence::{Sentence, say};
+use crate::rules::words::api_name;
+use crate::schema::messages::*;
+
+/// What producers and consumers want to do with a topic or partition.
+const USES: [(i16, &str); 10] = [
+    (DESCRIBE_TOPIC_PARTITIONS_REQUEST.key, "find"),
+    (PRODUCE_REQUEST.key, "write to"),
+    (FETCH_REQUEST.key, "read"),
+    (SHARE_FETCH_REQUEST.key, "read"),
+    (SHARE_ACKNOWLEDGE_REQUEST.key, "acknowledge records of"),
+    (LIST_OFFSETS_REQUEST.key, "get the offsets of"),
+    (METADATA_REQUEST.key, "use"),
+    (OFFSET_COMMIT_REQUEST.key, "commit offsets of"),
+    (TXN_OFFSET_COMMIT_REQUEST.key, "commit offsets of"),
+    (ADD_PARTITIONS_TO_TXN_REQUEST.key, "extend its transaction to"),
+];
+
+/// What they want to do with a group or a transactional id.
+const AIMS: [(i16, &str); 11] = [
+    (FIND_COORDINATOR_REQUEST.key, "find the coordinator of"),
+    (JOIN_GROUP_REQUEST.key, "join"),
+    (SYNC_GROUP_REQUEST.key, "get its partitions in"),
+    (HEARTBEAT_REQUEST.key, "stay in"),
+    (LEAVE_GROUP_REQUEST.key, "leave"),
+    (CONSUMER_GROUP_HEARTBEAT_REQUEST.key, "be a member of"),
+    (SHARE_GROUP_HEARTBEAT_REQUEST.key, "be a member of"),
+    (STREAMS_GROUP_HEARTBEAT_REQUEST.key, "be a member of"),
+    (OFFSET_COMMIT_REQUEST.key, "commit offsets of"),
+    (OFFSET_FETCH_REQUEST.key, "get the offsets of"),
+    (INIT_PRODUCER_ID_REQUEST.key, "begin transactions with"),
+];
+
+/// What else a client wants, mostly an administrator: what to do, and with what kind of thing. The response names the thing.
+const OTHERS: [(i16, &str, &str); 27] = [
+    (INIT_PRODUCER_ID_REQUEST.key, "get a producer id", ""),
+    (END_TXN_REQUEST.key, "end its transaction", ""),
+    (DESCRIBE_CONFIGS_REQUEST.key, "get the configuration of", "resource"),
+    (DESCRIBE_GROUPS_REQUEST.key, "describe", "group"),
+    (CREATE_TOPICS_REQUEST.key, "create", "topic"),
+    (DELETE_TOPICS_REQUEST.key, "delete", "topic"),
+    (CREATE_PARTITIONS_REQUEST.key, "add partitions to", "topic"),
+    (DELETE_RECORDS_REQUEST.key, "delete records of", "topic"),
+    (ALTER_PARTITION_REASSIGNMENTS_REQUEST.key, "move partitions of", "topic"),
+    (ALTER_REPLICA_LOG_DIRS_REQUEST.key, "move replicas of", "topic"),
+    (ELECT_LEADERS_REQUEST.key, "elect leaders of", "topic"),
+    (OFFSET_DELETE_REQUEST.key, "delete offsets of", "topic"),
+    (ALTER_SHARE_GROUP_OFFSETS_REQUEST.key, "change offsets of", "topic"),
+    (DELETE_SHARE_GROUP_OFFSETS_REQUEST.key, "delete offsets of", "topic"),
+    (DELETE_GROUPS_REQUEST.key, "delete", "group"),
+    (ALTER_CONFIGS_REQUEST.key, "change the configuration of", "resource"),
+    (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "change the configuration of", "resource"),
+    (ALTER_USER_SCRAM_CREDENTIALS_REQUEST.key, "change the SCRAM password of", "user"),
+    (ALTER_CLIENT_QUOTAS_REQUEST.key, "change quotas", ""),
+    (CREATE_ACLS_REQUEST.key, "add an ACL", ""),
+    (DELETE_ACLS_REQUEST.key, "delete an ACL", ""),
+    (CREATE_DELEGATION_TOKEN_REQUEST.key, "create a delegation token", ""),
+    (RENEW_DELEGATION_TOKEN_REQUEST.key, "renew a delegation token", ""),
+    (EXPIRE_DELEGATION_TOKEN_REQUEST.key, "expire a delegation token", ""),
+    (UPDATE_FEATURES_REQUEST.key, "change", "feature"),
+    (UNREGISTER_BROKER_REQUEST.key, "unregister a broker", ""),
+    (UNREGISTER_CONTROLLER_REQUEST.key, "unregister a controller", ""),
+];
+
+/// What the client wanted. `refusal` has a topic only if the error is about that.
+pub(super) fn wish(case: &RuleContext, refusal: &ResponseError) -> Sentence {
+    let key = case.kind.key;
+    let verb = |all: &[(i16, &'static str)]| all.iter().find(|(of, _)| *of == key).map(|(_, does)| *does);
+    let target = refusal.target().map(|target| match target.partition {
+        Some(_) => say!("partition {target}", target),
+        None => say!("topic {target}", target),
+    });
+    let group = || refusal.group.map(|group| case.name(NameKind::Group, group));
+    let aim = case.group_or_transaction().or_else(group).map(|name| match name.kind() {
+        NameKind::Group => say!("group {group}", group = name),
+        _ => say!("transactional.id {id}", id = name),
+    });
+    if let Some((does, what)) = verb(&USES).zip(target.clone()).or_else(|| verb(&AIMS).zip(aim.clone())) {
+        return say!("{does} {what}", does, what);
+    }
+    match OTHERS.iter().find(|(of, ..)| *of == key) {
+        Some(&(_, does, kind)) => say!("{does}{what}", does, what = object(case, refusal, kind)),
+        None => {
+            let api = api_name(key);
+            say!("complete {api} requests{about}", api, about = target.or(aim).map(|what| say!(" for {what}", what)))
+        }
+    }
+}
+
+/// ` topic orders`, ` a topic` if its name is unknown, or nothing.
+fn object(case: &RuleContext, refusal: &ResponseError, kind: &'static str) -> Option<Sentence> {
+    let (kind, of_name) = match refusal.resource.unwrap_or(kind) {
+        "" => return None,
+        "topic" | "TOPIC" => ("topic", NameKind::Topic),
+        "group" | "GROUP" => ("group", NameKind::Group),
+        "user" => ("user", NameKind::User),
+        "feature" => ("feature", NameKind::Keyword),
+        "BROKER" => ("broker", NameKind::Id),
+        "BROKER_LOGGER" => ("broker logger", NameKind::Id),
+        "CLIENT_METRICS" => ("client metrics", NameKind::Id),
+        _ => ("resource", NameKind::Id),
+    };
+    let name = refusal.name.filter(|name| !name.is_empty()).map(|name| case.name(of_name, name)).or(refusal.topic);
+    Some(match name.filter(|name| !case.state.names.equals(*name, b"")) {
+        Some(name) => say!(" {kind} {name}", kind, name),
+        // The default config of all brokers has an empty name.
+        None if refusal.resource.is_some() && refusal.name.is_some() => say!(" all {kind}s", kind),
+        None => say!(" a {kind}", kind),
+    })
+}
