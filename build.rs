@@ -79,7 +79,10 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         |epan_dissect|_srt_stat_table";
 
     pub fn build() {
-        for file in ["wrapper.h", "src/epan/c/shim.h", "src/epan/c/parts.h"].iter().chain(&SHIM) {
+        for file in ["wrapper.h", "src/epan/c/shim.h", "src/epan/c/parts.h"]
+            .iter()
+            .chain(&SHIM)
+        {
             println!("cargo:rerun-if-changed={file}");
         }
         let include_paths = headers();
@@ -95,7 +98,10 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         if let Some(folders) = env::var_os("WIRESHARK_INCLUDE") {
             return env::split_paths(&folders).collect();
         }
-        let found = pkg_config::Config::new().cargo_metadata(false).atleast_version("4.0").probe("wireshark");
+        let found = pkg_config::Config::new()
+            .cargo_metadata(false)
+            .atleast_version("4.0")
+            .probe("wireshark");
         let Ok(wireshark) = found else { fail(NO_WIRESHARK) };
         // After an upgrade of Wireshark, build again. Cargo compares times, and the headers may be older than the last build. But the
         // folder of wireshark.pc changes when the new one is installed.

@@ -96,7 +96,9 @@ fn tape(criterion: &mut Criterion) {
     let mut tape = Tape::new();
     for (name, direction, bytes) in messages() {
         group.throughput(Throughput::Bytes(bytes.len() as u64));
-        group.bench_function(name, |bencher| bencher.iter(|| to_tape(direction, black_box(&bytes), &mut tape)));
+        group.bench_function(name, |bencher| {
+            bencher.iter(|| to_tape(direction, black_box(&bytes), &mut tape))
+        });
     }
     let partitions = fetched::partitions();
     group.throughput(Throughput::Bytes(partitions.len() as u64));
@@ -135,7 +137,9 @@ fn text(criterion: &mut Criterion) {
         let (tape, summary) = dissected(direction);
         group.throughput(Throughput::Bytes(bytes.len() as u64));
         let pdu = pdu(&bytes, direction);
-        write(&mut group, &format!("info/{name}"), |out| summary.write_info(pdu.captured, black_box(&tape), out));
+        write(&mut group, &format!("info/{name}"), |out| {
+            summary.write_info(pdu.captured, black_box(&tape), out)
+        });
     }
     group.finish();
 }
@@ -157,12 +161,19 @@ fn records(criterion: &mut Criterion) {
     let (plain, log) = (fetched::records(), fetched::metadata_log());
     let count = Throughput::Elements(fetched::RECORDS);
     for (name, bytes, wanted) in [
-        ("nobody looks", &plain, (|| RecordsWanted::Metadata) as fn() -> RecordsWanted),
+        (
+            "nobody looks",
+            &plain,
+            (|| RecordsWanted::Metadata) as fn() -> RecordsWanted,
+        ),
         ("all", &plain, || RecordsWanted::All),
         ("metadata log", &log, || RecordsWanted::Metadata),
     ] {
         let mut tape = Tape::new();
-        for (unit, throughput) in [("bytes", Throughput::Bytes(bytes.len() as u64)), ("records", count.clone())] {
+        for (unit, throughput) in [
+            ("bytes", Throughput::Bytes(bytes.len() as u64)),
+            ("records", count.clone()),
+        ] {
             group.throughput(throughput);
             group.bench_function(format!("{name}, {unit}"), |bencher| {
                 bencher.iter(|| fetched_to_tape(black_box(bytes), wanted, &mut tape));
@@ -176,11 +187,17 @@ fn records(criterion: &mut Criterion) {
 /// look at its messages, as on later passes.
 fn conversation(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("conversation");
-    group.throughput(Throughput::Bytes(PAIRS as u64 * (REQUEST_BYTES + RESPONSE_BYTES) as u64));
+    group.throughput(Throughput::Bytes(
+        PAIRS as u64 * (REQUEST_BYTES + RESPONSE_BYTES) as u64,
+    ));
     group.sample_size(20);
     for outstanding in OUTSTANDING {
         group.bench_function(format!("first pass, {outstanding} outstanding"), |bencher| {
-            bencher.iter_batched(exchange, |exchange| converse(exchange, outstanding), BatchSize::PerIteration);
+            bencher.iter_batched(
+                exchange,
+                |exchange| converse(exchange, outstanding),
+                BatchSize::PerIteration,
+            );
         });
     }
     group.throughput(Throughput::Bytes(REQUEST_BYTES as u64));
@@ -188,7 +205,12 @@ fn conversation(criterion: &mut Criterion) {
     let mut exchange = converse(exchange(), 1);
     let (again, bytes) = (exchange.ask(PAIRS), load::request());
     let pdu = Pdu {
-        frame: exchange.analysis.state.pdus.frame_ref(again.id.expect("it is recorded")).expect("so"),
+        frame: exchange
+            .analysis
+            .state
+            .pdus
+            .frame_ref(again.id.expect("it is recorded"))
+            .expect("so"),
         ..pdu(&bytes, Direction::Request)
     };
     let Exchange { analysis, tape, .. } = &mut exchange;
@@ -216,14 +238,21 @@ fn converse(mut exchange: Exchange, outstanding: i32) -> Exchange {
 }
 
 fn messages() -> [(&'static str, Direction, Vec<u8>); 2] {
-    [("request", Direction::Request, load::request()), ("response", Direction::Response, load::response())]
+    [
+        ("request", Direction::Request, load::request()),
+        ("response", Direction::Response, load::response()),
+    ]
 }
 
 /// A message that is dissected in its place in a conversation.
 fn dissected(direction: Direction) -> (Tape, Summary) {
     let mut exchange = exchange();
     let asked = exchange.ask(1);
-    let summary = if direction == Direction::Request { asked } else { exchange.answer(1) };
+    let summary = if direction == Direction::Request {
+        asked
+    } else {
+        exchange.answer(1)
+    };
     (exchange.tape, summary)
 }
 
@@ -231,9 +260,16 @@ fn pdu(bytes: &[u8], direction: Direction) -> Pdu<'_> {
     Pdu {
         captured: bytes,
         length: bytes.len() as u32,
-        frame: FrameRef { frame: 1, time: Timestamp(0) },
+        frame: FrameRef {
+            frame: 1,
+            time: Timestamp(0),
+        },
         connection: ConnectionId(0),
-        sender: if direction == Direction::Request { Side::A } else { Side::B },
+        sender: if direction == Direction::Request {
+            Side::A
+        } else {
+            Side::B
+        },
         server: Some(Side::B),
         is_stray: false,
         wanted_records: || kraft::internals::decode::message::RecordsWanted::All,

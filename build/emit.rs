@@ -11,7 +11,10 @@ use super::{naming, overlay, words};
 pub fn tables(mut messages: Vec<MessageFacts>) -> String {
     messages.sort_by_key(|message| (rank(message), message.key.unwrap_or(0), message.kind == "response"));
     let names = naming::FilterNames::of(&messages);
-    let mut tables = Emitter { names, ..Emitter::default() };
+    let mut tables = Emitter {
+        names,
+        ..Emitter::default()
+    };
     for (id, message) in messages.iter().enumerate() {
         tables.message(id, message);
     }
@@ -112,7 +115,11 @@ impl Emitter {
             let _ = writeln!(text, "        {written},");
             total += below + 1;
         }
-        let _ = write!(self.parts, "    pub static {array}: [FieldSpec; {}] = [\n{text}    ];\n", fields.len());
+        let _ = write!(
+            self.parts,
+            "    pub static {array}: [FieldSpec; {}] = [\n{text}    ];\n",
+            fields.len()
+        );
         (array, total)
     }
 
@@ -145,14 +152,25 @@ impl Emitter {
         let is_element = field.element() == Some(facts_kind);
         let is_array = kind.starts_with("FieldType::Array");
         let style = if is_array { "Plain" } else { self.style(message, field) };
-        let names = if is_array { "ValueNames::None" } else { self.names_of(message, field, facts_kind) };
-        let holds = if is_array { "Nothing" } else { self.holds(message, field) };
+        let names = if is_array {
+            "ValueNames::None"
+        } else {
+            self.names_of(message, field, facts_kind)
+        };
+        let holds = if is_array {
+            "Nothing"
+        } else {
+            self.holds(message, field)
+        };
         let class = if style == "Secret" { "None" } else { class(kind) };
         let unit = if is_array { self.unit(message, field) } else { None };
         let place = self.filter(filter, class, names, unit, is_array);
         // Versions, nullability and tag belong to the array, not to its element.
-        let (versions, nullable, tag) =
-            if is_element { (Some((0, i16::MAX)), None, None) } else { (field.versions, field.nullable, field.tag) };
+        let (versions, nullable, tag) = if is_element {
+            (Some((0, i16::MAX)), None, None)
+        } else {
+            (field.versions, field.nullable, field.tag)
+        };
         let tag = tag.map_or("None".to_owned(), |tag| format!("Some({tag})"));
         format!(
             "FieldSpec {{ name: {name:?}, kind: {kind}, versions: {}, nullable: {}, tag: {tag}, names: {names}, style: FieldStyle::{style}, content: FieldContent::{holds}, classic: {}, \
@@ -173,9 +191,18 @@ impl Emitter {
         is_array: bool,
     ) -> usize {
         let next = self.filters.len();
-        let place = *self.places.entry((name.to_owned(), family(class), names)).or_insert(next);
+        let place = *self
+            .places
+            .entry((name.to_owned(), family(class), names))
+            .or_insert(next);
         if place == next {
-            self.filters.push(FilterEntry { name: name.to_owned(), class, names, unit, is_array });
+            self.filters.push(FilterEntry {
+                name: name.to_owned(),
+                class,
+                names,
+                unit,
+                is_array,
+            });
         }
         let filter = &mut self.filters[place];
         if width(class) > width(filter.class) {
@@ -215,22 +242,30 @@ impl Emitter {
         if !matches!(kind, "int8" | "int16" | "int32" | "int64" | "uvarint" | "uuid") {
             return "ValueNames::None";
         }
-        let rule = overlay::NAMES.iter().find(|(rules, _)| self.follows(rules, message, field));
+        let rule = overlay::NAMES
+            .iter()
+            .find(|(rules, _)| self.follows(rules, message, field));
         rule.map_or("ValueNames::None", |(_, names)| *names)
     }
 
     fn holds(&mut self, message: &MessageFacts, field: &FieldFacts) -> &'static str {
-        let rule = overlay::HOLDS.iter().find(|(rules, _)| self.follows(rules, message, field));
+        let rule = overlay::HOLDS
+            .iter()
+            .find(|(rules, _)| self.follows(rules, message, field));
         rule.map_or("Nothing", |(_, holds)| *holds)
     }
 
     fn unit(&mut self, message: &MessageFacts, field: &FieldFacts) -> Option<(&'static str, &'static str)> {
-        let rule = overlay::UNITS.iter().find(|(rules, ..)| self.follows(rules, message, field));
+        let rule = overlay::UNITS
+            .iter()
+            .find(|(rules, ..)| self.follows(rules, message, field));
         rule.map(|(_, one, many)| (*one, *many))
     }
 
     fn follows(&mut self, rules: &'static [&'static str], message: &MessageFacts, field: &FieldFacts) -> bool {
-        let rule = rules.iter().find(|rule| overlay::follows(rule, &message.name, &field.name));
+        let rule = rules
+            .iter()
+            .find(|rule| overlay::follows(rule, &message.name, &field.name));
         self.used.extend(rule);
         rule.is_some()
     }
@@ -270,7 +305,11 @@ impl Emitter {
         for rule in names.chain(units).chain(holds).chain(others) {
             assert!(self.used.contains(rule), "overlay: no field follows {rule}");
         }
-        let meant: Vec<&str> = self.filters.iter().filter_map(|filter| Some(words::meaning(&filter.name)?.0)).collect();
+        let meant: Vec<&str> = self
+            .filters
+            .iter()
+            .filter_map(|filter| Some(words::meaning(&filter.name)?.0))
+            .collect();
         for name in words::names() {
             assert!(meant.contains(&name), "words: no filter is meant by {name}");
         }
@@ -289,11 +328,31 @@ impl Emitter {
             "All messages, by their ids.",
             "MESSAGES",
             "&MessageSpec",
-            messages.iter().map(|message| format!("&messages::{}", constant(&message.name))),
+            messages
+                .iter()
+                .map(|message| format!("&messages::{}", constant(&message.name))),
         );
-        list(&mut out, "All fields, by message and ordinal.", "FIELDS", "&FieldSpec", self.fields.into_iter());
-        list(&mut out, "All filters.", "FILTERS", "FilterSpec", self.filters.iter().map(FilterEntry::written));
-        list(&mut out, "All APIs, by their keys.", "APIS", "Api", apis(messages).into_iter());
+        list(
+            &mut out,
+            "All fields, by message and ordinal.",
+            "FIELDS",
+            "&FieldSpec",
+            self.fields.into_iter(),
+        );
+        list(
+            &mut out,
+            "All filters.",
+            "FILTERS",
+            "FilterSpec",
+            self.filters.iter().map(FilterEntry::written),
+        );
+        list(
+            &mut out,
+            "All APIs, by their keys.",
+            "APIS",
+            "Api",
+            apis(messages).into_iter(),
+        );
         list(
             &mut out,
             "All records of the metadata log, by their numbers.",
@@ -307,7 +366,13 @@ impl Emitter {
 
 impl FilterEntry {
     fn written(&self) -> String {
-        let FilterEntry { name, class, names, unit, is_array } = self;
+        let FilterEntry {
+            name,
+            class,
+            names,
+            unit,
+            is_array,
+        } = self;
         let title = title(name);
         let about = match words::meaning(name) {
             Some((_, about)) => about.to_owned(),
@@ -337,10 +402,14 @@ fn apis(messages: &[MessageFacts]) -> Vec<String> {
         .filter_map(|message| Some((message.key?, message)))
         .collect();
     let row = |(place, (key, request)): (usize, (i16, &MessageFacts))| {
-        let name =
-            request.name.strip_suffix("Request").unwrap_or_else(|| panic!("{} is no name of a request", request.name));
+        let name = request
+            .name
+            .strip_suffix("Request")
+            .unwrap_or_else(|| panic!("{} is no name of a request", request.name));
         assert_eq!(place as i16, key, "{name}: the API keys have a gap");
-        let response = messages.iter().find(|message| message.kind == "response" && message.key == Some(key));
+        let response = messages
+            .iter()
+            .find(|message| message.kind == "response" && message.key == Some(key));
         let response = response.unwrap_or_else(|| panic!("{name} has no response"));
         assert_eq!(
             request.flexible, response.flexible,
@@ -350,7 +419,9 @@ fn apis(messages: &[MessageFacts]) -> Vec<String> {
         let exceptions = overlay::EXCEPTIONS
             .iter()
             .find(|(of, _)| *of == name)
-            .map_or("ApiQuirks::NONE".to_owned(), |(_, fields)| format!("ApiQuirks {{ {fields}, ..ApiQuirks::NONE }}"));
+            .map_or("ApiQuirks::NONE".to_owned(), |(_, fields)| {
+                format!("ApiQuirks {{ {fields}, ..ApiQuirks::NONE }}")
+            });
         let (asked, answered) = (constant(&request.name), constant(&response.name));
         format!(
             "Api {{ name: {name:?}, request: &messages::{asked}, response: &messages::{answered}, on_controllers: {on_controllers}, \
@@ -366,21 +437,33 @@ fn records(messages: &[MessageFacts]) -> Vec<String> {
     let last = records().filter_map(|message| message.key).max().unwrap_or(-1);
     let row = |number| {
         let message = records().find(|message| message.key == Some(number));
-        message.map_or("None".to_owned(), |message| format!("Some(&messages::{})", constant(&message.name)))
+        message.map_or("None".to_owned(), |message| {
+            format!("Some(&messages::{})", constant(&message.name))
+        })
     };
     (0..=last).map(row).collect()
 }
 
 /// The rules for fields that are or contain secrets, except values of configs.
 fn secrets() -> impl Iterator<Item = &'static [&'static str]> {
-    let messages = overlay::HOLDS.iter().filter(|(_, holds)| matches!(*holds, "Request" | "Response"));
-    [overlay::SECRETS, overlay::LOGS].into_iter().chain(messages.map(|(rules, _)| *rules))
+    let messages = overlay::HOLDS
+        .iter()
+        .filter(|(_, holds)| matches!(*holds, "Request" | "Response"));
+    [overlay::SECRETS, overlay::LOGS]
+        .into_iter()
+        .chain(messages.map(|(rules, _)| *rules))
 }
 
 /// Whether one of these fields follows one of the rules.
 fn has(rules: &[&str], message: &MessageFacts, fields: &[FieldFacts]) -> bool {
-    let follows = |field: &FieldFacts| rules.iter().any(|rule| overlay::follows(rule, &message.name, &field.name));
-    fields.iter().any(|field| follows(field) || has(rules, message, &field.fields))
+    let follows = |field: &FieldFacts| {
+        rules
+            .iter()
+            .any(|rule| overlay::follows(rule, &message.name, &field.name))
+    };
+    fields
+        .iter()
+        .any(|field| follows(field) || has(rules, message, &field.fields))
 }
 
 /// The type of a filter.
@@ -451,7 +534,13 @@ fn camel(kind: &str) -> String {
 /// `Aborted Transactions` as `aborted transactions`. Abbreviations stay as they are.
 fn in_a_sentence(title: &str) -> String {
     let is_word = |word: &str| word.chars().skip(1).all(|c| !c.is_uppercase());
-    let words = title.split(' ').map(|word| if is_word(word) { word.to_lowercase() } else { word.to_owned() });
+    let words = title.split(' ').map(|word| {
+        if is_word(word) {
+            word.to_lowercase()
+        } else {
+            word.to_owned()
+        }
+    });
     words.collect::<Vec<_>>().join(" ")
 }
 

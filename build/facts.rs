@@ -68,7 +68,9 @@ pub fn is_plain(kind: &str) -> bool {
 /// Reads a facts file.
 pub fn read(text: &str, file: &str) -> Vec<MessageFacts> {
     let value: Value = serde_json::from_str(text).unwrap_or_else(|error| panic!("{file}: {error}"));
-    let messages = value.as_array().unwrap_or_else(|| panic!("{file} is no list of messages"));
+    let messages = value
+        .as_array()
+        .unwrap_or_else(|| panic!("{file} is no list of messages"));
     let messages: Vec<MessageFacts> = messages.iter().map(|message| self::message(message, file)).collect();
     for (i, message) in messages.iter().enumerate() {
         let is_same = |before: &&MessageFacts| {
@@ -76,7 +78,11 @@ pub fn read(text: &str, file: &str) -> Vec<MessageFacts> {
                 || message.key.is_some() && (&before.kind, before.key) == (&message.kind, message.key)
         };
         let before = messages[..i].iter().find(is_same);
-        assert!(before.is_none(), "{file}, {}: it is there twice, or its key is taken", message.name);
+        assert!(
+            before.is_none(),
+            "{file}, {}: it is there twice, or its key is taken",
+            message.name
+        );
     }
     messages
 }
@@ -107,7 +113,9 @@ fn check_words(object: &Map<String, Value>, known: &[&str], place: &str) {
 }
 
 fn message(value: &Value, file: &str) -> MessageFacts {
-    let object = value.as_object().unwrap_or_else(|| panic!("{file}: a message is no object"));
+    let object = value
+        .as_object()
+        .unwrap_or_else(|| panic!("{file}: a message is no object"));
     let name = text(object, "name", file);
     let place = format!("{file}, {name}");
     check_words(object, OF_MESSAGE, &place);
@@ -115,7 +123,11 @@ fn message(value: &Value, file: &str) -> MessageFacts {
     let message = MessageFacts {
         kind: text(object, "type", &place),
         key: object.get("apiKey").map(|key| number(key, &place)),
-        listeners: list(object, "listeners").iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+        listeners: list(object, "listeners")
+            .iter()
+            .filter_map(Value::as_str)
+            .map(str::to_owned)
+            .collect(),
         versions,
         flexible: self::versions(object, "flexible", &place),
         fields: fields(object, &place),
@@ -130,18 +142,29 @@ fn fields(object: &Map<String, Value>, place: &str) -> Vec<FieldFacts> {
 }
 
 fn field(value: &Value, place: &str) -> FieldFacts {
-    let object = value.as_object().unwrap_or_else(|| panic!("{place}: a field is no object"));
+    let object = value
+        .as_object()
+        .unwrap_or_else(|| panic!("{place}: a field is no object"));
     let name = text(object, "name", place);
     let place = format!("{place}.{name}");
     check_words(object, OF_FIELD, &place);
     let flexible = object.get("flexible");
-    assert!(flexible.is_none_or(|flexible| flexible == "none"), "{place}: flexible is {flexible:?}");
+    assert!(
+        flexible.is_none_or(|flexible| flexible == "none"),
+        "{place}: flexible is {flexible:?}"
+    );
     let tagged = object.get("tag").and(object.get("versions"));
-    assert_eq!(object.get("tagged"), tagged, "{place} is tagged in other versions than it is there");
+    assert_eq!(
+        object.get("tagged"),
+        tagged,
+        "{place} is tagged in other versions than it is there"
+    );
     FieldFacts {
         kind: text(object, "type", &place),
         versions: versions(object, "versions", &place),
-        nullable: object.get("nullable").and_then(|_| versions(object, "nullable", &place)),
+        nullable: object
+            .get("nullable")
+            .and_then(|_| versions(object, "nullable", &place)),
         tag: object.get("tag").map(|tag| tag_of(tag, &place)),
         classic: flexible.is_some(),
         filter: object.get("filter").and_then(Value::as_str).map(str::to_owned),
@@ -161,8 +184,13 @@ fn check(fields: &[FieldFacts], message: &MessageFacts, place: &str) {
             is_plain(kind) == field.fields.is_empty(),
             "{place}: {kind} is no type that is known, or a struct without fields"
         );
-        assert!(!fields[..i].iter().any(|before| before.name == field.name), "{place} is there twice");
-        let tag = field.tag.filter(|tag| fields[..i].iter().any(|before| before.tag == Some(*tag)));
+        assert!(
+            !fields[..i].iter().any(|before| before.name == field.name),
+            "{place} is there twice"
+        );
+        let tag = field
+            .tag
+            .filter(|tag| fields[..i].iter().any(|before| before.tag == Some(*tag)));
         assert!(tag.is_none(), "{place}: its tag is taken");
         assert!(
             field.tag.is_none() || is_within(field.versions, message.flexible),
@@ -172,15 +200,23 @@ fn check(fields: &[FieldFacts], message: &MessageFacts, place: &str) {
             || field.element().is_some()
             || matches!(kind, "string" | "bytes" | "records")
             || !is_plain(kind);
-        assert!(field.nullable.is_none() || may_be_null, "{place}: {kind} cannot be null");
-        assert!(!field.classic || kind == "string", "{place}: only strings have a classic form");
+        assert!(
+            field.nullable.is_none() || may_be_null,
+            "{place}: {kind} cannot be null"
+        );
+        assert!(
+            !field.classic || kind == "string",
+            "{place}: only strings have a classic form"
+        );
         check(&field.fields, message, &place);
     }
 }
 
 /// Whether a field exists only in the given versions of its message.
 fn is_within(field: VersionRange, of_message: VersionRange) -> bool {
-    let (Some((first, last)), Some((from, to))) = (field, of_message) else { return false };
+    let (Some((first, last)), Some((from, to))) = (field, of_message) else {
+        return false;
+    };
     from <= first && last <= to
 }
 
@@ -194,11 +230,17 @@ fn text(object: &Map<String, Value>, key: &str, place: &str) -> String {
 }
 
 fn number(value: &Value, place: &str) -> i16 {
-    value.as_i64().and_then(|n| n.try_into().ok()).unwrap_or_else(|| panic!("{place}: {value} is no number of 16 bits"))
+    value
+        .as_i64()
+        .and_then(|n| n.try_into().ok())
+        .unwrap_or_else(|| panic!("{place}: {value} is no number of 16 bits"))
 }
 
 fn tag_of(value: &Value, place: &str) -> u32 {
-    value.as_u64().and_then(|n| n.try_into().ok()).unwrap_or_else(|| panic!("{place}: {value} is no tag"))
+    value
+        .as_u64()
+        .and_then(|n| n.try_into().ok())
+        .unwrap_or_else(|| panic!("{place}: {value} is no tag"))
 }
 
 /// `0-3`, `2+`, `4`, `none`.
@@ -207,7 +249,10 @@ fn versions(object: &Map<String, Value>, key: &str, place: &str) -> VersionRange
     if text == "none" {
         return None;
     }
-    let parse = |part: &str| part.parse::<i16>().unwrap_or_else(|_| panic!("{place}: {key} is {text}"));
+    let parse = |part: &str| {
+        part.parse::<i16>()
+            .unwrap_or_else(|_| panic!("{place}: {key} is {text}"))
+    };
     let (first, last) = match (text.strip_suffix('+'), text.split_once('-')) {
         (Some(first), _) => (parse(first), i16::MAX),
         (None, Some((first, last))) => (parse(first), parse(last)),

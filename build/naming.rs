@@ -33,7 +33,10 @@ impl FilterNames {
     /// Checks the names of all fields. The build fails if a short name has two types and is not in [`KEEPERS`].
     pub fn of(messages: &[MessageFacts]) -> FilterNames {
         let mut seen = std::collections::HashMap::new();
-        for message in messages.iter().filter(|message| message.kind != "around" && message.kind != "header") {
+        for message in messages
+            .iter()
+            .filter(|message| message.kind != "around" && message.kind != "header")
+        {
             each(&message.fields, &[], &mut |short, class| {
                 let kept = KEEPERS.iter().any(|(name, _)| *name == short);
                 let first = *seen.entry(short.to_owned()).or_insert(class);
@@ -49,9 +52,13 @@ impl FilterNames {
 
     /// The name of a field, without `kraft.`. `path` contains the names of the surrounding elements and structs.
     pub fn field(&self, message: &MessageFacts, path: &[String], field: &FieldFacts) -> String {
-        let given =
-            super::overlay::FILTERS.iter().find(|(rule, _)| super::overlay::follows(rule, &message.name, &field.name));
-        if let Some(filter) = given.map(|(_, filter)| (*filter).to_owned()).or_else(|| field.filter.clone()) {
+        let given = super::overlay::FILTERS
+            .iter()
+            .find(|(rule, _)| super::overlay::follows(rule, &message.name, &field.name));
+        if let Some(filter) = given
+            .map(|(_, filter)| (*filter).to_owned())
+            .or_else(|| field.filter.clone())
+        {
             return filter;
         }
         long(message, below(path, &snake(&field.name)), class(&field.kind))
@@ -73,7 +80,10 @@ fn long(message: &MessageFacts, short: String, class: &str) -> String {
 }
 
 fn stem(name: &str) -> &str {
-    ["Request", "Response", "Record", "Data", "Message"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(name)
+    ["Request", "Response", "Record", "Data", "Message"]
+        .iter()
+        .find_map(|end| name.strip_suffix(end))
+        .unwrap_or(name)
 }
 
 fn each(fields: &[FieldFacts], path: &[String], visit: &mut dyn FnMut(&str, &'static str)) {
@@ -90,11 +100,16 @@ fn each(fields: &[FieldFacts], path: &[String], visit: &mut dyn FnMut(&str, &'st
 
 fn short_of_element(path: &[String], field: &FieldFacts) -> String {
     let name = snake(&element(field));
-    if field.element().is_some_and(is_plain) { below(path, &name) } else { name }
+    if field.element().is_some_and(is_plain) {
+        below(path, &name)
+    } else {
+        name
+    }
 }
 
 fn below(path: &[String], name: &str) -> String {
-    path.last().map_or_else(|| name.to_owned(), |parent| format!("{}.{name}", snake(parent)))
+    path.last()
+        .map_or_else(|| name.to_owned(), |parent| format!("{}.{name}", snake(parent)))
 }
 
 /// The class of a type. Two fields can share a name if their types have the same class.

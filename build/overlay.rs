@@ -5,7 +5,10 @@
 /// the message includes its suffix (Request, Response, Record). The first matching rule applies.
 pub const NAMES: &[(&[&str], &str)] = &[
     (&["*ErrorCode"], "ValueNames::ErrorCodes"),
-    (&["ApiVersionsResponse.ApiKey", "RequestHeader.RequestApiKey"], "ValueNames::ApiKeys"),
+    (
+        &["ApiVersionsResponse.ApiKey", "RequestHeader.RequestApiKey"],
+        "ValueNames::ApiKeys",
+    ),
     (
         &[
             "LogDirs",
@@ -18,7 +21,10 @@ pub const NAMES: &[(&[&str], &str)] = &[
         "ValueNames::DirectoryIds",
     ),
     (&["TopicId"], "ValueNames::TopicIds"),
-    (&["SecurityProtocol"], "ValueNames::Enumeration(values::SECURITY_PROTOCOLS)"),
+    (
+        &["SecurityProtocol"],
+        "ValueNames::Enumeration(values::SECURITY_PROTOCOLS)",
+    ),
     (&["IsolationLevel"], "ValueNames::Enumeration(values::ISOLATION_LEVELS)"),
     (
         &[
@@ -34,17 +40,32 @@ pub const NAMES: &[(&[&str], &str)] = &[
         ],
         "ValueNames::Enumeration(values::CONFIG_RESOURCES)",
     ),
-    (&["ResourceType", "ResourceTypeFilter"], "ValueNames::Enumeration(values::RESOURCE_TYPES)"),
-    (&["PatternType", "PatternTypeFilter", "ResourcePatternType"], "ValueNames::Enumeration(values::PATTERN_TYPES)"),
+    (
+        &["ResourceType", "ResourceTypeFilter"],
+        "ValueNames::Enumeration(values::RESOURCE_TYPES)",
+    ),
+    (
+        &["PatternType", "PatternTypeFilter", "ResourcePatternType"],
+        "ValueNames::Enumeration(values::PATTERN_TYPES)",
+    ),
     (&["PermissionType"], "ValueNames::Enumeration(values::PERMISSION_TYPES)"),
     (&["Operation"], "ValueNames::Enumeration(values::ACL_OPERATIONS)"),
-    (&["ConfigSource", "DescribeConfigsResponse.Source"], "ValueNames::Enumeration(values::CONFIG_SOURCES)"),
+    (
+        &["ConfigSource", "DescribeConfigsResponse.Source"],
+        "ValueNames::Enumeration(values::CONFIG_SOURCES)",
+    ),
     (&["ConfigType"], "ValueNames::Enumeration(values::CONFIG_TYPES)"),
-    (&["ConfigOperation"], "ValueNames::Enumeration(values::CONFIG_OPERATIONS)"),
+    (
+        &["ConfigOperation"],
+        "ValueNames::Enumeration(values::CONFIG_OPERATIONS)",
+    ),
     (&["KeyType"], "ValueNames::Enumeration(values::COORDINATOR_TYPES)"),
     (&["ElectionType"], "ValueNames::Enumeration(values::ELECTION_TYPES)"),
     (&["Acks"], "ValueNames::Enumeration(values::ACKS)"),
-    (&["ListOffsetsRequest.Timestamp"], "ValueNames::Special(values::OFFSET_TIMES)"),
+    (
+        &["ListOffsetsRequest.Timestamp"],
+        "ValueNames::Special(values::OFFSET_TIMES)",
+    ),
     (
         &[
             "FetchRequest.ReplicaId",
@@ -75,16 +96,36 @@ pub const NAMES: &[(&[&str], &str)] = &[
         "ValueNames::Enumeration(values::SCRAM_MECHANISMS)",
     ),
     (&["UpgradeType"], "ValueNames::Enumeration(values::UPGRADE_TYPES)"),
-    (&["LeaderRecoveryState"], "ValueNames::Enumeration(values::RECOVERY_STATES)"),
-    (&["EndpointType"], "ValueNames::Enumeration(values::ENDPOINT_TYPES)"),
-    (&["BrokerRegistrationChangeRecord.Fenced"], "ValueNames::Enumeration(values::FENCING_CHANGES)"),
-    (&["BrokerRegistrationChangeRecord.InControlledShutdown"], "ValueNames::Enumeration(values::SHUTDOWN_CHANGES)"),
-    (&["ZkMigrationState"], "ValueNames::Enumeration(values::MIGRATION_STATES)"),
     (
-        &["CompressionType", "AcceptedCompressionTypes", "Batches.Compression", "MessageSets.Compression"],
+        &["LeaderRecoveryState"],
+        "ValueNames::Enumeration(values::RECOVERY_STATES)",
+    ),
+    (&["EndpointType"], "ValueNames::Enumeration(values::ENDPOINT_TYPES)"),
+    (
+        &["BrokerRegistrationChangeRecord.Fenced"],
+        "ValueNames::Enumeration(values::FENCING_CHANGES)",
+    ),
+    (
+        &["BrokerRegistrationChangeRecord.InControlledShutdown"],
+        "ValueNames::Enumeration(values::SHUTDOWN_CHANGES)",
+    ),
+    (
+        &["ZkMigrationState"],
+        "ValueNames::Enumeration(values::MIGRATION_STATES)",
+    ),
+    (
+        &[
+            "CompressionType",
+            "AcceptedCompressionTypes",
+            "Batches.Compression",
+            "MessageSets.Compression",
+        ],
         "ValueNames::Enumeration(values::COMPRESSION_TYPES)",
     ),
-    (&["AcknowledgeTypes"], "ValueNames::Enumeration(values::ACKNOWLEDGE_TYPES)"),
+    (
+        &["AcknowledgeTypes"],
+        "ValueNames::Enumeration(values::ACKNOWLEDGE_TYPES)",
+    ),
     (&["DeliveryState"], "ValueNames::Enumeration(values::DELIVERY_STATES)"),
     (&["ShareAcquireMode"], "ValueNames::Enumeration(values::ACQUIRE_MODES)"),
     (&["MemberType"], "ValueNames::Enumeration(values::MEMBER_TYPES)"),
@@ -94,13 +135,28 @@ pub const NAMES: &[(&[&str], &str)] = &[
         "ValueNames::Enumeration(values::CONTROL_REQUEST_TYPES)",
     ),
     (&["NodeType"], "ValueNames::Enumeration(values::STREAMS_NODES)"),
-    (&["TopologyDescriptionStatus"], "ValueNames::Enumeration(values::DESCRIPTION_STATUS)"),
-    (&["LeaderAndIsrRequest.Leader", "UpdateMetadataRequest.Leader"], "ValueNames::Special(values::OLD_LEADERS)"),
-    (&["PartitionChangeRecord.Leader"], "ValueNames::Special(values::CHANGED_LEADERS)"),
+    (
+        &["TopologyDescriptionStatus"],
+        "ValueNames::Enumeration(values::DESCRIPTION_STATUS)",
+    ),
+    (
+        &["LeaderAndIsrRequest.Leader", "UpdateMetadataRequest.Leader"],
+        "ValueNames::Special(values::OLD_LEADERS)",
+    ),
+    (
+        &["PartitionChangeRecord.Leader"],
+        "ValueNames::Special(values::CHANGED_LEADERS)",
+    ),
     (&["MetadataRecords.Type"], "ValueNames::MetadataRecords"),
-    (&["ControlRecordTypeSchema.Type", "ControlRecords.Type"], "ValueNames::Enumeration(values::CONTROL_RECORDS)"),
+    (
+        &["ControlRecordTypeSchema.Type", "ControlRecords.Type"],
+        "ValueNames::Enumeration(values::CONTROL_RECORDS)",
+    ),
     (&["CrcStatus"], "ValueNames::Enumeration(values::CHECKSUMS)"),
-    (&["Batches.TimestampType"], "ValueNames::Enumeration(values::TIMESTAMP_TYPES)"),
+    (
+        &["Batches.TimestampType"],
+        "ValueNames::Enumeration(values::TIMESTAMP_TYPES)",
+    ),
 ];
 
 /// Fields whose values are never shown.
@@ -120,8 +176,12 @@ pub const SECRETS: &[&str] = &[
 
 /// Fields that look like secrets by their names, but are none. The build fails if such a field is neither here nor in
 /// [`SECRETS`]. See [`looks_secret`].
-pub const HARMLESS: &[&str] =
-    &["TokenId", "TokenAuthenticated", "TokenRequesterPrincipalType", "TokenRequesterPrincipalName"];
+pub const HARMLESS: &[&str] = &[
+    "TokenId",
+    "TokenAuthenticated",
+    "TokenRequesterPrincipalType",
+    "TokenRequesterPrincipalName",
+];
 
 /// Records that may belong to the metadata log, which contains passwords and keys.
 pub const LOGS: &[&str] = &["FetchResponse.Records", "FetchSnapshotResponse.UnalignedRecords"];
@@ -138,25 +198,55 @@ pub const CONFIG_VALUES: &[&str] = &[
 ];
 
 /// int64 fields that contain times, in milliseconds since 1970.
-pub const TIMES: &[&str] = &["*Timestamp", "*TimestampMs", "LogAppendTimeMs", "TransactionStartTimeMs"];
+pub const TIMES: &[&str] = &[
+    "*Timestamp",
+    "*TimestampMs",
+    "LogAppendTimeMs",
+    "TransactionStartTimeMs",
+];
 
 /// Sets of ACL operations.
 pub const OPERATIONS: &[&str] = &["*AuthorizedOperations"];
 
 /// What the bytes of a field contain, as a `FieldContent`.
 pub const HOLDS: &[(&[&str], &str)] = &[
-    (&["FetchResponse.Topic", "FetchSnapshotResponse.Name", "ProduceRequest.Name"], "TopicName"),
-    (&["FetchResponse.TopicId", "ProduceRequest.TopicId", "ShareFetchResponse.TopicId"], "TopicId"),
+    (
+        &[
+            "FetchResponse.Topic",
+            "FetchSnapshotResponse.Name",
+            "ProduceRequest.Name",
+        ],
+        "TopicName",
+    ),
+    (
+        &[
+            "FetchResponse.TopicId",
+            "ProduceRequest.TopicId",
+            "ShareFetchResponse.TopicId",
+        ],
+        "TopicId",
+    ),
     (&["EnvelopeRequest.RequestData"], "Request"),
     (&["EnvelopeResponse.ResponseData"], "Response"),
-    (&["EnvelopeRequest.RequestPrincipal"], "Versioned(&messages::DEFAULT_PRINCIPAL_DATA)"),
+    (
+        &["EnvelopeRequest.RequestPrincipal"],
+        "Versioned(&messages::DEFAULT_PRINCIPAL_DATA)",
+    ),
     (&["ProtocolType"], "ProtocolType"),
     (
-        &["JoinGroupRequest.Metadata", "JoinGroupResponse.Metadata", "DescribeGroupsResponse.MemberMetadata"],
+        &[
+            "JoinGroupRequest.Metadata",
+            "JoinGroupResponse.Metadata",
+            "DescribeGroupsResponse.MemberMetadata",
+        ],
         "OfConsumer(&messages::CONSUMER_PROTOCOL_SUBSCRIPTION)",
     ),
     (
-        &["SyncGroupRequest.Assignment", "SyncGroupResponse.Assignment", "DescribeGroupsResponse.MemberAssignment"],
+        &[
+            "SyncGroupRequest.Assignment",
+            "SyncGroupResponse.Assignment",
+            "DescribeGroupsResponse.MemberAssignment",
+        ],
         "OfConsumer(&messages::CONSUMER_PROTOCOL_ASSIGNMENT)",
     ),
 ];
@@ -173,21 +263,33 @@ pub const ASPECTS: &[&str] = &[
 ];
 
 /// Values that are derived from others. They have no bytes of their own.
-pub const DERIVED: &[&str] = &["Batches.Offset", "MetadataRecords.MetadataRecord", "ControlRecords.ControlRecord"];
+pub const DERIVED: &[&str] = &[
+    "Batches.Offset",
+    "MetadataRecords.MetadataRecord",
+    "ControlRecords.ControlRecord",
+];
 
 /// Singular and plural of what an array counts.
-pub const UNITS: &[(&[&str], &str, &str)] =
-    &[(&["LogDirs", "OfflineLogDirs", "CordonedLogDirs", "Directories"], "directory", "directories")];
+pub const UNITS: &[(&[&str], &str, &str)] = &[(
+    &["LogDirs", "OfflineLogDirs", "CordonedLogDirs", "Directories"],
+    "directory",
+    "directories",
+)];
 
 /// Filter names that do not follow the general rule, without `kraft.`.
-pub const FILTERS: &[(&str, &str)] =
-    &[("RequestHeader.RequestApiKey", "api_key"), ("RequestHeader.RequestApiVersion", "api_version")];
+pub const FILTERS: &[(&str, &str)] = &[
+    ("RequestHeader.RequestApiKey", "api_key"),
+    ("RequestHeader.RequestApiVersion", "api_version"),
+];
 
 /// The exceptions of APIs on the wire, see `ApiQuirks`.
 pub const EXCEPTIONS: &[(&str, &str)] = &[
     ("ControlledShutdown", "header_without_client_id: Versions::range(0, 0)"),
     ("SaslHandshake", "raw_tokens_follow: Versions::range(0, 0)"),
-    ("ApiVersions", "always_response_header_v0: true, error_response_in_v0: true"),
+    (
+        "ApiVersions",
+        "always_response_header_v0: true, error_response_in_v0: true",
+    ),
 ];
 
 /// Whether the name of a field says that its value may be secret. A key is only secret if it consists of bytes.

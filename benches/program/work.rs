@@ -19,7 +19,9 @@ const CONNECTIONS: usize = 10;
 
 fn main() {
     let arguments: Vec<String> = env::args().skip(1).collect();
-    let [what, times, request, response, fetched, log] = &arguments[..] else { panic!("usage: see the source") };
+    let [what, times, request, response, fetched, log] = &arguments[..] else {
+        panic!("usage: see the source")
+    };
     let read = |path| fs::read(path).unwrap_or_else(|error| panic!("{path}: {error}"));
     let [request, response, fetched, log] = [request, response, fetched, log].map(read);
     let times = times.parse().expect("how many times");

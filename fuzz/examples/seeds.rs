@@ -38,27 +38,49 @@ fn seed_files(here: &Path, capture: &Path) {
     let name = capture.file_stem().expect("a capture has a name").to_string_lossy();
     let bytes = fs::read(capture).expect("it can be read");
     write(here, "capture", &name, 0, &bytes[..bytes.len().min(SIZE)]);
-    let Ok((mut rest, parser)) = pcap_file::pcap::PcapParser::new(&bytes) else { return };
+    let Ok((mut rest, parser)) = pcap_file::pcap::PcapParser::new(&bytes) else {
+        return;
+    };
     let (header, mut last) = (&bytes[..bytes.len() - rest.len()], rest.len());
     while let Ok((behind, _)) = parser.next_raw_packet(rest) {
         if last - rest.len() > SIZE.max(bytes.len() / 8) {
             last = rest.len();
-            write(here, "capture", &name, last, &[header, &rest[..last.min(SIZE)]].concat());
+            write(
+                here,
+                "capture",
+                &name,
+                last,
+                &[header, &rest[..last.min(SIZE)]].concat(),
+            );
         }
         rest = behind;
     }
 }
 
 fn seed(here: &Path, capture: &Path) {
-    let name = capture.file_stem().expect("a capture has a name").to_string_lossy().into_owned();
+    let name = capture
+        .file_stem()
+        .expect("a capture has a name")
+        .to_string_lossy()
+        .into_owned();
     let (pdus, mut analysis) = first_pass(Reader::new().file(capture));
     let (mut tape, mut segments) = (Tape::new(), Vec::new());
     for (i, (read, id)) in pdus.iter().enumerate() {
         let summary = analysis.dissect(&as_sent(read), Pass::Again(*id), &mut tape);
         let (key, version) = summary.api.unwrap_or((62, 4));
-        let flags = if summary.direction == Direction::Response { pdu::RESPONSE } else { 0 };
+        let flags = if summary.direction == Direction::Response {
+            pdu::RESPONSE
+        } else {
+            0
+        };
         let bytes = read.bytes.get(4..).unwrap_or_default();
-        write(here, "pdu", &name, i, &[&[key as u8, version as u8, flags], bytes].concat());
+        write(
+            here,
+            "pdu",
+            &name,
+            i,
+            &[&[key as u8, version as u8, flags], bytes].concat(),
+        );
         for (j, seed) in of_batches(&read.bytes, tape.events()).iter().enumerate() {
             write(here, "batches", &format!("{name}-{j}"), i, seed);
         }
@@ -66,9 +88,21 @@ fn seed(here: &Path, capture: &Path) {
             write(here, "codecs", &format!("{name}-{j}"), i, seed);
         }
         write(here, "opening", &name, i, &[&[0, 0], &read.bytes[..]].concat());
-        let from_server = if summary.direction == Direction::Response { connection::FROM_SERVER } else { 0 };
-        let other = if read.connection.0 % 2 == 1 { connection::OTHER } else { 0 };
-        let cut = if (read.bytes.len() as u32) < read.length { connection::CUT } else { 0 };
+        let from_server = if summary.direction == Direction::Response {
+            connection::FROM_SERVER
+        } else {
+            0
+        };
+        let other = if read.connection.0 % 2 == 1 {
+            connection::OTHER
+        } else {
+            0
+        };
+        let cut = if (read.bytes.len() as u32) < read.length {
+            connection::CUT
+        } else {
+            0
+        };
         segments.push((from_server | other | cut, &read.bytes[..]));
     }
     for (i, talk) in segments.chunks(TALK).enumerate() {
@@ -79,10 +113,16 @@ fn seed(here: &Path, capture: &Path) {
 /// What stands in fields of records.
 fn of_batches(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
     let of = |event: &TapeEvent| match *event {
-        TapeEvent::Open { field, at, len, prefix, .. } if matches!(schema::field(field)?.kind, FieldType::Records) => {
+        TapeEvent::Open {
+            field, at, len, prefix, ..
+        } if matches!(schema::field(field)?.kind, FieldType::Records) => {
             let records = pdu.get(at as usize + usize::from(prefix)..(at + len) as usize)?;
             let is_metadata = pdu.windows(18).any(|text| text == b"__cluster_metadata");
-            let holder = if is_metadata { batches::METADATA } else { batches::PRODUCED };
+            let holder = if is_metadata {
+                batches::METADATA
+            } else {
+                batches::PRODUCED
+            };
             let snapshot = [&[batches::SNAPSHOT, 64], records].concat();
             Some(vec![[&[holder, 0], records].concat(), snapshot])
         }
@@ -94,16 +134,35 @@ fn of_batches(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
 /// What is decompressed.
 fn of_codecs(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
     const RECORDS_OF_BATCH: FieldId = BATCHES.id_of("RecordBatch.Records");
-    const CODECS: [FieldId; 2] =
-        [BATCHES.id_of("RecordBatch.Compression"), MESSAGE_SETS.id_of("RecordSet.Compression")];
+    const CODECS: [FieldId; 2] = [
+        BATCHES.id_of("RecordBatch.Compression"),
+        MESSAGE_SETS.id_of("RecordSet.Compression"),
+    ];
     let (mut seeds, mut codec) = (Vec::new(), 0);
     for pair in events.windows(2) {
-        if let TapeEvent::Leaf { field, value: FieldValue::Int(number), .. } = pair[0] {
+        if let TapeEvent::Leaf {
+            field,
+            value: FieldValue::Int(number),
+            ..
+        } = pair[0]
+        {
             if CODECS.contains(&field) {
                 codec = number as u8;
             }
         }
-        let [TapeEvent::Open { field: outer, at, len, prefix, .. }, TapeEvent::Buffer { .. }] = *pair else { continue };
+        let [
+            TapeEvent::Open {
+                field: outer,
+                at,
+                len,
+                prefix,
+                ..
+            },
+            TapeEvent::Buffer { .. },
+        ] = *pair
+        else {
+            continue;
+        };
         let what = match outer {
             RECORDS_OF_BATCH => codec.saturating_sub(1),
             SET_VALUE => codec.saturating_sub(1) | codecs::LEGACY | codecs::MAGIC_1,

@@ -44,7 +44,9 @@ struct Seen<'a> {
 /// # Panics
 /// If something that must hold does not.
 pub fn try_out(input: &[u8], shown: bool) {
-    let Some((&[holder, size], records)) = input.split_first_chunk() else { return };
+    let Some((&[holder, size], records)) = input.split_first_chunk() else {
+        return;
+    };
     let messages = match holder % 4 {
         PRODUCED => vec![produced(records)],
         FETCHED => vec![fetched(TOPIC, records)],
@@ -59,7 +61,10 @@ pub fn try_out(input: &[u8], shown: bool) {
         let pdu = Pdu {
             captured: bytes,
             length: bytes.len() as u32,
-            frame: FrameRef { frame, time: Timestamp(frame.into()) },
+            frame: FrameRef {
+                frame,
+                time: Timestamp(frame.into()),
+            },
             connection,
             sender: if answers.is_some() { Side::B } else { Side::A },
             server: Some(Side::B),
@@ -68,12 +73,21 @@ pub fn try_out(input: &[u8], shown: bool) {
         };
         if let Some([key, version]) = answers {
             let asked = [&[0, 0, 0, 10, 0, *key, 0, *version][..], &bytes[4..8], &[0xff, 0xff]].concat();
-            let asked = Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu };
+            let asked = Pdu {
+                captured: &asked,
+                length: 14,
+                sender: Side::A,
+                ..pdu
+            };
             analysis.dissect(&asked, Pass::First, &mut tape);
         }
         let summary = analysis.dissect(&pdu, Pass::First, &mut tape);
         sound(&pdu, &tape);
-        seen.push(Seen { pdu, summary, events: tape.events().to_vec() });
+        seen.push(Seen {
+            pdu,
+            summary,
+            events: tape.events().to_vec(),
+        });
     }
     for Seen { pdu, summary, events } in seen.iter().rev() {
         let again = analysis.dissect(pdu, Pass::Again(summary.id), &mut tape);
@@ -95,7 +109,10 @@ fn produced(records: &[u8]) -> Message {
         &(records.len() as u32).to_be_bytes(),
         records,
     ];
-    Message { bytes: sized(before), answers: None }
+    Message {
+        bytes: sized(before),
+        answers: None,
+    }
 }
 
 /// A Fetch response, version 4.
@@ -110,7 +127,10 @@ pub fn fetched(topic: &[u8], records: &[u8]) -> Message {
         &(records.len() as u32).to_be_bytes(),
         records,
     ];
-    Message { bytes: sized(parts), answers: Some([1, 4]) }
+    Message {
+        bytes: sized(parts),
+        answers: Some([1, 4]),
+    }
 }
 
 /// FetchSnapshot responses, version 0, each with so many bytes or more.
@@ -132,7 +152,10 @@ fn chunks(records: &[u8], size: usize) -> Vec<Message> {
             chunk,
             &[0; 3],
         ];
-        Message { bytes: sized(parts), answers: Some([59, 0]) }
+        Message {
+            bytes: sized(parts),
+            answers: Some([59, 0]),
+        }
     };
     records.chunks(size).enumerate().map(of).collect()
 }

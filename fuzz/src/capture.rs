@@ -21,7 +21,14 @@ pub fn try_out(input: &[u8]) {
                 run.processor.evict_old_state();
             }
             let other = run.processor.sink.observer.report(&run.processor.sink.analysis);
-            assert_eq!(other, Report { verdict: other.verdict, not_read: other.not_read.clone(), ..report });
+            assert_eq!(
+                other,
+                Report {
+                    verdict: other.verdict,
+                    not_read: other.not_read.clone(),
+                    ..report
+                }
+            );
         }
     }
 }
@@ -30,9 +37,23 @@ fn print(report: &Report) {
     let (mut json, mut text) = (Vec::new(), Vec::new());
     let written = report
         .write_json(&mut json)
-        .and_then(|()| report.write_text(Style { width: Some(40), ..Style::PLAIN }, &mut text))
+        .and_then(|()| {
+            report.write_text(
+                Style {
+                    width: Some(40),
+                    ..Style::PLAIN
+                },
+                &mut text,
+            )
+        })
         .and_then(|()| Report::table_names().try_for_each(|name| report.write_table(name, Style::PLAIN, &mut text)));
     written.expect("a vector takes all");
-    assert!(!text.iter().any(|byte| byte.is_ascii_control() && *byte != b'\n'), "a terminal would execute it");
-    assert_eq!(Report::from_json(&json).expect("it can be read back").to_string(), report.to_string());
+    assert!(
+        !text.iter().any(|byte| byte.is_ascii_control() && *byte != b'\n'),
+        "a terminal would execute it"
+    );
+    assert_eq!(
+        Report::from_json(&json).expect("it can be read back").to_string(),
+        report.to_string()
+    );
 }

@@ -15,18 +15,28 @@ pub const MAGIC_1: u8 = 8;
 pub const METADATA: u8 = 16;
 
 /// A bound that inputs meet.
-const SMALL: DecompressLimits =
-    DecompressLimits { size: 1000, ratio: 256, ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT, parts: 1000 };
+const SMALL: DecompressLimits = DecompressLimits {
+    size: 1000,
+    ratio: 256,
+    ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT,
+    parts: 1000,
+};
 /// One that many do not meet.
-const LARGE: DecompressLimits =
-    DecompressLimits { size: 1 << 16, ratio: 256, ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT, parts: 1000 };
+const LARGE: DecompressLimits = DecompressLimits {
+    size: 1 << 16,
+    ratio: 256,
+    ratio_exempt: DecompressLimits::DEFAULT_RATIO_EXEMPT,
+    parts: 1000,
+};
 
 /// Decompresses the bytes, then dissects the batch or message that holds them.
 ///
 /// # Panics
 /// If something that must hold does not.
 pub fn try_out(input: &[u8], shown: bool) {
-    let Some((&what, payload)) = input.split_first() else { return };
+    let Some((&what, payload)) = input.split_first() else {
+        return;
+    };
     let number = (what & CODEC) + 1;
     let codec = Codec::from_attributes(number.into()).expect("the four codecs are 1 to 4");
     bounded(codec, payload, what & LEGACY != 0);
@@ -34,7 +44,11 @@ pub fn try_out(input: &[u8], shown: bool) {
         0 => batch(number, payload),
         _ => message(number, u8::from(what & MAGIC_1 != 0), payload),
     };
-    let holder = if what & METADATA == 0 { batches::FETCHED } else { batches::METADATA };
+    let holder = if what & METADATA == 0 {
+        batches::FETCHED
+    } else {
+        batches::METADATA
+    };
     batches::try_out(&[&[holder, 0], &records[..]].concat(), shown);
 }
 
@@ -47,13 +61,23 @@ fn bounded(codec: Codec, payload: &[u8], legacy: bool) {
     assert!(all.starts_with(&some), "a bound changes what comes out");
     match small {
         DecompressOutcome::LimitReached(_) => {
-            assert!(large != DecompressOutcome::Complete || all.len() > SMALL.size, "{large:?} is bounded below")
+            assert!(
+                large != DecompressOutcome::Complete || all.len() > SMALL.size,
+                "{large:?} is bounded below"
+            )
         }
-        _ => assert_eq!((small, some.len()), (large, all.len()), "a bound that was not met changes what comes out"),
+        _ => assert_eq!(
+            (small, some.len()),
+            (large, all.len()),
+            "a bound that was not met changes what comes out"
+        ),
     }
     let mut again = Vec::new();
     assert_eq!(
-        (decompress(codec, payload, legacy, &mut LARGE.clone(), &mut again), &again),
+        (
+            decompress(codec, payload, legacy, &mut LARGE.clone(), &mut again),
+            &again
+        ),
         (large, &all),
         "not the same again"
     );
@@ -78,5 +102,14 @@ fn message(codec: u8, magic: u8, payload: &[u8]) -> Vec<u8> {
     let time: &[u8] = if magic == 0 { &[] } else { &[0; 8] };
     let size = (14 + time.len() + payload.len()) as u32;
     let length = (payload.len() as u32).to_be_bytes();
-    [&[0; 8], &size.to_be_bytes()[..], &[0, 0, 0, 0, magic, codec], time, &[0xff; 4], &length, payload].concat()
+    [
+        &[0; 8],
+        &size.to_be_bytes()[..],
+        &[0, 0, 0, 0, magic, codec],
+        time,
+        &[0xff; 4],
+        &length,
+        payload,
+    ]
+    .concat()
 }

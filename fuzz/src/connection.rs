@@ -88,10 +88,20 @@ struct Capture {
 pub fn try_out(input: &[u8], shown: bool) {
     let mut analysis = Analysis::new();
     let connections = [1, 2].map(|host| {
-        analysis.state.add_connection(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()]))
+        analysis
+            .state
+            .add_connection(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()]))
     });
     let (tape, flows) = (Tape::new(), Default::default());
-    let mut capture = Capture { analysis, tape, connections, flows, time_ns: 0, frame: 0, seen: Vec::new() };
+    let mut capture = Capture {
+        analysis,
+        tape,
+        connections,
+        flows,
+        time_ns: 0,
+        frame: 0,
+        seen: Vec::new(),
+    };
     let mut rest = input;
     while let Some((&[flags, l0, l1], after)) = rest.split_first_chunk() {
         let len = usize::from(u16::from_be_bytes([l0, l1])).min(after.len());
@@ -127,7 +137,12 @@ impl Capture {
         }
         let sequence = (flags & NO_SEQUENCE == 0).then_some((flow.since, flow.next_seq));
         let length = captured.len() as u32 + missing;
-        let segment = Segment { captured: &captured, length, sequence, max_size: MAX_SIZE };
+        let segment = Segment {
+            captured: &captured,
+            length,
+            sequence,
+            max_size: MAX_SIZE,
+        };
         let connection_id = self.connections[connection];
         if flags & OPENS != 0 && is_kafka_connection(&captured, length, MAX_SIZE, SenderRole::Client, &mut self.tape) {
             self.analysis.state.connection_mut(connection_id).client = Some(sender);
@@ -135,19 +150,41 @@ impl Capture {
         let about = Pdu {
             captured: &[],
             length: 0,
-            frame: FrameRef { frame: self.frame, time: Timestamp(self.time_ns) },
+            frame: FrameRef {
+                frame: self.frame,
+                time: Timestamp(self.time_ns),
+            },
             connection: connection_id,
             sender,
             server: (flags & OPENS == 0).then_some(Side::B),
             is_stray: false,
             wanted_records: || kraft::internals::decode::message::RecordsWanted::All,
         };
-        let Some(first) = self.analysis.state.connection_mut(connection_id).first_pdu(sender, &segment) else {
-            return self.pdu(&captured, Pdu { length, is_stray: true, ..about });
+        let Some(first) = self
+            .analysis
+            .state
+            .connection_mut(connection_id)
+            .first_pdu(sender, &segment)
+        else {
+            return self.pdu(
+                &captured,
+                Pdu {
+                    length,
+                    is_stray: true,
+                    ..about
+                },
+            );
         };
         let (stray, rest) = captured.split_at(first as usize);
         if first > 0 {
-            self.pdu(stray, Pdu { length: first, is_stray: true, ..about });
+            self.pdu(
+                stray,
+                Pdu {
+                    length: first,
+                    is_stray: true,
+                    ..about
+                },
+            );
         }
         let pending = self.pdus(rest, missing, about);
         let flow = &mut self.flows[connection][usize::from(side)];
@@ -175,7 +212,13 @@ impl Capture {
             }
             let here = rest.len().min(pdu_length as usize);
             // Of a PDU that goes on after its segment, epan still tells the whole length.
-            self.pdu(&rest[..here], Pdu { length: pdu_length, ..about });
+            self.pdu(
+                &rest[..here],
+                Pdu {
+                    length: pdu_length,
+                    ..about
+                },
+            );
             at += pdu_length as usize;
         }
         Vec::new()
@@ -186,18 +229,39 @@ impl Capture {
         let summary = self.analysis.dissect(&pdu, Pass::First, &mut self.tape);
         sound(&pdu, &self.tape);
         let events = self.tape.events().to_vec();
-        self.seen.push(Seen { captured: captured.to_vec(), about, summary, events });
+        self.seen.push(Seen {
+            captured: captured.to_vec(),
+            about,
+            summary,
+            events,
+        });
     }
 
     fn look_again(&mut self, shown: bool) {
         let mut text = String::new();
-        for (i, Seen { captured, about, summary: first, events }) in self.seen.iter().enumerate().rev() {
+        for (
+            i,
+            Seen {
+                captured,
+                about,
+                summary: first,
+                events,
+            },
+        ) in self.seen.iter().enumerate().rev()
+        {
             assert_eq!(first.id, Some(PduId(i as u32)), "PDUs are numbered in order");
             let pdu = Pdu { captured, ..*about };
             let again = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut self.tape);
             assert_eq!(self.tape.events(), events, "another look shows something else");
-            let of =
-                |summary: &Summary| (summary.id, summary.api, summary.kind, summary.request, summary.response_time);
+            let of = |summary: &Summary| {
+                (
+                    summary.id,
+                    summary.api,
+                    summary.kind,
+                    summary.request,
+                    summary.response_time,
+                )
+            };
             assert_eq!(of(first), of(&again), "another look knows something else");
             if shown {
                 show(&pdu, &self.tape, &again, &self.analysis, &mut text);
@@ -205,7 +269,10 @@ impl Capture {
             for told in told(&self.analysis, PduId(i as u32)) {
                 assert!(!told.text.is_empty(), "{told}");
                 let end = told.place.at.checked_add(told.place.len);
-                assert!(end.is_some_and(|end| end as usize <= captured.len()), "{told} is not about the PDU");
+                assert!(
+                    end.is_some_and(|end| end as usize <= captured.len()),
+                    "{told} is not about the PDU"
+                );
                 assert!(told.evidence.is_none_or(|(_, frame)| frame <= self.frame), "{told}");
             }
         }

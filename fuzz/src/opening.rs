@@ -14,7 +14,9 @@ const MAX_SIZE: u32 = 100 << 20;
 /// # Panics
 /// If the answer depends on what was asked before, or is yes for no bytes.
 pub fn try_out(input: &[u8]) {
-    let Some((missing, captured)) = input.split_first_chunk() else { return };
+    let Some((missing, captured)) = input.split_first_chunk() else {
+        return;
+    };
     let length = captured.len() as u32 + u32::from(u16::from_be_bytes(*missing));
     let mut tape = Tape::new();
     let opens = is_kafka_connection(captured, length, MAX_SIZE, SenderRole::Client, &mut tape);

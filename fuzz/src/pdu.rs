@@ -24,7 +24,9 @@ const MISSING: u32 = 40;
 /// # Panics
 /// If something that must hold does not.
 pub fn try_out(input: &[u8], shown: bool) {
-    let Some((&[key, version, flags], rest)) = input.split_first_chunk() else { return };
+    let Some((&[key, version, flags], rest)) = input.split_first_chunk() else {
+        return;
+    };
     let mut captured = Vec::with_capacity(rest.len() + 4);
     let missing = if flags & CUT == 0 { 0 } else { MISSING };
     if flags & UNSIZED == 0 {
@@ -38,7 +40,10 @@ pub fn try_out(input: &[u8], shown: bool) {
     let pdu = Pdu {
         captured: &captured,
         length,
-        frame: FrameRef { frame: 2, time: Timestamp(2) },
+        frame: FrameRef {
+            frame: 2,
+            time: Timestamp(2),
+        },
         connection: analysis.state.add_connection(None),
         sender,
         server: Some(Side::B),
@@ -47,7 +52,12 @@ pub fn try_out(input: &[u8], shown: bool) {
     };
     if let (true, Some(id)) = (is_response, captured.get(4..8)) {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
-        let request = Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu };
+        let request = Pdu {
+            captured: &asked,
+            length: 14,
+            sender: Side::A,
+            ..pdu
+        };
         analysis.dissect(&request, Pass::First, &mut tape);
     }
     let first = analysis.dissect(&pdu, Pass::First, &mut tape);
@@ -58,5 +68,8 @@ pub fn try_out(input: &[u8], shown: bool) {
     let events = tape.events().to_vec();
     let again = analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
     assert_eq!(tape.events(), events, "another look shows something else");
-    assert_eq!((first.api, first.kind, first.response_time), (again.api, again.kind, again.response_time));
+    assert_eq!(
+        (first.api, first.kind, first.response_time),
+        (again.api, again.kind, again.response_time)
+    );
 }

@@ -29,7 +29,10 @@ pub fn sound(pdu: &Pdu, tape: &Tape) {
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
             assert_eq!(end, at, "what was decoded does not end where it stopped");
-            assert!(at <= captured && captured < at + needs, "{needs} bytes at {at} were captured");
+            assert!(
+                at <= captured && captured < at + needs,
+                "{needs} bytes at {at} were captured"
+            );
             assert!(at + needs <= pdu.length, "{needs} bytes at {at} were never sent");
         }
         _ => assert_eq!(end, captured, "what was decoded does not end with what was captured"),
@@ -38,8 +41,16 @@ pub fn sound(pdu: &Pdu, tape: &Tape) {
     let notes = tape.faults().count();
     // Large messages may have as many events as bytes, and twice as many in records.
     let most = BASE_EVENT_LIMIT.max(2 * captured as usize) + EVENTS_OVER_LIMIT;
-    assert!(notes <= MAX_NOTES && events.len() <= most, "{notes} notes, {} events", events.len());
-    assert!(events.len() - notes <= limit, "{} events of {captured} bytes", events.len());
+    assert!(
+        notes <= MAX_NOTES && events.len() <= most,
+        "{notes} notes, {} events",
+        events.len()
+    );
+    assert!(
+        events.len() - notes <= limit,
+        "{} events of {captured} bytes",
+        events.len()
+    );
     notes_are_inside(pdu.length, events);
 }
 
@@ -56,7 +67,10 @@ fn notes_are_inside(length: u32, events: &[TapeEvent]) {
             TapeEvent::Close => drop(lengths.pop()),
             TapeEvent::Buffer { len, .. } => *innermost = len,
             TapeEvent::Fault { at, len, .. } => {
-                assert!(at.checked_add(len).is_some_and(|end| end <= *innermost), "{event:?} is not inside");
+                assert!(
+                    at.checked_add(len).is_some_and(|end| end <= *innermost),
+                    "{event:?} is not inside"
+                );
             }
             TapeEvent::Leaf { .. } => {}
         }

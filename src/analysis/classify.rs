@@ -67,13 +67,22 @@ impl Analysis {
 
     fn begins_with_request(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
         let (state, opener, receiver) = (&self.state, route.initiator(), route.sender.other() as usize);
-        let Some(rest) = segment.slice_from(proxy::header_length(segment.captured)) else { return false };
+        let Some(rest) = segment.slice_from(proxy::header_length(segment.captured)) else {
+            return false;
+        };
         if !may_start_request(rest.captured) || opener.is_some_and(|opener| opener != route.sender) {
             return false;
         }
         let host = route.hosts.and_then(|hosts| state.names.known_host(hosts[receiver]));
-        let is_known =
-            host.is_some_and(|host| state.servers.get(Endpoint { host, port: route.ports[receiver] }).is_kafka);
+        let is_known = host.is_some_and(|host| {
+            state
+                .servers
+                .get(Endpoint {
+                    host,
+                    port: route.ports[receiver],
+                })
+                .is_kafka
+        });
         let sender = match (is_known, opener) {
             (true, _) => SenderRole::ClientOfKnownServer,
             (false, Some(_)) => SenderRole::Client,
@@ -103,13 +112,23 @@ impl Analysis {
     /// The number of stray bytes at the start of a segment that is Kafka's: all of them if no PDU starts in it. Only for the first
     /// pass; later ones have the recorded PDUs.
     pub(crate) fn stray_bytes(&mut self, connection: ConnectionId, sender: Side, segment: &Segment) -> u32 {
-        self.state.connection_mut(connection).first_pdu(sender, segment).unwrap_or(segment.length)
+        self.state
+            .connection_mut(connection)
+            .first_pdu(sender, segment)
+            .unwrap_or(segment.length)
     }
 
     /// Returns the length of the PROXY header that a segment starts with, and whose the data behind it is.
     #[inline]
     pub(crate) fn classify_segment(&mut self, arrival: &IncomingSegment) -> (u32, SegmentProtocol) {
-        let IncomingSegment { segment, connection, sender, frame, is_first_pass: is_new, found_by_port } = *arrival;
+        let IncomingSegment {
+            segment,
+            connection,
+            sender,
+            frame,
+            is_first_pass: is_new,
+            found_by_port,
+        } = *arrival;
         let connection = self.state.connection_mut(connection);
         let header = proxy::header_length(segment.captured);
         let rest = &segment.captured[header as usize..];
@@ -124,7 +143,11 @@ impl Analysis {
                     let from_client = has_port(sender.other()) && !has_port(sender);
                     connection.release_if_foreign(sender, from_client, frame, &segment);
                 }
-                if connection.is_kafka_at(frame) { SegmentProtocol::Kafka } else { SegmentProtocol::Other }
+                if connection.is_kafka_at(frame) {
+                    SegmentProtocol::Kafka
+                } else {
+                    SegmentProtocol::Other
+                }
             }
             _ => SegmentProtocol::Kafka,
         };

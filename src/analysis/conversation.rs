@@ -39,8 +39,10 @@ pub(crate) fn identify(pdu: &Pdu, look: Pass, state: &mut State) -> (Summary, Op
     let placed = (look == Pass::First).then(|| record(pdu, &heading, state));
     let (id, pdus) = (placed.as_ref().map(|placed| placed.id).or(known), &state.pdus);
     let other = id.and_then(|id| pdus.partner_id(id));
-    let (request, partner) =
-        (other.filter(|_| direction == Direction::Response), other.and_then(|id| pdus.frame_ref(id)));
+    let (request, partner) = (
+        other.filter(|_| direction == Direction::Response),
+        other.and_then(|id| pdus.frame_ref(id)),
+    );
     let api = heading.api.or_else(|| pdus.api(request?));
     let time = request.and(partner).map(|asked| pdu.frame.time - asked.time);
     (
@@ -67,13 +69,18 @@ fn record(pdu: &Pdu, heading: &PduHeader, state: &mut State) -> NewPdu {
     if heading.direction == Direction::Request {
         state.pdus.record(pdu.frame, heading, None);
         heading.api.into_iter().for_each(|api| asks(pdu, id, api, state));
-        return NewPdu { id, correlation_id: heading.correlation_id, exchange: None };
+        return NewPdu {
+            id,
+            correlation_id: heading.correlation_id,
+            exchange: None,
+        };
     }
     let connection = state.connection_mut(pdu.connection);
     connection.has_server_data = true;
     connection.gaps.on_message(pdu.sender, heading.kind == PduKind::Message);
-    let call =
-        heading.correlation_id.and_then(|correlation_id| connection.exchanges.match_response(correlation_id, id, time));
+    let call = heading
+        .correlation_id
+        .and_then(|correlation_id| connection.exchanges.match_response(correlation_id, id, time));
     let request = call
         .as_ref()
         .map(|call| call.request)
@@ -82,7 +89,11 @@ fn record(pdu: &Pdu, heading: &PduHeader, state: &mut State) -> NewPdu {
     if heading.kind == PduKind::Message {
         answers(pdu, id, request.and_then(|request| state.pdus.api(request)), state);
     }
-    NewPdu { id, correlation_id: None, exchange: call }
+    NewPdu {
+        id,
+        correlation_id: None,
+        exchange: call,
+    }
 }
 
 /// Learns from the header of a request.
@@ -124,7 +135,12 @@ fn answers(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, state: &mut State) {
     let (server, is_plain) = (connection.endpoints[pdu.sender as usize], connection.is_plaintext());
     if connection.first_regular_response == Some(id) {
         let client = connection.client_key(pdu.sender.other(), id);
-        state.clients.all.get_mut(&client).into_iter().for_each(|client| client.is_served = true);
+        state
+            .clients
+            .all
+            .get_mut(&client)
+            .into_iter()
+            .for_each(|client| client.is_served = true);
     }
     if is_first {
         state.servers.record_first_response(server, is_plain);
@@ -156,15 +172,26 @@ fn kind_of(pdu: &Pdu, direction: Direction, connection: &Connection) -> PduKind 
             Direction::Request => request_likelihood(pdu.captured, pdu.length) == RequestLikelihood::Strong,
             Direction::Response => i32_at(pdu.captured, 4).is_some_and(|id| connection.exchanges.contains(id)),
         };
-    if is_message { PduKind::Message } else { PduKind::SaslToken }
+    if is_message {
+        PduKind::Message
+    } else {
+        PduKind::SaslToken
+    }
 }
 
 /// The direction of a PDU. The first certain request determines the client of the connection. Some responses look like requests,
 /// so if the TCP handshake or the ports show who the client is, only its own requests count.
 fn direction_of(pdu: &Pdu, look: Pass, connection: &mut Connection) -> Direction {
-    let Connection { client, expected_client: expected, .. } = *connection;
-    let likeness =
-        if client.is_some() { RequestLikelihood::None } else { request_likelihood(pdu.captured, pdu.length) };
+    let Connection {
+        client,
+        expected_client: expected,
+        ..
+    } = *connection;
+    let likeness = if client.is_some() {
+        RequestLikelihood::None
+    } else {
+        request_likelihood(pdu.captured, pdu.length)
+    };
     if likeness == RequestLikelihood::Strong
         && look == Pass::First
         && expected.is_none_or(|client| client == pdu.sender)
@@ -177,18 +204,34 @@ fn direction_of(pdu: &Pdu, look: Pass, connection: &mut Connection) -> Direction
 /// The fields of the header, as far as they were captured. With an invalid size prefix, there is no header.
 fn heading(direction: Direction, nature: PduKind, pdu: &Pdu) -> PduHeader {
     let framed = i32_at(pdu.captured, 0).is_some_and(|size| i64::from(size) + 4 == i64::from(pdu.length));
-    let captured = if framed && nature == PduKind::Message { pdu.captured } else { &[] };
+    let captured = if framed && nature == PduKind::Message {
+        pdu.captured
+    } else {
+        &[]
+    };
     let (api, correlation_id) = match direction {
-        Direction::Request => (i32_at(captured, 4).map(|word| ((word >> 16) as i16, word as i16)), i32_at(captured, 8)),
+        Direction::Request => (
+            i32_at(captured, 4).map(|word| ((word >> 16) as i16, word as i16)),
+            i32_at(captured, 8),
+        ),
         Direction::Response => (None, i32_at(captured, 4)),
     };
     let id_beginning = CorrelationIdPrefix::new(captured.get(4..).unwrap_or_default());
-    PduHeader { direction, correlation_id, api, kind: nature, id_prefix: id_beginning }
+    PduHeader {
+        direction,
+        correlation_id,
+        api,
+        kind: nature,
+        id_prefix: id_beginning,
+    }
 }
 
 /// The client id of a request, which the response does not repeat.
 fn client_id<'a>(pdu: &Pdu<'a>, (key, version): (i16, i16)) -> Option<&'a [u8]> {
-    let rest = pdu.captured.get(12..).filter(|_| header::request_version(key, version) > 0)?;
+    let rest = pdu
+        .captured
+        .get(12..)
+        .filter(|_| header::request_version(key, version) > 0)?;
     let length = i16::from_be_bytes(*rest.first_chunk()?);
     rest.get(2..2 + usize::try_from(length).ok()?)
 }

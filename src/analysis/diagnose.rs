@@ -41,10 +41,17 @@ pub(crate) fn diagnose(
     state: &mut State,
     journal: &mut Journal,
 ) {
-    let side = if summary.direction == Direction::Request { pdu.sender } else { pdu.sender.other() };
+    let side = if summary.direction == Direction::Request {
+        pdu.sender
+    } else {
+        pdu.sender.other()
+    };
     let connection = state.connection_mut(pdu.connection);
     let is_plain = connection.is_plaintext();
-    let began = connection.latency.wire.on_message_complete(pdu.sender, pdu.frame.time, is_plain);
+    let began = connection
+        .latency
+        .wire
+        .on_message_complete(pdu.sender, pdu.frame.time, is_plain);
     let mut pending = PendingRequest {
         is_complete: summary.body.is_some() && tape.stop().is_none(),
         first_byte_at: began,
@@ -80,8 +87,10 @@ pub(crate) fn diagnose(
                 forwarded,
                 ..message
             });
-            (pending.info, pending.forwarded) =
-                (inner.map(|inner| inner.judge(state, journal)).unwrap_or_default(), forwarded);
+            (pending.info, pending.forwarded) = (
+                inner.map(|inner| inner.judge(state, journal)).unwrap_or_default(),
+                forwarded,
+            );
         }
         is_awaited = !expects_no_response(kind, || view);
         if summary.direction == Direction::Request {
@@ -115,7 +124,13 @@ fn keep_time(
         (_, None, Some((correlation_id, api))) => {
             let connection = state.connection_mut(id);
             fact.shares_segment = latency::on_request(api.0, (fact.first_byte_at, seen.time), connection);
-            let call = Exchange { request: placed.id, api, sent_at: seen.time, length: pdu.length, fact };
+            let call = Exchange {
+                request: placed.id,
+                api,
+                sent_at: seen.time,
+                length: pdu.length,
+                fact,
+            };
             if is_awaited {
                 connection.exchanges.add_request(correlation_id, call);
             } else if connection.exchanges.next_expected().is_none() {
@@ -164,7 +179,9 @@ impl<'a> MessageContext<'a> {
         };
         if !refusals.is_empty() {
             let outcome = &mut state.connection_mut(self.pdu.connection).latency.outcome;
-            outcome.throttle = refusals.throttle.map_or(TimeDelta::ZERO, |(ms, _)| TimeDelta::from_millis(ms.max(0)));
+            outcome.throttle = refusals
+                .throttle
+                .map_or(TimeDelta::ZERO, |(ms, _)| TimeDelta::from_millis(ms.max(0)));
             outcome.has_error = !refusals.errors.is_empty();
         }
         // Most messages have no rules, refuse nothing, end no trouble, and tell nothing that is remembered.
@@ -181,7 +198,15 @@ impl<'a> MessageContext<'a> {
     }
 
     fn judge_facts(&self, refusals: &ResponseErrors<'a>, state: &mut State, journal: &mut Journal) -> RequestInfo {
-        let MessageContext { summary, placed, pdu, tape, kind, version, .. } = *self;
+        let MessageContext {
+            summary,
+            placed,
+            pdu,
+            tape,
+            kind,
+            version,
+            ..
+        } = *self;
         let firsts = FieldIndex::new(&self.view);
         let message = self.view.indexed(&firsts);
         let broker = schema::broker_id_ord(kind).and_then(|ord| message.int(ord)?.try_into().ok());
@@ -190,10 +215,16 @@ impl<'a> MessageContext<'a> {
         }
         let (connection, asked) = (
             state.connection(pdu.connection),
-            placed.exchange.as_ref().map_or(&RequestInfo::Other, |call| &call.fact.info),
+            placed
+                .exchange
+                .as_ref()
+                .map_or(&RequestInfo::Other, |call| &call.fact.info),
         );
         let own = connection.client_key(self.side, summary.request.unwrap_or(placed.id));
-        let client = self.forwarded.map_or(own, |forwarded| ClientKey { id: forwarded.client_id, ..own });
+        let client = self.forwarded.map_or(own, |forwarded| ClientKey {
+            id: forwarded.client_id,
+            ..own
+        });
         let quorum_message = quorum::read(kind.id, &message, asked.quorum_request().is_some());
         let has_log = kind.id == FETCH_RESPONSE.id || kind.id == FETCH_SNAPSHOT_RESPONSE.id;
         let facts = Facts {
@@ -206,7 +237,9 @@ impl<'a> MessageContext<'a> {
             frame: pdu.frame.frame,
             connection: pdu.connection,
             client,
-            user: self.forwarded.map_or(connection.session.user, |forwarded| forwarded.user),
+            user: self
+                .forwarded
+                .map_or(connection.session.user, |forwarded| forwarded.user),
             server: connection.endpoints[self.side.other() as usize],
             is_local: connection.is_local,
             is_complete: tape.stop().is_none(),
@@ -218,8 +251,14 @@ impl<'a> MessageContext<'a> {
             errors: refusals,
             correlation_id: placed.correlation_id,
             content: &self.content(&message, client, state),
-            log: &if has_log { log::entries(tape, pdu.captured, &state.names) } else { Vec::new() },
-            quorum_message: quorum_message.as_ref().map(|it| (it, raft::cluster_of_message(it, pdu.connection, state))),
+            log: &if has_log {
+                log::entries(tape, pdu.captured, &state.names)
+            } else {
+                Vec::new()
+            },
+            quorum_message: quorum_message
+                .as_ref()
+                .map(|it| (it, raft::cluster_of_message(it, pdu.connection, state))),
         };
         look(&facts, pdu.frame, state, journal);
         apply_message(&facts, state)
@@ -271,8 +310,10 @@ impl<'a> MessageContext<'a> {
             fetch::forgotten_partitions(view).for_each(|partition| _ = connection.fetch_offsets.remove(&partition));
         } else if let (Some(call), true) = (&self.placed.exchange, kind.id == PRODUCE_RESPONSE.id) {
             let connection = state.connection(pdu.connection);
-            let ends =
-                (connection.client_key(self.side, call.request), connection.endpoints[self.side.other() as usize]);
+            let ends = (
+                connection.client_key(self.side, call.request),
+                connection.endpoints[self.side.other() as usize],
+            );
             progress::on_produce_response(
                 view,
                 PduRef::new(self.placed.id, pdu.frame),
@@ -286,7 +327,8 @@ impl<'a> MessageContext<'a> {
         } else if kind.id == FETCH_RESPONSE.id {
             for partition in fetch::partitions(kind.id, view) {
                 let lag = state.connection(pdu.connection).lag(&partition);
-                lag.into_iter().for_each(|lag| state.lags.add(self.placed.id, partition.place.at, lag));
+                lag.into_iter()
+                    .for_each(|lag| state.lags.add(self.placed.id, partition.place.at, lag));
             }
         }
     }
@@ -295,7 +337,9 @@ impl<'a> MessageContext<'a> {
     fn fetched<'v>(&self, view: &StructView<'v>, state: &State) -> Option<Vec<FetchedPartition<'v>>> {
         let fetching = Some(state.connection(self.pdu.connection).fetch_config).filter(|it| it.replica_id.is_none())?;
         let all = fetch::partitions(self.kind.id, view).filter_map(|partition| {
-            let asked = partition.offset.saturating_sub(state.lags.get(self.placed.id, partition.place.at)?);
+            let asked = partition
+                .offset
+                .saturating_sub(state.lags.get(self.placed.id, partition.place.at)?);
             partition.to_fetched(asked, fetching.is_read_committed, &state.names)
         });
         Some(all.collect())
@@ -305,14 +349,22 @@ impl<'a> MessageContext<'a> {
 /// Applies all rules to a message. If none calls it refused, its request has succeeded.
 fn look(facts: &Facts, at: FrameRef, state: &State, journal: &mut Journal) {
     let case = RuleContext::new(facts, state);
-    let mut all = rules::rules_for(facts.kind.id).iter().filter(|rules| rules.may_apply(&case)).peekable();
+    let mut all = rules::rules_for(facts.kind.id)
+        .iter()
+        .filter(|rules| rules.may_apply(&case))
+        .peekable();
     let may_end = facts.request.is_some() && journal.awaits_any();
     if all.peek().is_none() && !may_end {
         return;
     }
     let who = who(facts, state);
     let scope = who.cluster().and_then(|cluster| state.known_cluster_id(cluster));
-    let subject = Subject { who, scope, target: None, server: facts.server };
+    let subject = Subject {
+        who,
+        scope,
+        target: None,
+        server: facts.server,
+    };
     let (api, library) = (Some(facts.kind.key), state.library_of(facts.client));
     let occasion = Trigger {
         at,
@@ -336,7 +388,10 @@ fn who(facts: &Facts, state: &State) -> Who {
     let node = || {
         let (message, cluster) = facts.quorum_message?;
         let sender = message.content.sender(message.leader).filter(|id| *id >= 0);
-        Some(Who::Node(cluster, sender.or_else(|| facts.request_info.quorum_request()?.node)?))
+        Some(Who::Node(
+            cluster,
+            sender.or_else(|| facts.request_info.quorum_request()?.node)?,
+        ))
     };
     let by_name = || {
         let node = raft_node_id(&state.names.bytes(facts.client.id?))?;

@@ -21,11 +21,17 @@ fn party(host: Name) -> (Party, Option<Name>) {
 /// A server has answered a request.
 pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, journal: &mut Journal) {
     let connection = state.connection(id);
-    let Some(exchange) = connection.undecrypted().filter(|exchange| exchange.has_short_record) else { return };
-    let (host, server) =
-        (connection.endpoints[exchange.client as usize].host, connection.endpoints[exchange.client.other() as usize]);
+    let Some(exchange) = connection.undecrypted().filter(|exchange| exchange.has_short_record) else {
+        return;
+    };
+    let (host, server) = (
+        connection.endpoints[exchange.client as usize].host,
+        connection.endpoints[exchange.client.other() as usize],
+    );
     let is_admitted = exchange.has_client_hello && exchange.responses == LOGIN_REQUESTS + 1;
-    let purposes = [Goal::Served(server), Goal::Kafka].into_iter().chain(is_admitted.then_some(Goal::Admits(server)));
+    let purposes = [Goal::Served(server), Goal::Kafka]
+        .into_iter()
+        .chain(is_admitted.then_some(Goal::Admits(server)));
     purposes.for_each(|purpose| journal.resolve(party(host), purpose, (at, None)));
     let opened_at = (exchange.has_client_hello && exchange.responses <= MAX_BOOTSTRAP_REQUESTS).then_some(at.time);
     if opened_at.is_none()
@@ -41,7 +47,12 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, jou
         connection: id,
         has_moved_on: false,
     };
-    let before = state.encrypted.contacts.get(&host).map(|old| old.connection).filter(|old| *old != id);
+    let before = state
+        .encrypted
+        .contacts
+        .get(&host)
+        .map(|old| old.connection)
+        .filter(|old| *old != id);
     let is_beside = before.is_some_and(|old| !state.connection(old).is_closed());
     state.encrypted.record_response(host, new, is_beside);
 }
@@ -49,12 +60,19 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, jou
 /// Records that a request is given up, or gets lost on an idle connection: TCP repeats it in vain, or it is answered with a reset.
 pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, state: &mut State) {
     let (connection, now) = (state.connection(id), frame.frame_ref.time);
-    let Some(exchange) = connection.undecrypted_without_gaps().filter(|it| it.has_short_record && it.responses > 0)
+    let Some(exchange) = connection
+        .undecrypted_without_gaps()
+        .filter(|it| it.has_short_record && it.responses > 0)
     else {
         return;
     };
-    let (Some(request), client) = (exchange.pending_request, exchange.client) else { return };
-    let path = (connection.endpoints[client as usize].host, connection.endpoints[client.other() as usize]);
+    let (Some(request), client) = (exchange.pending_request, exchange.client) else {
+        return;
+    };
+    let path = (
+        connection.endpoints[client as usize].host,
+        connection.endpoints[client.other() as usize],
+    );
     let is_reset = frame.has(seen::RST) && !frame.has(seen::FIN) && exchange.alert.is_none();
     let is_lost = match event {
         TcpEvent::Closed if frame.sender == client => {
@@ -66,7 +84,9 @@ pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, 
         TcpEvent::Closed => is_reset && now - request.started_at < LOSS_TIMEOUT,
         // TCP goes on repeating after a new connection has replaced this one. And a large request may get lost because of its size.
         TcpEvent::DataRetransmitted => {
-            let is_known = connection.retransmitted_at.is_some_and(|at| at - request.started_at >= LOSS_TIMEOUT);
+            let is_known = connection
+                .retransmitted_at
+                .is_some_and(|at| at - request.started_at >= LOSS_TIMEOUT);
             !is_known
                 && now - request.started_at >= LOSS_TIMEOUT
                 && frame.lost_segment_size[client as usize] < LARGE_SEGMENT
@@ -103,5 +123,11 @@ pub(super) fn on_dns_response(
     let lookup = encrypted.record_nxdomain(&answer.name, at.time, suspect);
     let (name, host) = lookup.suspect?;
     let server = encrypted.contacts.get(&host)?.server;
-    Some((NetworkEvent::UnknownHost { name, since: lookup.first }, [Endpoint::host_only(host), server]))
+    Some((
+        NetworkEvent::UnknownHost {
+            name,
+            since: lookup.first,
+        },
+        [Endpoint::host_only(host), server],
+    ))
 }

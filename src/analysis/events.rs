@@ -47,32 +47,62 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         state.streams.watch(frame.stream, is_undecided);
     }
     let side = frame.client.or_else(|| state.connection(id?).client);
-    if let Some((event, side)) = event.zip(side).filter(|(_, side)| id.is_some() || may_be_kafkas(frame, *side, state))
+    if let Some((event, side)) = event
+        .zip(side)
+        .filter(|(_, side)| id.is_some() || may_be_kafkas(frame, *side, state))
     {
         let ends = frame.addresses.map(|end| state.names.endpoint(end));
         let happens = NetworkEvent::Tcp(event);
-        let case = EventContext { tcp: Some(frame), ..case(&happens, frame.frame_ref, (ends, side), id, state) };
+        let case = EventContext {
+            tcp: Some(frame),
+            ..case(&happens, frame.frame_ref, (ends, side), id, state)
+        };
         // In one direction, each connection seems to fail.
-        if !case.connection.is_some_and(|connection| connection.gaps.lacks_direction()) {
+        if !case
+            .connection
+            .is_some_and(|connection| connection.gaps.lacks_direction())
+        {
             look(&case, id, Site::Frame(frame.frame_ref.frame), journal);
         }
-        let (client, server, has_failed) =
-            (case.client, case.server, case.is_unanswered() || case.pending_request().is_some());
-        learn(event, frame, (client.host, server), id.map(|id| (id, has_failed)), state);
-        id.into_iter().for_each(|id| encrypted::on_tcp_event(event, frame, id, state));
+        let (client, server, has_failed) = (
+            case.client,
+            case.server,
+            case.is_unanswered() || case.pending_request().is_some(),
+        );
+        learn(
+            event,
+            frame,
+            (client.host, server),
+            id.map(|id| (id, has_failed)),
+            state,
+        );
+        id.into_iter()
+            .for_each(|id| encrypted::on_tcp_event(event, frame, id, state));
         if event == TcpEvent::Accepted {
-            journal.resolve((Party::Client(client), None), Goal::Connects(server), (frame.frame_ref, None));
+            journal.resolve(
+                (Party::Client(client), None),
+                Goal::Connects(server),
+                (frame.frame_ref, None),
+            );
         }
     }
     let Some(id) = id else { return };
     let connection = state.connection_mut(id);
-    connection.decryption.iter_mut().filter(|_| frame.seq_analysis.follows_gap()).for_each(DecryptionStatus::on_gap);
+    connection
+        .decryption
+        .iter_mut()
+        .filter(|_| frame.seq_analysis.follows_gap())
+        .for_each(DecryptionStatus::on_gap);
     if event == Some(TcpEvent::DataRetransmitted) {
         connection.retransmitted_at = Some(frame.frame_ref.time);
     }
     if event == Some(TcpEvent::Closed) {
         connection.close(frame.sender);
-        connection.tls.on_close().into_iter().for_each(|news| tell_of_tls(news, id, frame.frame_ref, state, journal));
+        connection
+            .tls
+            .on_close()
+            .into_iter()
+            .for_each(|news| tell_of_tls(news, id, frame.frame_ref, state, journal));
     }
 }
 
@@ -97,10 +127,15 @@ fn learn(
     connection: Option<(ConnectionId, bool)>,
     state: &mut State,
 ) {
-    let FrameRef { frame: number, time: now } = frame.frame_ref;
+    let FrameRef {
+        frame: number,
+        time: now,
+    } = frame.frame_ref;
     match (event, connection) {
         (TcpEvent::Accepted, _) => {
-            state.servers.record_accept(server, frame.addresses[0].is_ipv4(), frame.frame_ref);
+            state
+                .servers
+                .record_accept(server, frame.addresses[0].is_ipv4(), frame.frame_ref);
             state.clients.lost_requests.remove(&path);
         }
         (TcpEvent::Refused | TcpEvent::SynRetransmitted, _) => {
@@ -136,17 +171,27 @@ fn learn(
 
 /// Reads a segment with TLS records. Returns whether more of the connection could tell something.
 pub(crate) fn on_tls_segment(tls: &TlsSegment, state: &mut State, journal: &mut Journal) -> bool {
-    let TlsSegment { ref segment, connection: id, frame: sighting, sender } = *tls;
+    let TlsSegment {
+        ref segment,
+        connection: id,
+        frame: sighting,
+        sender,
+    } = *tls;
     let connection = state.connection_mut(id);
     let answers = |connection: &Connection| connection.undecrypted().map_or(0, |exchange| exchange.responses);
     let before = answers(connection);
-    let news =
-        connection.tls.read(segment, (sender, sighting.time), connection.expected_client, connection.client.is_some());
+    let news = connection.tls.read(
+        segment,
+        (sender, sighting.time),
+        connection.expected_client,
+        connection.client.is_some(),
+    );
     if has_application_data(segment) {
         connection.decryption[sender as usize].on_encrypted_data();
     }
     let is_answer = answers(connection) > before;
-    news.into_iter().for_each(|news| tell_of_tls(news, id, sighting, state, journal));
+    news.into_iter()
+        .for_each(|news| tell_of_tls(news, id, sighting, state, journal));
     if is_answer {
         encrypted::on_response(id, sighting, state, journal);
     }
@@ -214,8 +259,17 @@ pub(crate) fn on_foreign_response(
     state: &State,
     journal: &mut Journal,
 ) {
-    let (ends, event) = (state.connection(pdu.connection).endpoints, NetworkEvent::ForeignResponse(protocol));
-    let case = case(&event, pdu.frame, (ends, pdu.sender.other()), Some(pdu.connection), state);
+    let (ends, event) = (
+        state.connection(pdu.connection).endpoints,
+        NetworkEvent::ForeignResponse(protocol),
+    );
+    let case = case(
+        &event,
+        pdu.frame,
+        (ends, pdu.sender.other()),
+        Some(pdu.connection),
+        state,
+    );
     look(&case, Some(pdu.connection), Site::Pdu(id), journal);
 }
 
@@ -231,15 +285,41 @@ fn case<'a>(
         host: ends[side as usize].host,
         id: connection.and_then(|connection| connection.client_ids.last()?),
     };
-    EventContext { event, at, tcp: None, side, client, server: ends[side.other() as usize], connection, state }
+    EventContext {
+        event,
+        at,
+        tcp: None,
+        side,
+        client,
+        server: ends[side.other() as usize],
+        connection,
+        state,
+    }
 }
 
 fn look(case: &EventContext, connection: Option<ConnectionId>, site: Site, journal: &mut Journal) {
     let library = case.state.library_of(case.client);
-    let subject = Subject { who: Who::Client(case.client), scope: None, target: None, server: case.server };
+    let subject = Subject {
+        who: Who::Client(case.client),
+        scope: None,
+        target: None,
+        server: case.server,
+    };
     let (text, is_of_client) = case.event.description();
     let is_of_client = is_of_client.or(case.tcp.map(|tcp| tcp.sender == case.side));
-    let sign = Some(EventLabel { text, is_from_client: is_of_client, connection });
-    let occasion = Trigger { at: case.at, site, event: sign, subject, api: None, group_or_transaction: None, library };
+    let sign = Some(EventLabel {
+        text,
+        is_from_client: is_of_client,
+        connection,
+    });
+    let occasion = Trigger {
+        at: case.at,
+        site,
+        event: sign,
+        subject,
+        api: None,
+        group_or_transaction: None,
+        library,
+    };
     EventCheck::run_all(EVENT_RULES, case, &mut Reporter::new(journal, occasion));
 }

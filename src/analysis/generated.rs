@@ -24,7 +24,9 @@ impl Analysis {
     #[inline]
     pub(crate) fn broker_of_request(&self, response: &Summary) -> Option<(FieldId, i32)> {
         let (key, _) = response.api.filter(|_| response.direction == Direction::Response)?;
-        let NamedBroker::Id(broker) = self.state.pdus.named_broker(response.id?)? else { return None };
+        let NamedBroker::Id(broker) = self.state.pdus.named_broker(response.id?)? else {
+            return None;
+        };
         let request = schema::api(key)?.request;
         Some((request.field_id(schema::broker_id_ord(request)?), broker))
     }

@@ -30,9 +30,15 @@ impl Summary {
                 summary::sasl::write_token_claims(pdu.get(4..).unwrap_or_default(), out);
             }
             PduKind::Stray
-                if tape
-                    .faults()
-                    .any(|event| matches!(event, TapeEvent::Fault { fault: Fault::NotReassembled, .. })) =>
+                if tape.faults().any(|event| {
+                    matches!(
+                        event,
+                        TapeEvent::Fault {
+                            fault: Fault::NotReassembled,
+                            ..
+                        }
+                    )
+                }) =>
             {
                 out.push_str("Bytes outside of any known message, reassembly is off");
             }
@@ -48,7 +54,9 @@ impl Summary {
         let is_response = self.direction == Direction::Response;
         let reason = found.iter().find(|finding| is_response && finding.is_reason());
         let is_error = |finding: &&Finding| finding.rule.severity == Severity::Error && !finding.rule.repeats_error;
-        let Some(reason) = reason.or_else(|| found.iter().find(is_error)) else { return };
+        let Some(reason) = reason.or_else(|| found.iter().find(is_error)) else {
+            return;
+        };
         out.push_str(": ");
         let start = out.len();
         match analysis.journal.explanation(reason) {
@@ -88,20 +96,38 @@ impl Summary {
             summary::write_throttle(body, &view, out);
         }
         self.write_inner_info(pdu, tape, out);
-        if tape.faults().any(|event| matches!(event, TapeEvent::Fault { fault: Fault::FrameLength { .. }, .. })) {
+        if tape.faults().any(|event| {
+            matches!(
+                event,
+                TapeEvent::Fault {
+                    fault: Fault::FrameLength { .. },
+                    ..
+                }
+            )
+        }) {
             out.push_str(", framing lost");
         }
     }
 
     /// Writes the message inside an Envelope: `: CreateTopics v7 Request, ...`.
     fn write_inner_info(&self, pdu: &[u8], tape: &Tape, out: &mut String) {
-        let Some(ForwardedMessage { api: (key, version), message }) = self.inner else { return };
+        let Some(ForwardedMessage {
+            api: (key, version),
+            message,
+        }) = self.inner
+        else {
+            return;
+        };
         let (Some(api), Some(view)) = (schema::api(key), StructView::nested(tape.events(), pdu, message.id)) else {
             return;
         };
         out.extend([": ", api.name, " v"]);
         write_number(version, out);
-        out.push_str(if self.direction == Direction::Request { " Request" } else { " Response" });
+        out.push_str(if self.direction == Direction::Request {
+            " Request"
+        } else {
+            " Response"
+        });
         summary::write_message_summary(message, &view, out);
     }
 }

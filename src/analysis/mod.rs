@@ -113,12 +113,17 @@ impl Analysis {
         state.evict_connections(goes_on);
         let mut needed: HashSet<PduId> = state.referenced_pdus().collect();
         // What has become of the attempt before the last one may be the newest news of a broker.
-        let attempts = state.brokers.values().filter_map(|broker| Some(broker.last_attempt?.request));
+        let attempts = state
+            .brokers
+            .values()
+            .filter_map(|broker| Some(broker.last_attempt?.request));
         let earlier = attempts
             .flat_map(|request| journal.findings_of(request))
             .filter(|it| it.rule.evidence == Evidence::RetryOf);
         needed.extend(earlier.filter_map(|finding| finding.evidence));
-        let answers = needed.iter().filter(|pdu| state.pdus.direction(**pdu) == Some(Direction::Request));
+        let answers = needed
+            .iter()
+            .filter(|pdu| state.pdus.direction(**pdu) == Some(Direction::Request));
         let answers: Vec<PduId> = answers.filter_map(|request| state.pdus.partner_id(*request)).collect();
         needed.extend(answers);
         state.evict_pdus(&needed);
@@ -145,7 +150,10 @@ impl Analysis {
 
     /// How often a finding has happened, if it stands for several times.
     pub fn occurrences(&self, finding: &Finding) -> Option<Streak> {
-        let trouble = self.journal.problem(finding.problem).filter(|_| finding.counts_repetitions)?;
+        let trouble = self
+            .journal
+            .problem(finding.problem)
+            .filter(|_| finding.counts_repetitions)?;
         (trouble.occurrences.count > 1).then_some(trouble.occurrences)
     }
 }

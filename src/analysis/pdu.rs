@@ -86,7 +86,10 @@ impl Summary {
     /// Whether bytes that cannot be decoded may be secret: those of an unknown API, of no known message, and of a message that
     /// has secrets in its known versions.
     pub(crate) fn may_hide_secrets(&self) -> bool {
-        let api = self.api.filter(|_| self.kind == PduKind::Message).and_then(|(key, _)| schema::api(key));
+        let api = self
+            .api
+            .filter(|_| self.kind == PduKind::Message)
+            .and_then(|(key, _)| schema::api(key));
         api.is_none_or(|api| api.message(self.direction).secret)
     }
 }

@@ -32,7 +32,10 @@ pub(crate) fn decode_pdu(
             state.connection_mut(pdu.connection).flows[pdu.sender as usize].lose_sync();
         }
     } else if summary.kind == PduKind::Message {
-        let mut context = DecodeContext { may_contain_secrets: secret, ..context(summary, pdu, state) };
+        let mut context = DecodeContext {
+            may_contain_secrets: secret,
+            ..context(summary, pdu, state)
+        };
         context.chunk = chunk(summary, &reader, pdu, look, state, tape);
         (summary.body, summary.body_version) = message(summary, &mut context, &mut reader, pdu, tape);
         summary.inner = context.forwarded;
@@ -41,7 +44,11 @@ pub(crate) fn decode_pdu(
         // The rest is undecoded: an unknown body, extra bytes after the message, or bytes after a fault.
         add_undecoded(&mut reader, tape, secret, pdu.wanted_records);
     }
-    if summary.api.and_then(|(key, _)| schema::api(key)).is_some_and(|api| api.request.secret) {
+    if summary
+        .api
+        .and_then(|(key, _)| schema::api(key))
+        .is_some_and(|api| api.request.secret)
+    {
         hide_echoes(summary, pdu, look, &mut state.echoes, tape);
     }
 }
@@ -82,7 +89,11 @@ fn stray(summary: &Summary, pdu: &Pdu, is_reassembly_off: bool) -> Fault {
 /// The context from the conversation that is needed to decode the message.
 fn context(summary: &Summary, pdu: &Pdu, state: &State) -> DecodeContext {
     let answers = summary.request.and_then(|request| state.pdus.forwarded_api(request));
-    DecodeContext { forwarded_api: answers, records_wanted: pdu.wanted_records, ..DecodeContext::default() }
+    DecodeContext {
+        forwarded_api: answers,
+        records_wanted: pdu.wanted_records,
+        ..DecodeContext::default()
+    }
 }
 
 /// What is at the start of a snapshot chunk in a response; `None` if there is no chunk. Its position in the snapshot is needed
@@ -102,8 +113,10 @@ fn chunk(
     }
     let (events, mut peek) = (tape.len(), *reader);
     message(summary, &mut DecodeContext::default(), &mut peek, pdu, tape);
-    let sent =
-        snapshot::find_chunk(&StructView::new(&tape.events()[events..], pdu.captured, SNAPSHOT.id), pdu.connection);
+    let sent = snapshot::find_chunk(
+        &StructView::new(&tape.events()[events..], pdu.captured, SNAPSHOT.id),
+        pdu.connection,
+    );
     tape.rewind(events);
     snapshot::chunk_beginning(sent?, summary.id, pdu, look, state, tape)
 }
@@ -146,7 +159,10 @@ fn message(
         Direction::Request => (&REQUEST_HEADER, header::request_version(key, version)),
         Direction::Response => (&RESPONSE_HEADER, header::response_version(key, version)),
     };
-    let mut of_header = DecodeContext { may_contain_secrets: context.may_contain_secrets, ..DecodeContext::default() };
+    let mut of_header = DecodeContext {
+        may_contain_secrets: context.may_contain_secrets,
+        ..DecodeContext::default()
+    };
     let done = decode_with_context(&mut of_header, header, header_version, reader, tape);
     match schema::api(key) {
         Some(api) if done.is_ok() => body(api, summary, context, reader, pdu, tape),
@@ -175,7 +191,11 @@ fn body(
     if !known {
         if direction == Direction::Request {
             let MessageSpec { versions, .. } = message;
-            let fault = Fault::UnknownVersion { version, first: versions.first, last: versions.last };
+            let fault = Fault::UnknownVersion {
+                version,
+                first: versions.first,
+                last: versions.last,
+            };
             tape.add_fault(header::API_VERSION, 6, 2, fault);
         }
         return (None, 0);

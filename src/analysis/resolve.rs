@@ -23,8 +23,10 @@ pub(crate) fn on_response(
     journal: &mut Journal,
 ) {
     let connection = state.connection(pdu.connection);
-    let (client, server) =
-        (connection.client_key(pdu.sender.other(), call.request), connection.endpoints[pdu.sender as usize]);
+    let (client, server) = (
+        connection.client_key(pdu.sender.other(), call.request),
+        connection.endpoints[pdu.sender as usize],
+    );
     // A connection that fails early does not say whose it is. A new one from the same host that works is then the next attempt
     // of that party. An old one belongs to somebody else.
     let is_new = connection.first_regular_response == Some(response);
@@ -32,8 +34,10 @@ pub(crate) fn on_response(
         if !journal.awaits_server(Party::Client(client)) {
             continue;
         }
-        let broker =
-            state.advertised.find(server, &state.names).filter(|it| it.is_certain && connection.activity.is_some());
+        let broker = state
+            .advertised
+            .find(server, &state.names)
+            .filter(|it| it.is_certain && connection.activity.is_some());
         let served = [Goal::Served(server), Goal::Connects(server), Goal::Kafka];
         let others = [
             is_new.then_some(Goal::Admits(server)),
@@ -42,8 +46,10 @@ pub(crate) fn on_response(
             (call.length.max(pdu.length) > 2 * LARGE_SEGMENT).then_some(Goal::Carries(server)),
             broker.and_then(|it| it.broker).map(Goal::Broker),
         ];
-        for purpose in
-            served.into_iter().filter(|_| is_same && is_regular_api(call.api.0)).chain(others.into_iter().flatten())
+        for purpose in served
+            .into_iter()
+            .filter(|_| is_same && is_regular_api(call.api.0))
+            .chain(others.into_iter().flatten())
         {
             journal.resolve((Party::Client(client), None), purpose, (pdu.frame, Some(response)));
         }
@@ -59,26 +65,48 @@ pub(crate) fn on_checked_response(
     state: &State,
     journal: &mut Journal,
 ) {
-    let Trigger { subject, at, group_or_transaction: aim, .. } = *occasion;
+    let Trigger {
+        subject,
+        at,
+        group_or_transaction: aim,
+        ..
+    } = *occasion;
     let (party, api) = (subject.who.party(), facts.kind.key);
     if !journal.awaits(party) {
         return;
     }
     let (who, at) = ((party, subject.scope.or(facts.user)), (at, Some(facts.id)));
-    let is_challenge = matches!(facts.content, MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. }));
-    let error = facts.quorum_message.map_or(facts.error_code(), |(message, _)| Some(message.error));
+    let is_challenge = matches!(
+        facts.content,
+        MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. })
+    );
+    let error = facts
+        .quorum_message
+        .map_or(facts.error_code(), |(message, _)| Some(message.error));
     if !is_refused && !is_challenge && error.is_none_or(|code| code == 0) {
-        let voter = facts.request_info.quorum_request().and_then(|question| question.voter).map(|(voter, _)| voter);
+        let voter = facts
+            .request_info
+            .quorum_request()
+            .and_then(|question| question.voter)
+            .map(|(voter, _)| voter);
         journal.resolve(who, Goal::Succeeds(api, None), at);
-        aim.into_iter().for_each(|aim| journal.resolve(who, Goal::SucceedsFor(api, aim), at));
-        voter.into_iter().for_each(|voter| journal.resolve(who, Goal::Succeeds(api, Some(voter)), at));
+        aim.into_iter()
+            .for_each(|aim| journal.resolve(who, Goal::SucceedsFor(api, aim), at));
+        voter
+            .into_iter()
+            .for_each(|voter| journal.resolve(who, Goal::Succeeds(api, Some(voter)), at));
     }
     // Whoever can use a topic has found it.
     let apis = [api, METADATA_REQUEST.key, DESCRIBE_TOPIC_PARTITIONS_REQUEST.key]
         .map(|api| journal.awaits_target(party, api).then_some(api));
     if facts.is_complete && apis != [None; 3] {
-        for target in facts.errors.successful_targets(facts.kind, &facts.message, &state.names) {
-            apis.iter().flatten().for_each(|api| journal.resolve(who, Goal::Uses(*api, target), at));
+        for target in facts
+            .errors
+            .successful_targets(facts.kind, &facts.message, &state.names)
+        {
+            apis.iter()
+                .flatten()
+                .for_each(|api| journal.resolve(who, Goal::Uses(*api, target), at));
         }
     }
 }

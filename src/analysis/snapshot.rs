@@ -26,7 +26,10 @@ pub(crate) fn find_chunk(
     let partition = view.structs(TOPICS).next()?.structs(PARTITIONS).next()?;
     let id = partition.nested_struct(ID)?;
     let bytes = partition.find(BYTES)?;
-    let place = ByteRange { at: bytes.at + u32::from(bytes.value.prefix()), len: bytes.size() as u32 };
+    let place = ByteRange {
+        at: bytes.at + u32::from(bytes.value.prefix()),
+        len: bytes.size() as u32,
+    };
     let fetch = snapshots::SnapshotKey {
         connection,
         partition: partition.int(INDEX)? as i32,
@@ -46,7 +49,11 @@ pub(crate) fn chunk_beginning(
     tape: &mut Tape,
 ) -> Option<ChunkStart> {
     let bytes = pdu.captured.get(place.at as usize..(place.at + place.len) as usize)?;
-    let sent = snapshots::SnapshotChunk { snapshot: fetch, position, bytes };
+    let sent = snapshots::SnapshotChunk {
+        snapshot: fetch,
+        position,
+        bytes,
+    };
     if let (Pass::First, Some(id)) = (look, id) {
         state.snapshots.add_chunk(id, &sent);
     }
@@ -57,7 +64,10 @@ pub(crate) fn chunk_beginning(
             let mut whole = tape.take_spare_buffer();
             whole.extend_from_slice(&beginning);
             whole.extend_from_slice(&sent.bytes[..taken]);
-            ChunkStart::End { buffer: tape.store_buffer(whole), taken: taken as u32 }
+            ChunkStart::End {
+                buffer: tape.store_buffer(whole),
+                taken: taken as u32,
+            }
         }
         ChunkBeginning::RepeatedBatchEnd => ChunkStart::Part(BatchPart::RepeatedEnd),
         ChunkBeginning::BatchMiddle => ChunkStart::Part(BatchPart::Middle),

@@ -16,7 +16,10 @@ pub struct BoundedMap<K: Eq + Hash, V, const MOST: usize> {
 
 impl<K: Eq + Hash, V, const MOST: usize> Default for BoundedMap<K, V, MOST> {
     fn default() -> Self {
-        BoundedMap { entries: LinkedHashMap::default(), evictions: 0 }
+        BoundedMap {
+            entries: LinkedHashMap::default(),
+            evictions: 0,
+        }
     }
 }
 
@@ -118,6 +121,9 @@ mod tests {
             *map.entry(key) += 1;
         }
         assert_eq!(map.iter().collect::<Vec<_>>(), [('c', &1), ('a', &4)]);
-        assert_eq!((map.insert('a', 0), map.insert('d', 0), map.evictions()), (None, Some(('c', 1)), 2));
+        assert_eq!(
+            (map.insert('a', 0), map.insert('d', 0), map.evictions()),
+            (None, Some(('c', 1)), 2)
+        );
     }
 }

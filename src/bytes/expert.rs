@@ -48,6 +48,11 @@ pub struct ExpertInfo {
 impl ExpertInfo {
     /// A kind of expert item.
     pub const fn new(name: &'static str, severity: Severity, group: ExpertGroup, summary: &'static str) -> ExpertInfo {
-        ExpertInfo { name, severity, group, summary }
+        ExpertInfo {
+            name,
+            severity,
+            group,
+            summary,
+        }
     }
 }

@@ -153,12 +153,32 @@ use Severity::{Chat, Error, Note, Warn};
 /// The rules of all faults. [`Fault::expert_info`] selects one.
 pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
     ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
-    ExpertInfo::new("count_too_large", Error, Malformed, "Array count exceeds the bytes left"),
+    ExpertInfo::new(
+        "count_too_large",
+        Error,
+        Malformed,
+        "Array count exceeds the bytes left",
+    ),
     ExpertInfo::new("varint_too_long", Error, Malformed, "Varint is longer than five bytes"),
-    ExpertInfo::new("null_not_allowed", Error, Malformed, "Null where Kafka does not allow it"),
-    ExpertInfo::new("string_too_long", Error, Malformed, "String is longer than Kafka allows"),
+    ExpertInfo::new(
+        "null_not_allowed",
+        Error,
+        Malformed,
+        "Null where Kafka does not allow it",
+    ),
+    ExpertInfo::new(
+        "string_too_long",
+        Error,
+        Malformed,
+        "String is longer than Kafka allows",
+    ),
     ExpertInfo::new("frame_length", Error, Malformed, "Size prefix is not plausible"),
-    ExpertInfo::new("negative_length", Note, Protocol, "Negative length other than -1, read as null"),
+    ExpertInfo::new(
+        "negative_length",
+        Note,
+        Protocol,
+        "Negative length other than -1, read as null",
+    ),
     ExpertInfo::new("odd_bool", Note, Protocol, "Boolean is neither 0 nor 1, read as true"),
     ExpertInfo::new("invalid_utf8", Note, Protocol, "Text is not valid UTF-8"),
     ExpertInfo::new("padded_varint", Note, Protocol, "Varint is longer than necessary"),
@@ -166,18 +186,48 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
     ExpertInfo::new("tag_order", Note, Protocol, "Tags are out of order or repeated"),
     ExpertInfo::new("trailing_bytes", Note, Protocol, "Bytes after the end of the message"),
     ExpertInfo::new("tag_size", Note, Protocol, "Tagged field is larger than its value"),
-    ExpertInfo::new("unknown_version", Warn, Undecoded, "API version is unknown to this plugin"),
+    ExpertInfo::new(
+        "unknown_version",
+        Warn,
+        Undecoded,
+        "API version is unknown to this plugin",
+    ),
     ExpertInfo::new("unframed", Note, Undecoded, "Bytes that belong to no known message"),
     ExpertInfo::new("cut_batch", Chat, Protocol, "Record batch cut by the broker"),
     ExpertInfo::new("wrong_crc", Error, Protocol, "Checksum of a record batch is wrong"),
-    ExpertInfo::new("batch_length", Error, Malformed, "Record batch has an impossible length"),
+    ExpertInfo::new(
+        "batch_length",
+        Error,
+        Malformed,
+        "Record batch has an impossible length",
+    ),
     ExpertInfo::new("unknown_magic", Warn, Undecoded, "Record batch has an unknown format"),
     ExpertInfo::new("not_decompressed", Warn, Undecoded, "Compressed records cannot be read"),
-    ExpertInfo::new("decompression_bound", Note, Undecoded, "Compressed records are not shown completely"),
-    ExpertInfo::new("unknown_record", Warn, Undecoded, "Metadata record has an unknown type or version"),
-    ExpertInfo::new("part_of_batch", Chat, Protocol, "Snapshot response ends or starts inside a record batch"),
+    ExpertInfo::new(
+        "decompression_bound",
+        Note,
+        Undecoded,
+        "Compressed records are not shown completely",
+    ),
+    ExpertInfo::new(
+        "unknown_record",
+        Warn,
+        Undecoded,
+        "Metadata record has an unknown type or version",
+    ),
+    ExpertInfo::new(
+        "part_of_batch",
+        Chat,
+        Protocol,
+        "Snapshot response ends or starts inside a record batch",
+    ),
     ExpertInfo::new("other_protocol", Note, Protocol, "Server answers in another protocol"),
-    ExpertInfo::new("too_many_values", Warn, Undecoded, "Message has more values than are shown"),
+    ExpertInfo::new(
+        "too_many_values",
+        Warn,
+        Undecoded,
+        "Message has more values than are shown",
+    ),
 ];
 
 impl Fault {
@@ -297,7 +347,10 @@ mod tests {
         let names: std::collections::HashSet<_> = FAULT_EXPERT_INFOS.iter().map(|rule| rule.name).collect();
         assert_eq!(names.len(), FAULT_EXPERT_INFOS.len());
         assert_eq!(Fault::TooManyValues { limit: 1 }.expert_info().name, "too_many_values");
-        assert_eq!(Fault::NegativeLength { length: -2 }.expert_info().name, "negative_length");
+        assert_eq!(
+            Fault::NegativeLength { length: -2 }.expert_info().name,
+            "negative_length"
+        );
         assert_eq!(Fault::TrailingBytes { count: 1 }.expert_info().name, "trailing_bytes");
     }
 }

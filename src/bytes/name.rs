@@ -41,7 +41,18 @@ pub enum NameKind {
 impl NameKind {
     const ALL: [NameKind; 10] = {
         use NameKind::*;
-        [Host, User, Client, Group, Topic, Cluster, Id, ServerMessage, Keyword, File]
+        [
+            Host,
+            User,
+            Client,
+            Group,
+            Topic,
+            Cluster,
+            Id,
+            ServerMessage,
+            Keyword,
+            File,
+        ]
     };
 }
 
@@ -140,7 +151,11 @@ impl Interner {
         if self.names.get(self.last).is_some_and(|last| **last == *bytes) {
             return self.last;
         }
-        let next = if self.total_bytes + bytes.len() > MAX_BYTES { MAX_NAMES } else { self.names.len() };
+        let next = if self.total_bytes + bytes.len() > MAX_BYTES {
+            MAX_NAMES
+        } else {
+            self.names.len()
+        };
         self.last = self.numbers.get(bytes).copied().unwrap_or(next);
         if self.last == MAX_NAMES {
             self.overflows += 1;
@@ -157,7 +172,11 @@ impl NameTable {
     /// A name, which is added if it is new.
     pub fn intern(&self, kind: NameKind, bytes: &[u8]) -> Name {
         let is_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
-        let bytes = if is_whole || bytes.len() <= MAX_LENGTH { bytes } else { truncate_utf8(bytes, MAX_LENGTH) };
+        let bytes = if is_whole || bytes.len() <= MAX_LENGTH {
+            bytes
+        } else {
+            truncate_utf8(bytes, MAX_LENGTH)
+        };
         Name::new(kind, self.interners.borrow_mut()[kind as usize].intern(bytes))
     }
 
@@ -165,7 +184,9 @@ impl NameTable {
     pub fn host(&self, address: IpAddr) -> Name {
         self.known_host(address).unwrap_or_else(|| {
             let host = self.intern(NameKind::Host, address.to_string().as_bytes());
-            self.addresses.borrow_mut().extend(host.is_known().then_some((address, host)));
+            self.addresses
+                .borrow_mut()
+                .extend(host.is_known().then_some((address, host)));
             host
         })
     }
@@ -177,7 +198,10 @@ impl NameTable {
 
     /// The machine with this IP address and port.
     pub fn endpoint(&self, address: SocketAddr) -> Endpoint {
-        Endpoint { host: self.host(address.ip()), port: address.port() }
+        Endpoint {
+            host: self.host(address.ip()),
+            port: address.port(),
+        }
     }
 
     /// The bytes of a name.
@@ -202,11 +226,15 @@ impl NameTable {
     /// The name of a topic id. As long as that is unknown, the id stands for it.
     pub(crate) fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
         let stand_in = || {
-            let (key, known) =
-                (u128::from_be_bytes(id), self.topic_placeholders.borrow().get(&u128::from_be_bytes(id)).copied());
+            let (key, known) = (
+                u128::from_be_bytes(id),
+                self.topic_placeholders.borrow().get(&u128::from_be_bytes(id)).copied(),
+            );
             known.unwrap_or_else(|| {
                 let name = self.intern(NameKind::Id, kafka_uuid(id).as_bytes());
-                self.topic_placeholders.borrow_mut().extend(name.is_known().then_some((key, name)));
+                self.topic_placeholders
+                    .borrow_mut()
+                    .extend(name.is_known().then_some((key, name)));
                 name
             })
         };
@@ -308,21 +336,32 @@ pub struct RedactableText {
 impl RedactableText {
     /// The same without spare memory, for a report that keeps thousands.
     pub(crate) fn compact(self) -> RedactableText {
-        RedactableText { text: self.text.as_str().into(), names: self.names.as_slice().into() }
+        RedactableText {
+            text: self.text.as_str().into(),
+            names: self.names.as_slice().into(),
+        }
     }
 
     /// Adds another text.
     pub(crate) fn push(&mut self, other: &RedactableText) {
         let start = self.text.len();
         self.text.push_str(&other.text);
-        self.names.extend(other.names.iter().map(|(bytes, kind)| (start + bytes.start..start + bytes.end, *kind)));
+        self.names.extend(
+            other
+                .names
+                .iter()
+                .map(|(bytes, kind)| (start + bytes.start..start + bytes.end, *kind)),
+        );
     }
 }
 
 impl From<String> for RedactableText {
     /// A text without names.
     fn from(text: String) -> RedactableText {
-        RedactableText { text, names: Vec::new() }
+        RedactableText {
+            text,
+            names: Vec::new(),
+        }
     }
 }
 
@@ -395,6 +434,9 @@ mod tests {
     fn a_text_knows_where_its_names_are() {
         let (names, mut prose) = (NameTable::default(), RedactableText::default());
         names.write_endpoint(names.endpoint("[::1]:9092".parse().unwrap()), &mut prose);
-        assert_eq!((&*prose.text, &prose.names[..]), ("[::1]:9092", &[(1..4, NameKind::Host)][..]));
+        assert_eq!(
+            (&*prose.text, &prose.names[..]),
+            ("[::1]:9092", &[(1..4, NameKind::Host)][..])
+        );
     }
 }

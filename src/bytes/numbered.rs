@@ -13,7 +13,11 @@ pub(crate) struct NumberedList<T> {
 
 impl<T> Default for NumberedList<T> {
     fn default() -> Self {
-        NumberedList { retained: Vec::new(), first_recent: 0, recent: Vec::new() }
+        NumberedList {
+            retained: Vec::new(),
+            first_recent: 0,
+            recent: Vec::new(),
+        }
     }
 }
 

@@ -38,7 +38,10 @@ impl PduRef {
 
     /// Its frame and time.
     pub(crate) const fn frame_ref(self) -> FrameRef {
-        FrameRef { frame: self.frame, time: self.time }
+        FrameRef {
+            frame: self.frame,
+            time: self.time,
+        }
     }
 }
 

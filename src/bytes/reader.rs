@@ -56,7 +56,12 @@ impl<'a> ByteReader<'a> {
     /// A reader at offset 0 of a PDU. `length` is its length on the wire; `captured` may be shorter.
     pub fn new(captured: &'a [u8], length: u32) -> ByteReader<'a> {
         let captured = &captured[..captured.len().min(length as usize)];
-        ByteReader { captured, rest: captured, pos: 0, end: length }
+        ByteReader {
+            captured,
+            rest: captured,
+            pos: 0,
+            end: length,
+        }
     }
 
     /// Offset of the next byte.
@@ -98,7 +103,11 @@ impl<'a> ByteReader<'a> {
     #[inline]
     pub(crate) fn limited(&self, size: u32) -> ByteReader<'a> {
         debug_assert!(size <= self.remaining());
-        ByteReader { rest: self.rest.get(..size as usize).unwrap_or(self.rest), end: self.pos + size, ..*self }
+        ByteReader {
+            rest: self.rest.get(..size as usize).unwrap_or(self.rest),
+            end: self.pos + size,
+            ..*self
+        }
     }
 
     /// The captured bytes between two offsets.
@@ -129,7 +138,10 @@ impl<'a> ByteReader<'a> {
     /// [`StopReason`] if fewer are left.
     #[inline(always)]
     pub fn bytes(&mut self, len: u64) -> Result<&'a [u8], StopReason> {
-        match usize::try_from(len).ok().and_then(|len| self.rest.split_at_checked(len)) {
+        match usize::try_from(len)
+            .ok()
+            .and_then(|len| self.rest.split_at_checked(len))
+        {
             Some((bytes, rest)) => {
                 self.rest = rest;
                 self.pos += len as u32;
@@ -167,7 +179,9 @@ impl<'a> ByteReader<'a> {
     /// length is null or longer, or if bytes are missing.
     #[inline(always)]
     pub(crate) fn short_compact_string(&mut self) -> Option<&'a [u8]> {
-        let [length @ 1..0x80, rest @ ..] = self.rest else { return None };
+        let [length @ 1..0x80, rest @ ..] = self.rest else {
+            return None;
+        };
         let (text, rest) = rest.split_at_checked(usize::from(*length) - 1)?;
         self.rest = rest;
         self.pos += u32::from(*length);
@@ -182,7 +196,11 @@ impl<'a> ByteReader<'a> {
         if let [low @ 0x80..=0xff, high @ 1..0x80, rest @ ..] = self.rest {
             self.rest = rest;
             self.pos += 2;
-            return Ok(Varint { value: u32::from(low & 0x7f) | u32::from(*high) << 7, len: 2, fault: None });
+            return Ok(Varint {
+                value: u32::from(low & 0x7f) | u32::from(*high) << 7,
+                len: 2,
+                fault: None,
+            });
         }
         let mut value = 0u64;
         for (len, byte) in (1..=5u8).zip(self.rest) {
@@ -195,7 +213,11 @@ impl<'a> ByteReader<'a> {
                     _ if value > u64::from(u32::MAX) => Some(Fault::VarintOverflow),
                     _ => None,
                 };
-                return Ok(Varint { value: value as u32, len, fault: oddity });
+                return Ok(Varint {
+                    value: value as u32,
+                    len,
+                    fault: oddity,
+                });
             }
         }
         if self.rest.len() < 5 {
@@ -237,7 +259,10 @@ impl<'a> ByteReader<'a> {
     #[cold]
     pub(crate) fn shortage(&self, needs: u64) -> StopReason {
         if needs > u64::from(self.remaining()) {
-            StopReason::Fault(Fault::Truncated { needs, left: self.remaining() })
+            StopReason::Fault(Fault::Truncated {
+                needs,
+                left: self.remaining(),
+            })
         } else {
             StopReason::NotCaptured { needs: needs as u32 }
         }
@@ -273,7 +298,14 @@ mod tests {
 
     #[test]
     fn names_odd_varints_and_reads_them_as_kafka_does() {
-        assert_eq!(varint(&[0x81, 0x00]), Ok(Varint { value: 1, len: 2, fault: Some(Fault::PaddedVarint) }));
+        assert_eq!(
+            varint(&[0x81, 0x00]),
+            Ok(Varint {
+                value: 1,
+                len: 2,
+                fault: Some(Fault::PaddedVarint)
+            })
+        );
         let excess = varint(&[0xff, 0xff, 0xff, 0xff, 0x7f]).expect("Kafka reads it");
         assert_eq!((excess.value, excess.fault), (u32::MAX, Some(Fault::VarintOverflow)));
         assert_eq!(varint(&[0xff; 6]), Err(StopReason::Fault(Fault::VarintTooLong)));
@@ -282,10 +314,16 @@ mod tests {
     #[test]
     fn tells_the_end_of_the_frame_from_the_end_of_the_capture() {
         let mut cut_by_sender = ByteReader::new(&[1, 2], 2);
-        assert_eq!(cut_by_sender.array::<4>(), Err(StopReason::Fault(Fault::Truncated { needs: 4, left: 2 })));
+        assert_eq!(
+            cut_by_sender.array::<4>(),
+            Err(StopReason::Fault(Fault::Truncated { needs: 4, left: 2 }))
+        );
         let mut cut_by_capture = ByteReader::new(&[1, 2], 100);
         assert_eq!(cut_by_capture.array::<4>(), Err(StopReason::NotCaptured { needs: 4 }));
-        assert_eq!(cut_by_capture.bytes(101), Err(StopReason::Fault(Fault::Truncated { needs: 101, left: 100 })));
+        assert_eq!(
+            cut_by_capture.bytes(101),
+            Err(StopReason::Fault(Fault::Truncated { needs: 101, left: 100 }))
+        );
         assert_eq!(cut_by_capture.pos(), 0);
     }
 

@@ -32,13 +32,19 @@ pub(crate) struct StateSummary<S> {
 impl<S: Copy> StateSummary<S> {
     /// One state.
     pub(crate) const fn new(state: S) -> StateSummary<S> {
-        StateSummary { max: state, last: state }
+        StateSummary {
+            max: state,
+            last: state,
+        }
     }
 }
 
 impl<S: Copy + Ord> Mergeable for StateSummary<S> {
     fn merge(self, later: StateSummary<S>) -> StateSummary<S> {
-        StateSummary { max: self.max.max(later.max), last: later.last }
+        StateSummary {
+            max: self.max.max(later.max),
+            last: later.last,
+        }
     }
 }
 
@@ -60,7 +66,11 @@ impl TimeGrid {
         loop {
             let [first, last] = [one.min(other), one.max(other)].map(|time| time.0.div_euclid(step.0));
             if last - first < most as i64 {
-                return TimeGrid { step, first, len: (last - first) as usize + 1 };
+                return TimeGrid {
+                    step,
+                    first,
+                    len: (last - first) as usize + 1,
+                };
             }
             step = step * 2;
         }
@@ -73,7 +83,9 @@ impl TimeGrid {
 
     /// The interval of a moment, if the grid covers it.
     fn index_of(self, time: Timestamp) -> Option<usize> {
-        usize::try_from(time.0.div_euclid(self.step.0) - self.first).ok().filter(|place| *place < self.len)
+        usize::try_from(time.0.div_euclid(self.step.0) - self.first)
+            .ok()
+            .filter(|place| *place < self.len)
     }
 }
 
@@ -86,7 +98,14 @@ pub(crate) struct TimeSeries<T> {
 
 impl<T> Default for TimeSeries<T> {
     fn default() -> TimeSeries<T> {
-        TimeSeries { grid: TimeGrid { step: MIN_STEP, first: 0, len: 0 }, values: VecDeque::new() }
+        TimeSeries {
+            grid: TimeGrid {
+                step: MIN_STEP,
+                first: 0,
+                len: 0,
+            },
+            values: VecDeque::new(),
+        }
     }
 }
 
@@ -99,7 +118,9 @@ impl<T: Mergeable> TimeSeries<T> {
 
     /// Whether the interval of a moment has a value.
     pub(crate) fn has_value_at(&self, time: Timestamp) -> bool {
-        self.grid.index_of(time).is_some_and(|place| self.values[place].is_some())
+        self.grid
+            .index_of(time)
+            .is_some_and(|place| self.values[place].is_some())
     }
 
     /// Grows, and returns the interval of a moment.
@@ -121,7 +142,12 @@ impl<T: Mergeable> TimeSeries<T> {
     /// The values in the intervals of another grid. Those outside of it count for its first or last interval.
     pub(crate) fn resample(&self, grid: TimeGrid) -> Vec<Option<T>> {
         let mut all = vec![None; grid.len];
-        for (place, value) in self.values.iter().enumerate().filter_map(|(place, value)| Some((place, (*value)?))) {
+        for (place, value) in self
+            .values
+            .iter()
+            .enumerate()
+            .filter_map(|(place, value)| Some((place, (*value)?)))
+        {
             let start = self.grid.start_of(place);
             let nearest = if start < grid.start_of(0) { 0 } else { grid.len - 1 };
             merge_into(&mut all[grid.index_of(start).unwrap_or(nearest)], value);
@@ -144,14 +170,22 @@ mod tests {
     fn a_long_series_gets_longer_intervals_and_loses_nothing() {
         let mut series = TimeSeries::default();
         (0..1000).for_each(|second| series.add(Timestamp::from_secs(second), 1));
-        assert_eq!((series.grid.step, series.resample(series.grid)), (TimeDelta::from_secs(4), vec![Some(4); 250]));
+        assert_eq!(
+            (series.grid.step, series.resample(series.grid)),
+            (TimeDelta::from_secs(4), vec![Some(4); 250])
+        );
     }
 
     #[test]
     fn any_time_has_an_interval() {
         let mut series = TimeSeries::default();
-        [0, i64::MAX, -1, i64::MIN, i64::MIN + 1].into_iter().for_each(|time| series.add(Timestamp(time), 1));
+        [0, i64::MAX, -1, i64::MIN, i64::MIN + 1]
+            .into_iter()
+            .for_each(|time| series.add(Timestamp(time), 1));
         assert!(series.values.len() <= MAX_INTERVALS);
-        assert_eq!(series.resample(TimeGrid::covering(Timestamp(0), Timestamp(0), MIN_STEP, 2)), [Some(5)]);
+        assert_eq!(
+            series.resample(TimeGrid::covering(Timestamp(0), Timestamp(0), MIN_STEP, 2)),
+            [Some(5)]
+        );
     }
 }

@@ -46,7 +46,11 @@ pub enum FieldValue {
 impl FieldValue {
     /// Bytes that were not decoded. If they may be secret, only their number may be shown.
     pub(crate) fn raw(prefix: u8, may_be_secret: bool) -> FieldValue {
-        if may_be_secret { FieldValue::Hidden { prefix } } else { FieldValue::Bytes { prefix } }
+        if may_be_secret {
+            FieldValue::Hidden { prefix }
+        } else {
+            FieldValue::Bytes { prefix }
+        }
     }
 
     /// The size of the length prefix before a text or bytes.
@@ -196,7 +200,10 @@ impl Tape {
 
     /// Returns an empty buffer for decompressed bytes. Pass it to [`keep`](Tape::keep) afterwards.
     pub(crate) fn take_spare_buffer(&mut self) -> Vec<u8> {
-        self.buffers.get_mut(self.buffers_in_use).map(std::mem::take).unwrap_or_default()
+        self.buffers
+            .get_mut(self.buffers_in_use)
+            .map(std::mem::take)
+            .unwrap_or_default()
     }
 
     /// Stores a buffer and returns its number.
@@ -231,7 +238,10 @@ impl Tape {
 
     /// Takes a buffer out, so that it can be read while the tape is written to. Return it with [`put_back`](Tape::put_back).
     pub(crate) fn take_buffer(&mut self, number: u32) -> Vec<u8> {
-        self.buffers.get_mut(number as usize).map(std::mem::take).unwrap_or_default()
+        self.buffers
+            .get_mut(number as usize)
+            .map(std::mem::take)
+            .unwrap_or_default()
     }
 
     /// Returns a buffer from [`take_buffer`](Tape::take_buffer).
@@ -275,7 +285,14 @@ impl Tape {
     /// Appends the start of a node whose end is not known yet.
     #[inline]
     pub(crate) fn open(&mut self, field: FieldId, at: u32, prefix: u8, count: u32) -> OpenNode {
-        self.events.push(TapeEvent::Open { field, at, len: u32::from(prefix), prefix, count, events: 1 });
+        self.events.push(TapeEvent::Open {
+            field,
+            at,
+            len: u32::from(prefix),
+            prefix,
+            count,
+            events: 1,
+        });
         OpenNode(self.events.len() - 1)
     }
 
@@ -302,7 +319,14 @@ impl Tape {
     /// Appends a node without content that takes `prefix` bytes.
     #[inline]
     pub(crate) fn empty_node(&mut self, field: FieldId, at: u32, prefix: u8) {
-        self.events.push(TapeEvent::Open { field, at, len: u32::from(prefix), prefix, count: 0, events: 2 });
+        self.events.push(TapeEvent::Open {
+            field,
+            at,
+            len: u32::from(prefix),
+            prefix,
+            count: 0,
+            events: 2,
+        });
         self.events.push(TapeEvent::Close);
     }
 
@@ -314,8 +338,10 @@ impl Tape {
 
     /// Hides the text or bytes of the event at this position.
     pub(crate) fn hide(&mut self, position: usize) {
-        if let Some(TapeEvent::Leaf { value: value @ (FieldValue::Text { .. } | FieldValue::Bytes { .. }), .. }) =
-            self.events.get_mut(position)
+        if let Some(TapeEvent::Leaf {
+            value: value @ (FieldValue::Text { .. } | FieldValue::Bytes { .. }),
+            ..
+        }) = self.events.get_mut(position)
         {
             *value = FieldValue::Hidden { prefix: value.prefix() };
         }
@@ -324,7 +350,11 @@ impl Tape {
     /// Appends a fault. Their number is limited, with a higher limit for warnings and errors. The reason why decoding stopped
     /// is always added.
     pub(crate) fn add_fault(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
-        let most = if fault.expert_info().severity > Severity::Note { MAX_ERRORS } else { MAX_NOTES };
+        let most = if fault.expert_info().severity > Severity::Note {
+            MAX_ERRORS
+        } else {
+            MAX_NOTES
+        };
         if self.fault_count < most || self.stop.is_some() {
             self.fault_count += 1;
             self.events.push(TapeEvent::Fault { field, at, len, fault });
@@ -351,7 +381,9 @@ impl Tape {
 
     /// The fault of a message for which the tape has no room.
     pub(crate) fn limit_fault(&self) -> Fault {
-        Fault::TooManyValues { limit: self.event_limit as u32 }
+        Fault::TooManyValues {
+            limit: self.event_limit as u32,
+        }
     }
 
     /// Whether there are no events.
@@ -452,7 +484,10 @@ impl<'a> Iterator for ArrayElements<'a> {
                 _ => 1,
             })?;
             self.0 = rest;
-            if !matches!(element, [TapeEvent::Close | TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }]) {
+            if !matches!(
+                element,
+                [TapeEvent::Close | TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }]
+            ) {
                 return Some(element);
             }
         }
@@ -473,19 +508,34 @@ pub struct FoundValue<'a> {
 impl<'a> StructView<'a> {
     /// A view of message number `message` in `events`, which were decoded from `pdu`.
     pub fn new(events: &'a [TapeEvent], pdu: &'a [u8], message: u16) -> StructView<'a> {
-        StructView { events: message_events(events, message), pdu, message, index: None }
+        StructView {
+            events: message_events(events, message),
+            pdu,
+            message,
+            index: None,
+        }
     }
 
     /// The same for a message that is nested in another one.
     pub(crate) fn nested(events: &'a [TapeEvent], pdu: &'a [u8], message: u16) -> Option<StructView<'a>> {
         let id = FieldId { message, ord: 0 };
-        let at = events.iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
-        Some(StructView { events: node_events(&events[at..]), pdu, message, index: None })
+        let at = events
+            .iter()
+            .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
+        Some(StructView {
+            events: node_events(&events[at..]),
+            pdu,
+            message,
+            index: None,
+        })
     }
 
     /// The same view with an index of its fields. Useful if many fields are read.
     pub(crate) fn indexed(self, firsts: &'a FieldIndex) -> StructView<'a> {
-        StructView { index: Some(firsts), ..self }
+        StructView {
+            index: Some(firsts),
+            ..self
+        }
     }
 
     /// The events from the given field on, if it exists.
@@ -501,27 +551,50 @@ impl<'a> StructView<'a> {
     /// A shortcut: the position of the field, if all fields before it in its struct exist and are plain values.
     #[inline]
     fn guess_position(&self, ord: u16) -> Option<usize> {
-        let Some(TapeEvent::Open { field: FieldId { ord: first, .. }, .. }) = self.events.first() else { return None };
+        let Some(TapeEvent::Open {
+            field: FieldId { ord: first, .. },
+            ..
+        }) = self.events.first()
+        else {
+            return None;
+        };
         let at = usize::from(ord.checked_sub(*first)?);
         let (TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. }) = *self.events.get(at)? else {
             return None;
         };
-        (field == FieldId { message: self.message, ord }).then_some(at)
+        (field
+            == FieldId {
+                message: self.message,
+                ord,
+            })
+        .then_some(at)
     }
 
     #[inline(never)]
     fn search(&self, ord: u16) -> Option<usize> {
-        self.guess_position(ord).or_else(|| Some(self.direct_fields().find(|(_, of)| *of == ord)?.0))
+        self.guess_position(ord)
+            .or_else(|| Some(self.direct_fields().find(|(_, of)| *of == ord)?.0))
     }
 
     fn direct_fields(&self) -> DirectFields<'a> {
-        DirectFields { events: self.events, message: self.message, at: 0 }
+        DirectFields {
+            events: self.events,
+            message: self.message,
+            at: 0,
+        }
     }
 
     /// Whether it is a message with an error code other than 0, or one that tells the client to pause. Most messages refuse nothing, so
     /// nobody has to search for the reason.
     pub(crate) fn has_error_or_throttle(&self) -> bool {
-        matches!(self.events.first(), Some(TapeEvent::Open { field: FieldId { ord: 0, .. }, count: 1.., .. }))
+        matches!(
+            self.events.first(),
+            Some(TapeEvent::Open {
+                field: FieldId { ord: 0, .. },
+                count: 1..,
+                ..
+            })
+        )
     }
 
     /// Its events.
@@ -537,7 +610,8 @@ impl<'a> StructView<'a> {
     /// The direct values in wire order, each with its `ord`. Values in nested arrays and structs are not included.
     pub(crate) fn leaves(&self) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
         let view = StructView { index: None, ..*self };
-        self.direct_fields().filter_map(move |(at, ord)| Some((ord, view.value_of(view.events.get(at)?)?)))
+        self.direct_fields()
+            .filter_map(move |(at, ord)| Some((ord, view.value_of(view.events.get(at)?)?)))
     }
 
     /// The value of a field.
@@ -549,9 +623,11 @@ impl<'a> StructView<'a> {
     #[inline]
     fn value_of(&self, event: &TapeEvent) -> Option<FoundValue<'a>> {
         match *event {
-            TapeEvent::Leaf { at, len, value, .. } => {
-                Some(FoundValue { at, bytes: self.pdu.get(at as usize..(at + len) as usize)?, value })
-            }
+            TapeEvent::Leaf { at, len, value, .. } => Some(FoundValue {
+                at,
+                bytes: self.pdu.get(at as usize..(at + len) as usize)?,
+                value,
+            }),
             _ => None,
         }
     }
@@ -575,7 +651,8 @@ impl<'a> StructView<'a> {
     /// The elements of the array `ord`, if they are plain values.
     pub(crate) fn values(&self, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + Clone + use<'a> {
         let view = *self;
-        self.elements(ord).filter_map(move |element| view.value_of(element.first()?))
+        self.elements(ord)
+            .filter_map(move |element| view.value_of(element.first()?))
     }
 
     /// The elements of the array `ord`, if they are structs.
@@ -587,7 +664,11 @@ impl<'a> StructView<'a> {
     /// The struct `ord`; `None` if it is null or missing.
     pub(crate) fn nested_struct(&self, ord: u16) -> Option<StructView<'a>> {
         let events = node_events(self.events_from(ord)?);
-        matches!(events.first()?, TapeEvent::Open { .. }).then_some(StructView { events, index: None, ..*self })
+        matches!(events.first()?, TapeEvent::Open { .. }).then_some(StructView {
+            events,
+            index: None,
+            ..*self
+        })
     }
 
     /// The direct arrays in wire order: the `ord` and the declared number of elements.
@@ -642,7 +723,10 @@ impl<'a> StructView<'a> {
     #[inline(always)]
     pub(crate) fn int(&self, ord: u16) -> Option<i64> {
         match self.events_from(ord)?.first()? {
-            TapeEvent::Leaf { value: FieldValue::Int(value), .. } => Some(*value),
+            TapeEvent::Leaf {
+                value: FieldValue::Int(value),
+                ..
+            } => Some(*value),
             _ => None,
         }
     }
@@ -650,7 +734,10 @@ impl<'a> StructView<'a> {
     /// A boolean.
     pub(crate) fn boolean(&self, ord: u16) -> Option<bool> {
         match self.events_from(ord)?.first()? {
-            TapeEvent::Leaf { value: FieldValue::Bool(byte), .. } => Some(*byte != 0),
+            TapeEvent::Leaf {
+                value: FieldValue::Bool(byte),
+                ..
+            } => Some(*byte != 0),
             _ => None,
         }
     }
@@ -659,9 +746,12 @@ impl<'a> StructView<'a> {
     #[inline(always)]
     pub(crate) fn text(&self, ord: u16) -> Option<&'a [u8]> {
         match *self.events_from(ord)?.first()? {
-            TapeEvent::Leaf { at, len, value: FieldValue::Text { prefix }, .. } => {
-                self.pdu.get((at + u32::from(prefix)) as usize..(at + len) as usize)
-            }
+            TapeEvent::Leaf {
+                at,
+                len,
+                value: FieldValue::Text { prefix },
+                ..
+            } => self.pdu.get((at + u32::from(prefix)) as usize..(at + len) as usize),
             _ => None,
         }
     }
@@ -675,12 +765,19 @@ impl<'a> StructView<'a> {
 impl<'a> FoundValue<'a> {
     /// The bytes that the value covers.
     pub(crate) fn range(&self) -> ByteRange {
-        ByteRange { at: self.at, len: self.bytes.len() as u32 }
+        ByteRange {
+            at: self.at,
+            len: self.bytes.len() as u32,
+        }
     }
 
     /// An integer.
     pub(crate) fn int(&self) -> Option<i64> {
-        if let FieldValue::Int(value) = self.value { Some(value) } else { None }
+        if let FieldValue::Int(value) = self.value {
+            Some(value)
+        } else {
+            None
+        }
     }
 
     /// The bytes of a string, without its length prefix.
@@ -693,7 +790,11 @@ impl<'a> FoundValue<'a> {
 
     /// The bytes after the length prefix; none if they are hidden.
     pub(crate) fn payload(&self) -> &'a [u8] {
-        if let FieldValue::Hidden { .. } = self.value { &[] } else { self.bytes_even_if_hidden() }
+        if let FieldValue::Hidden { .. } = self.value {
+            &[]
+        } else {
+            self.bytes_even_if_hidden()
+        }
     }
 
     /// The same, even if they are hidden. Only for code that knows which part of a secret may be shown.
@@ -708,7 +809,9 @@ impl<'a> FoundValue<'a> {
 
     /// A UUID.
     pub(crate) fn uuid(&self) -> Option<[u8; 16]> {
-        matches!(self.value, FieldValue::Uuid).then(|| self.bytes.first_chunk().copied()).flatten()
+        matches!(self.value, FieldValue::Uuid)
+            .then(|| self.bytes.first_chunk().copied())
+            .flatten()
     }
 }
 
@@ -741,12 +844,21 @@ fn message_events(events: &[TapeEvent], message: u16) -> &[TapeEvent] {
 /// The bytes of a value without its length prefix; none if they were not all captured.
 #[inline]
 pub fn payload(pdu: &[u8], at: u32, len: u32, prefix: u8) -> &[u8] {
-    pdu.get(at as usize + usize::from(prefix)..(at + len) as usize).unwrap_or_default()
+    pdu.get(at as usize + usize::from(prefix)..(at + len) as usize)
+        .unwrap_or_default()
 }
 
 /// Whether the node at the start of `events` contains something hidden. Its own bytes must then be hidden, too.
 pub fn contains_hidden(events: &[TapeEvent]) -> bool {
-    node_events(events).iter().any(|event| matches!(event, TapeEvent::Leaf { value: FieldValue::Hidden { .. }, .. }))
+    node_events(events).iter().any(|event| {
+        matches!(
+            event,
+            TapeEvent::Leaf {
+                value: FieldValue::Hidden { .. },
+                ..
+            }
+        )
+    })
 }
 
 /// The events of the node at the start of `events`, including both ends.

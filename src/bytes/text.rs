@@ -44,7 +44,9 @@ pub(crate) fn is_plausible_name(bytes: &[u8]) -> bool {
 
 /// The start of a text, without cutting a character.
 pub(crate) fn truncate_utf8(text: &[u8], most: usize) -> &[u8] {
-    let end = (0..=most.min(text.len())).rev().find(|end| text.get(*end).is_none_or(|byte| byte & 0xc0 != 0x80));
+    let end = (0..=most.min(text.len()))
+        .rev()
+        .find(|end| text.get(*end).is_none_or(|byte| byte & 0xc0 != 0x80));
     &text[..end.unwrap_or(0)]
 }
 

@@ -59,7 +59,11 @@ impl TimeDelta {
 
     /// How many percent of another span it is, rounded. It is 0 if that is empty.
     pub(crate) fn percent_of(self, whole: TimeDelta) -> i64 {
-        if whole > TimeDelta::ZERO { (self.0 as f64 * 100.0 / whole.0 as f64).round() as i64 } else { 0 }
+        if whole > TimeDelta::ZERO {
+            (self.0 as f64 * 100.0 / whole.0 as f64).round() as i64
+        } else {
+            0
+        }
     }
 
     /// Its length in seconds.
@@ -155,7 +159,11 @@ mod tests {
     fn absurd_times_do_not_overflow() {
         let last = Timestamp::from_millis(i64::MAX);
         assert_eq!(
-            (last - Timestamp::MIN, last + TimeDelta::from_secs(1), TimeDelta::MAX * 2),
+            (
+                last - Timestamp::MIN,
+                last + TimeDelta::from_secs(1),
+                TimeDelta::MAX * 2
+            ),
             (TimeDelta::MAX, last, TimeDelta::MAX)
         );
         assert_eq!([Timestamp::MIN, last].map(|time| time.date_time().year()), [1677, 2262]);
@@ -169,7 +177,12 @@ mod tests {
 
     #[test]
     fn each_moment_is_read_back_from_json() {
-        for moment in [Timestamp::MIN, Timestamp(-1), Timestamp(1_798_200_250_000_000_001), Timestamp(i64::MAX)] {
+        for moment in [
+            Timestamp::MIN,
+            Timestamp(-1),
+            Timestamp(1_798_200_250_000_000_001),
+            Timestamp(i64::MAX),
+        ] {
             assert_eq!(serde_json::from_value(serde_json::json!(moment)).ok(), Some(moment));
         }
         assert!(serde_json::from_str::<Timestamp>(r#""2263-01-01T00:00:00Z""#).is_err());

@@ -68,13 +68,22 @@ impl DecompressLimits {
     /// The limit for a batch that nobody may ever look at. Its cost is proportional to its size, so that the cost of a connection
     /// is proportional to the bytes on it, whatever they contain.
     pub(crate) fn proportional_to(input: usize) -> DecompressLimits {
-        DecompressLimits { size: 16 << 20, ratio: 8, ratio_exempt: 1 << 10, parts: 2 + input / 1024 }
+        DecompressLimits {
+            size: 16 << 20,
+            ratio: 8,
+            ratio_exempt: 1 << 10,
+            parts: 2 + input / 1024,
+        }
     }
 
     /// The maximum output for `input` bytes, and the limit that it results from.
     fn max_output(&self, input: usize) -> (usize, LimitKind) {
         let by_ratio = input.saturating_mul(self.ratio).max(self.ratio_exempt);
-        if by_ratio < self.size { (by_ratio, LimitKind::Ratio) } else { (self.size, LimitKind::Size) }
+        if by_ratio < self.size {
+            (by_ratio, LimitKind::Ratio)
+        } else {
+            (self.size, LimitKind::Size)
+        }
     }
 }
 
@@ -130,7 +139,11 @@ pub fn decompress(
     out: &mut Vec<u8>,
 ) -> DecompressOutcome {
     out.clear();
-    let mut sink = BoundedOutput { out, limit: limit.max_output(input.len()), parts: &mut limit.parts };
+    let mut sink = BoundedOutput {
+        out,
+        limit: limit.max_output(input.len()),
+        parts: &mut limit.parts,
+    };
     let ended = match codec {
         Codec::Gzip => gzip(input, &mut sink),
         Codec::Snappy => snappy(input, &mut sink),
@@ -158,14 +171,21 @@ impl BoundedOutput<'_> {
 
     /// Subtracts from the number of parts that may still be read.
     fn spend_parts(&mut self, count: usize) -> Result<(), DecompressOutcome> {
-        *self.parts = self.parts.checked_sub(count).ok_or(DecompressOutcome::LimitReached(LimitKind::Parts))?;
+        *self.parts = self
+            .parts
+            .checked_sub(count)
+            .ok_or(DecompressOutcome::LimitReached(LimitKind::Parts))?;
         Ok(())
     }
 
     fn push(&mut self, bytes: &[u8]) -> Result<(), DecompressOutcome> {
         let fits = bytes.len().min(self.remaining());
         self.out.extend_from_slice(&bytes[..fits]);
-        if fits < bytes.len() { Err(self.limit_reached()) } else { Ok(()) }
+        if fits < bytes.len() {
+            Err(self.limit_reached())
+        } else {
+            Ok(())
+        }
     }
 
     /// Reads `from` to its end. The inner result is an error of `from`.
@@ -199,7 +219,11 @@ fn gzip(input: &[u8], sink: &mut BoundedOutput) -> Result<(), DecompressOutcome>
 
 /// The four bytes at offset `at`.
 fn four_bytes(input: &[u8], at: usize) -> Result<[u8; 4], DecompressOutcome> {
-    input.get(at..).and_then(|rest| rest.first_chunk()).copied().ok_or(DecompressOutcome::Truncated)
+    input
+        .get(at..)
+        .and_then(|rest| rest.first_chunk())
+        .copied()
+        .ok_or(DecompressOutcome::Truncated)
 }
 
 /// The magic number of the Java library's snappy framing. Two 4-byte versions follow it in the header.
@@ -241,10 +265,13 @@ fn snappy_block(block: &[u8], at: usize, sink: &mut BoundedOutput) -> Result<(),
     }
     let before = sink.out.len();
     sink.out.resize(before + length, 0);
-    snap::raw::Decoder::new().decompress(block, &mut sink.out[before..]).map(drop).map_err(|_| {
-        sink.out.truncate(before);
-        DecompressOutcome::Corrupt(at)
-    })
+    snap::raw::Decoder::new()
+        .decompress(block, &mut sink.out[before..])
+        .map(drop)
+        .map_err(|_| {
+            sink.out.truncate(before);
+            DecompressOutcome::Corrupt(at)
+        })
 }
 
 fn xxh32(bytes: &[u8]) -> u32 {
@@ -317,11 +344,18 @@ fn lz4(input: &[u8], legacy: bool, sink: &mut BoundedOutput) -> Result<(), Decom
 /// Decompresses a block. `at` is its offset in the input. One input byte gives at most 255 output bytes.
 fn lz4_block(block: &[u8], at: usize, header: &Lz4Header, sink: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     let before = sink.out.len();
-    let room = header.largest.min(block.len().saturating_mul(255)).min(sink.remaining());
+    let room = header
+        .largest
+        .min(block.len().saturating_mul(255))
+        .min(sink.remaining());
     let cut = room == sink.remaining() && room < header.largest;
     sink.out.resize(before + room, 0);
     let (past, into) = sink.out.split_at_mut(before);
-    let past = if header.linked { &past[before.saturating_sub(64 << 10)..] } else { &[] };
+    let past = if header.linked {
+        &past[before.saturating_sub(64 << 10)..]
+    } else {
+        &[]
+    };
     let result = lz4_flex::block::decompress_into_with_dict(block, into, past);
     sink.out.truncate(before + *result.as_ref().unwrap_or(&0));
     match result {
@@ -353,7 +387,9 @@ fn zstd_blocks(frame: &[u8]) -> usize {
     let size = [usize::from(is_single), 2, 4, 8][usize::from(descriptor >> 6)];
     let mut at = 5 + usize::from(!is_single) + [0, 1, 2, 4][usize::from(descriptor & 3)] + size;
     for count in 0.. {
-        let Some(&[a, b, c]) = frame.get(at..).and_then(|rest| rest.first_chunk()) else { return count };
+        let Some(&[a, b, c]) = frame.get(at..).and_then(|rest| rest.first_chunk()) else {
+            return count;
+        };
         let header = u32::from_le_bytes([a, b, c, 0]);
         // A block with a single repeated byte contains only that byte.
         let held = if header >> 1 & 3 == 1 { 1 } else { header >> 3 };
@@ -443,14 +479,22 @@ mod tests {
     }
 
     fn text() -> Vec<u8> {
-        (0..60).flat_map(|n| format!("broker {n} of {} is fenced; ", n * 7919 % 61).into_bytes()).collect()
+        (0..60)
+            .flat_map(|n| format!("broker {n} of {} is fenced; ", n * 7919 % 61).into_bytes())
+            .collect()
     }
 
     #[test]
     fn each_codec_gives_back_what_went_in() {
         let mut out = Vec::new();
         for codec in ALL {
-            let ended = decompress(codec, &packed(codec, &text()), false, &mut DecompressLimits::default(), &mut out);
+            let ended = decompress(
+                codec,
+                &packed(codec, &text()),
+                false,
+                &mut DecompressLimits::default(),
+                &mut out,
+            );
             assert_eq!((ended, &out), (DecompressOutcome::Complete, &text()), "{codec:?}");
         }
         let raw = snap::raw::Encoder::new().compress_vec(&text()).unwrap();
@@ -485,7 +529,11 @@ mod tests {
                 let ended = decompress(codec, &whole[..end], false, &mut DecompressLimits::default(), &mut out);
                 assert!(plain.starts_with(&out), "{codec:?} {end}");
                 let between_blocks = codec == Codec::Snappy && end == XERIAL_HEADER;
-                assert_eq!(ended == DecompressOutcome::Truncated, !between_blocks, "{codec:?} {end} {ended:?}");
+                assert_eq!(
+                    ended == DecompressOutcome::Truncated,
+                    !between_blocks,
+                    "{codec:?} {end} {ended:?}"
+                );
             }
             for at in 0..whole.len() {
                 for flip in [1, 0x80, 0xFF] {
@@ -504,7 +552,10 @@ mod tests {
         for codec in ALL {
             let bomb = packed(codec, &zeros);
             let (mut ended, mut length) = (DecompressOutcome::Complete, 0);
-            let mut limit = DecompressLimits { size: 1 << 20, ..DecompressLimits::default() };
+            let mut limit = DecompressLimits {
+                size: 1 << 20,
+                ..DecompressLimits::default()
+            };
             let cost = allocation_counter::measure(|| {
                 let mut out = Vec::new();
                 ended = decompress(codec, &bomb, false, &mut limit, &mut out);

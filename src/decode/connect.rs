@@ -32,9 +32,16 @@ pub(super) fn hide_secrets(tape: &mut Tape, start: usize, pdu: &[u8]) {
             }
             TapeEvent::Buffer { number, .. } => buffer = Some(number),
             TapeEvent::Close => buffer = buffers.pop().flatten(),
-            TapeEvent::Leaf { field, at, len, value: FieldValue::Bytes { prefix } } => {
+            TapeEvent::Leaf {
+                field,
+                at,
+                len,
+                value: FieldValue::Bytes { prefix },
+            } => {
                 let source = buffer.map_or(pdu, |number| tape.buffer(number));
-                let bytes = source.get(at as usize + usize::from(prefix)..(at + len) as usize).unwrap_or_default();
+                let bytes = source
+                    .get(at as usize + usize::from(prefix)..(at + len) as usize)
+                    .unwrap_or_default();
                 let is_secret = match field {
                     RECORD_KEY | SET_KEY => {
                         mark = mark_of_value(bytes);
@@ -74,5 +81,7 @@ fn mark_of_value(key: &[u8]) -> Option<&'static [u8]> {
 }
 
 fn contains(bytes: &[u8], part: &[u8]) -> bool {
-    bytes.windows(part.len()).any(|window| window[0] == part[0] && window == part)
+    bytes
+        .windows(part.len())
+        .any(|window| window[0] == part[0] && window == part)
 }

@@ -23,7 +23,15 @@ const SHORT: usize = 6;
 /// The minimum length of a word in a secret.
 const LEAST_WORD: usize = 3;
 /// Words in JAAS configs and PEM files that are the same for everybody.
-const COMMON_WORDS: [&[u8]; 7] = [b"required", b"optional", b"username", b"password", b"true", b"false", b"PRIVATE"];
+const COMMON_WORDS: [&[u8]; 7] = [
+    b"required",
+    b"optional",
+    b"username",
+    b"password",
+    b"true",
+    b"false",
+    b"PRIVATE",
+];
 
 /// The secrets of a request; `None` if they are not known. All texts of its response are then hidden.
 type RequestSecrets = Option<Vec<Box<[u8]>>>;
@@ -52,10 +60,19 @@ impl EchoedSecrets {
         token: Option<FieldId>,
     ) {
         let secrets = tape.events().iter().filter_map(|event| match *event {
-            TapeEvent::Leaf { field, at, len, value: value @ FieldValue::Hidden { .. } } => {
+            TapeEvent::Leaf {
+                field,
+                at,
+                len,
+                value: value @ FieldValue::Hidden { .. },
+            } => {
                 let bytes = payload(pdu, at, len, value);
-                Some(if Some(field) == token { sasl::secret_part(bytes) } else { bytes })
-                    .filter(|bytes| !bytes.is_empty())
+                Some(if Some(field) == token {
+                    sasl::secret_part(bytes)
+                } else {
+                    bytes
+                })
+                .filter(|bytes| !bytes.is_empty())
             }
             _ => None,
         });
@@ -67,7 +84,9 @@ impl EchoedSecrets {
         self.pending_bytes += size(&secrets);
         self.pending.insert(request, secrets);
         while self.pending_bytes > MAX_KEPT {
-            let Some((oldest, secrets)) = self.pending.pop_first() else { break };
+            let Some((oldest, secrets)) = self.pending.pop_first() else {
+                break;
+            };
             self.pending_bytes -= size(&secrets);
             self.last_evicted = Some(oldest);
         }
@@ -117,17 +136,22 @@ fn size(secrets: &RequestSecrets) -> usize {
 }
 
 fn payload(pdu: &[u8], at: u32, len: u32, value: FieldValue) -> &[u8] {
-    pdu.get(at as usize + usize::from(value.prefix())..(at + len) as usize).unwrap_or_default()
+    pdu.get(at as usize + usize::from(value.prefix())..(at + len) as usize)
+        .unwrap_or_default()
 }
 
 /// The offset and the content of an error message, or of undecoded bytes, which may contain one.
 fn free_text<'a>(event: &TapeEvent, pdu: &'a [u8]) -> Option<(u32, &'a [u8])> {
-    let TapeEvent::Leaf { field, at, len, value } = *event else { return None };
+    let TapeEvent::Leaf { field, at, len, value } = *event else {
+        return None;
+    };
     let is_free = match value {
         FieldValue::Text { .. } => schema::field(field)?.name.ends_with("ErrorMessage"),
         _ => matches!(value, FieldValue::Bytes { .. }),
     };
-    is_free.then(|| (at, payload(pdu, at, len, value))).filter(|(_, text)| !text.is_empty())
+    is_free
+        .then(|| (at, payload(pdu, at, len, value)))
+        .filter(|(_, text)| !text.is_empty())
 }
 
 /// The parts of secrets that must not be in a text, each of at most [`ENOUGH`] bytes. Words count on their own, because a server

@@ -218,7 +218,8 @@ impl MessageDecoder<'_, '_> {
             Encoding::Bytes(LengthEncoding::Compact) | Encoding::Records(LengthEncoding::Compact)
                 if self.reader.skip_byte_if(1) =>
             {
-                self.tape.leaf(id, self.reader.pos() - 1, 1, FieldValue::Bytes { prefix: 1 });
+                self.tape
+                    .leaf(id, self.reader.pos() - 1, 1, FieldValue::Bytes { prefix: 1 });
                 Ok(())
             }
             Encoding::Bytes(length) | Encoding::Records(length) | Encoding::Secret(length) => self.bytes(step, length),
@@ -323,7 +324,12 @@ impl MessageDecoder<'_, '_> {
         }
         match self.reader.bytes(u64::from(len)) {
             Ok(_) => {
-                self.tape.leaf(id, at, u32::from(prefix) + len, FieldValue::raw(prefix, self.may_be_secret(step)));
+                self.tape.leaf(
+                    id,
+                    at,
+                    u32::from(prefix) + len,
+                    FieldValue::raw(prefix, self.may_be_secret(step)),
+                );
                 Ok(())
             }
             Err(_) => self.stop_at_truncated_value(id, at, prefix, len),
@@ -401,7 +407,9 @@ impl MessageDecoder<'_, '_> {
     fn rest(&mut self, id: FieldId) -> Result<(), Stopped> {
         let (at, len) = (self.reader.pos(), self.reader.remaining());
         match self.reader.bytes(u64::from(len)) {
-            Ok(_) => self.tape.leaf(id, at, len, FieldValue::raw(0, self.context.may_contain_secrets)),
+            Ok(_) => self
+                .tape
+                .leaf(id, at, len, FieldValue::raw(0, self.context.may_contain_secrets)),
             Err(halt) => return self.stop(id, halt),
         }
         Ok(())
@@ -417,12 +425,22 @@ impl MessageDecoder<'_, '_> {
         // Like Kafka, reject a count that is larger than the number of bytes left.
         let left = self.reader.remaining();
         let fits = count <= left;
-        let done = if fits { self.elements(&step.children, count) } else { Ok(()) };
+        let done = if fits {
+            self.elements(&step.children, count)
+        } else {
+            Ok(())
+        };
         self.tape.close(mark, self.reader.pos());
         if fits {
             done
         } else {
-            self.stop(id, StopReason::Fault(Fault::CountTooLarge { count: u64::from(count), left }))
+            self.stop(
+                id,
+                StopReason::Fault(Fault::CountTooLarge {
+                    count: u64::from(count),
+                    left,
+                }),
+            )
         }
     }
 
@@ -459,11 +477,14 @@ impl MessageDecoder<'_, '_> {
             let at = self.reader.pos();
             let tag = self.varint(header::TAG)?;
             let known = all_known.iter().find(|step| step.tag == Some(tag));
-            let mark = known.is_none().then(|| self.tape.open(header::TAGGED_FIELD, at, 0, index));
+            let mark = known
+                .is_none()
+                .then(|| self.tape.open(header::TAGGED_FIELD, at, 0, index));
             let len = self.reader.pos() - at;
             self.tape.leaf(header::TAG, at, len, FieldValue::Int(i64::from(tag)));
             if let Some(before) = before.replace(tag).filter(|before| tag <= *before) {
-                self.tape.add_fault(header::TAG, at, len, Fault::TagOrder { tag, before });
+                self.tape
+                    .add_fault(header::TAG, at, len, Fault::TagOrder { tag, before });
             }
             let done = self.tagged_value(known);
             if let Some(mark) = mark {
@@ -491,7 +512,8 @@ impl MessageDecoder<'_, '_> {
         self.structure(std::slice::from_ref(step))?;
         let left = self.reader.remaining();
         if left > 0 {
-            self.tape.add_fault(step.id, self.reader.pos(), left, Fault::TagSize { left });
+            self.tape
+                .add_fault(step.id, self.reader.pos(), left, Fault::TagSize { left });
             self.rest(header::UNDECODED)?;
         }
         Ok(())
@@ -525,7 +547,8 @@ impl MessageDecoder<'_, '_> {
         // Kafka calculates with signed 32-bit numbers, and every negative length is null.
         let length = value.wrapping_sub(1) as i32;
         if length < -1 && step.nullable {
-            self.tape.add_fault(step.id, at, u32::from(prefix), Fault::NegativeLength { length });
+            self.tape
+                .add_fault(step.id, at, u32::from(prefix), Fault::NegativeLength { length });
             return Ok((None, prefix));
         }
         Ok((value.checked_sub(1), prefix))
@@ -535,7 +558,8 @@ impl MessageDecoder<'_, '_> {
     fn signed_length(&mut self, id: FieldId, length: i32, prefix: u8) -> (Option<u32>, u8) {
         if length < -1 {
             let len = u32::from(prefix);
-            self.tape.add_fault(id, self.reader.pos() - len, len, Fault::NegativeLength { length });
+            self.tape
+                .add_fault(id, self.reader.pos() - len, len, Fault::NegativeLength { length });
         }
         (u32::try_from(length).ok(), prefix)
     }
@@ -545,7 +569,8 @@ impl MessageDecoder<'_, '_> {
     fn null(&mut self, step: &DecodeStep, at: u32, prefix: u8) -> Result<(), Stopped> {
         self.tape.leaf(step.id, at, u32::from(prefix), FieldValue::Null);
         if !step.nullable {
-            self.tape.add_fault(step.id, at, u32::from(prefix), Fault::NullNotAllowed);
+            self.tape
+                .add_fault(step.id, at, u32::from(prefix), Fault::NullNotAllowed);
         }
         Ok(())
     }
@@ -554,7 +579,8 @@ impl MessageDecoder<'_, '_> {
     fn zigzag(&mut self, id: FieldId) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let value = zigzag_decode(self.varint(id)?);
-        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
+        self.tape
+            .leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
         Ok(())
     }
 
@@ -572,7 +598,8 @@ impl MessageDecoder<'_, '_> {
     fn varint_leaf(&mut self, id: FieldId) -> Result<u32, Stopped> {
         let at = self.reader.pos();
         let value = self.varint(id)?;
-        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
+        self.tape
+            .leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
         Ok(value)
     }
 
@@ -624,7 +651,12 @@ impl MessageDecoder<'_, '_> {
         self.tape.record_stop(at, why);
         if let StopReason::Fault(fault) = why {
             self.tape.add_fault(id, at, self.reader.remaining(), fault);
-            add_undecoded(&mut self.reader, self.tape, self.context.may_contain_secrets, self.context.records_wanted);
+            add_undecoded(
+                &mut self.reader,
+                self.tape,
+                self.context.may_contain_secrets,
+                self.context.records_wanted,
+            );
         }
         Err(Stopped)
     }
@@ -636,7 +668,11 @@ fn is_ascii(text: &[u8]) -> bool {
     const HIGHEST_BITS: u64 = 0x8080_8080_8080_8080;
     let is_plain = |eight: &[u8; 8]| u64::from_ne_bytes(*eight) & HIGHEST_BITS == 0;
     match text.last_chunk() {
-        Some(last) => text.chunks_exact(8).all(|eight| eight.first_chunk().is_some_and(is_plain)) && is_plain(last),
+        Some(last) => {
+            text.chunks_exact(8)
+                .all(|eight| eight.first_chunk().is_some_and(is_plain))
+                && is_plain(last)
+        }
         None => text.iter().fold(0, |all, byte| all | byte) < 0x80,
     }
 }
@@ -655,6 +691,11 @@ pub(crate) fn add_undecoded(
         tape.leaf(header::UNDECODED, at, captured, FieldValue::raw(0, may_be_secret));
     }
     if reader.remaining() > 0 {
-        tape.record_stop(reader.pos(), StopReason::NotCaptured { needs: reader.remaining() });
+        tape.record_stop(
+            reader.pos(),
+            StopReason::NotCaptured {
+                needs: reader.remaining(),
+            },
+        );
     }
 }

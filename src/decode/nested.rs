@@ -34,7 +34,11 @@ impl MessageDecoder<'_, '_> {
     }
 
     fn inside(&mut self, holds: FieldContent, reader: &mut ByteReader) -> bool {
-        let inside = NestedMessage { secret: self.context.may_contain_secrets, reader, tape: self.tape };
+        let inside = NestedMessage {
+            secret: self.context.may_contain_secrets,
+            reader,
+            tape: self.tape,
+        };
         match holds {
             FieldContent::Request | FieldContent::Response if self.context.is_nested => false,
             FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
@@ -77,7 +81,9 @@ impl NestedMessage<'_, '_> {
 
     /// The same for a consumer. kafka-go says version 1 and writes version 0. That works, because brokers only read version 0.
     fn of_consumer(mut self, message: &'static MessageSpec) -> bool {
-        let Some(version) = self.version(message) else { return false };
+        let Some(version) = self.version(message) else {
+            return false;
+        };
         let (start, events) = (*self.reader, self.tape.len());
         self.read(message, version) || {
             *self.reader = start;
@@ -102,7 +108,10 @@ impl NestedMessage<'_, '_> {
         let message = schema::api(key)?.request;
         let known =
             message.versions.contains(version) && self.read(&REQUEST_HEADER, header::request_version(key, version));
-        (known && self.read(message, version)).then_some(ForwardedMessage { api: (key, version), message })
+        (known && self.read(message, version)).then_some(ForwardedMessage {
+            api: (key, version),
+            message,
+        })
     }
 
     /// Decodes the response to a request of this API and version, with its header.
@@ -116,8 +125,11 @@ impl NestedMessage<'_, '_> {
 
     /// Decodes a message without further nested messages.
     fn read(&mut self, message: &'static MessageSpec, version: i16) -> bool {
-        let mut context =
-            DecodeContext { is_nested: true, may_contain_secrets: self.secret, ..DecodeContext::default() };
+        let mut context = DecodeContext {
+            is_nested: true,
+            may_contain_secrets: self.secret,
+            ..DecodeContext::default()
+        };
         decode_with_context(&mut context, message, version, self.reader, self.tape).is_ok()
     }
 }

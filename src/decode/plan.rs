@@ -83,7 +83,9 @@ pub(super) fn plan(message: &'static MessageSpec, version: i16) -> &'static [Dec
     let plans = PLANS[usize::from(message.id)].get_or_init(|| {
         // The structures around messages are the same in all versions.
         let last = if message.versions == Versions::ALL { first } else { last };
-        (first..=last).map(|version| Planner::new(message, version).structure(message.root.children(), 0)).collect()
+        (first..=last)
+            .map(|version| Planner::new(message, version).structure(message.root.children(), 0))
+            .collect()
     });
     let place = usize::try_from(i32::from(version) - i32::from(first)).ok();
     place.and_then(|place| plans.get(place)).map_or(&[], |steps| steps)
@@ -118,7 +120,13 @@ impl Planner {
             next += field.span;
         }
         if self.flexible {
-            let (id, inside) = (FieldId { message: self.message, ord }, tagged.into());
+            let (id, inside) = (
+                FieldId {
+                    message: self.message,
+                    ord,
+                },
+                tagged.into(),
+            );
             steps.push(DecodeStep {
                 id,
                 encoding: Encoding::Tags,
@@ -138,7 +146,13 @@ impl Planner {
             FieldType::Array(element) => [self.step(element, ord + 1)].into(),
             _ => Box::default(),
         };
-        let (id, read) = (FieldId { message: self.message, ord }, self.encoding(field, ord, nullable));
+        let (id, read) = (
+            FieldId {
+                message: self.message,
+                ord,
+            },
+            self.encoding(field, ord, nullable),
+        );
         DecodeStep {
             id,
             encoding: read,
@@ -150,7 +164,13 @@ impl Planner {
     }
 
     fn encoding(&self, field: &FieldSpec, ord: u16, nullable: bool) -> Encoding {
-        let length = |classic| if self.flexible && !field.classic { LengthEncoding::Compact } else { classic };
+        let length = |classic| {
+            if self.flexible && !field.classic {
+                LengthEncoding::Compact
+            } else {
+                classic
+            }
+        };
         match field.kind {
             FieldType::Bool => Encoding::Bool,
             FieldType::Int8 => Encoding::Int8,
@@ -186,7 +206,10 @@ mod tests {
 
     /// The fields of a plan, without those inside them.
     fn names(message: &'static MessageSpec, version: i16) -> Vec<&'static str> {
-        plan(message, version).iter().filter_map(|step| Some(field(step.id)?.name)).collect()
+        plan(message, version)
+            .iter()
+            .filter_map(|step| Some(field(step.id)?.name))
+            .collect()
     }
 
     #[test]

@@ -189,7 +189,12 @@ impl MessageDecoder<'_, '_> {
         let mark = self.tape.open(id, at, prefix, 0);
         // Without information about the chunk, assume that the start of the first batch is missing.
         let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
-        let chunk = is_snapshot.then(|| self.context.chunk.take().unwrap_or(ChunkStart::Part(BatchPart::Unknown)));
+        let chunk = is_snapshot.then(|| {
+            self.context
+                .chunk
+                .take()
+                .unwrap_or(ChunkStart::Part(BatchPart::Unknown))
+        });
         let mut batches = BatchDecoder {
             reader: inside,
             tape: self.tape,
@@ -234,15 +239,24 @@ pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i6
             return Some(1);
         }
         let count = u32::try_from(i32::from_be_bytes(*batch.get(TO_COUNT..)?.first_chunk()?)).ok()?;
-        let (base, producer) =
-            (i64::from_be_bytes(*batch.first_chunk()?), i64::from_be_bytes(*batch[TO_PRODUCER..].first_chunk()?));
+        let (base, producer) = (
+            i64::from_be_bytes(*batch.first_chunk()?),
+            i64::from_be_bytes(*batch[TO_PRODUCER..].first_chunk()?),
+        );
         let transaction = aborted.range((producer, i64::MIN)..=(producer, base)).next().copied();
         let is_marker = i64::from(u16::from_be_bytes(*batch[TO_ATTRIBUTES..].first_chunk()?)) & CONTROL_BIT != 0;
-        transaction.filter(|_| is_marker).into_iter().for_each(|ended| _ = aborted.remove(&ended));
+        transaction
+            .filter(|_| is_marker)
+            .into_iter()
+            .for_each(|ended| _ = aborted.remove(&ended));
         (!is_marker && transaction.is_none()).then_some(count)
     };
     let (mut at, mut count) = (0, 0_u32);
-    while let Some(size) = bytes.get(at..).and_then(batch_size).filter(|size| at + size <= length as usize) {
+    while let Some(size) = bytes
+        .get(at..)
+        .and_then(batch_size)
+        .filter(|size| at + size <= length as usize)
+    {
         count = count.saturating_add(of_batch(&bytes[at..]).unwrap_or(0));
         at += size;
     }
@@ -283,7 +297,11 @@ pub(crate) fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_
         // The formats before version 2 have the offset of the last message itself.
         let whole = (batch[TO_MAGIC as usize - 1] == 2)
             .then_some((u16::from_be_bytes(*batch[TO_ATTRIBUTES..].first_chunk()?), batch));
-        let last = if whole.is_some() { i32::from_be_bytes(*batch[TO_LAST..].first_chunk()?) } else { 0 };
+        let last = if whole.is_some() {
+            i32::from_be_bytes(*batch[TO_LAST..].first_chunk()?)
+        } else {
+            0
+        };
         let has = |bit| whole.is_some_and(|(attributes, _)| i64::from(attributes) & bit != 0);
         let next = base.saturating_add(last.into()).saturating_add(1);
         Some(BatchHeader {
@@ -332,13 +350,21 @@ impl BatchHeader<'_> {
         if let Some(codec) = self.codec() {
             let buffer = buffer?;
             // What is there up to the limit is enough.
-            decompress(codec, records, false, &mut DecompressLimits::proportional_to(records.len()), buffer);
+            decompress(
+                codec,
+                records,
+                false,
+                &mut DecompressLimits::proportional_to(records.len()),
+                buffer,
+            );
             records = buffer;
         }
         while !records.is_empty() {
             let (_attributes, mut record) = sized(&mut records)??.split_first()?;
             let (_timestamp, delta, _key) = (varint(&mut record)?, varint(&mut record)?, sized(&mut record)?);
-            sized(&mut record)?.is_none_or(|value| each(self.base_offset.saturating_add(delta), value)).then_some(())?;
+            sized(&mut record)?
+                .is_none_or(|value| each(self.base_offset.saturating_add(delta), value))
+                .then_some(())?;
         }
         Some(())
     }
@@ -354,7 +380,9 @@ fn varint(bytes: &mut &[u8]) -> Option<i64> {
 
 /// Takes bytes after their length, which is negative if they are null.
 fn sized<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
-    let Ok(length) = usize::try_from(varint(bytes)?) else { return Some(None) };
+    let Ok(length) = usize::try_from(varint(bytes)?) else {
+        return Some(None);
+    };
     let (taken, rest) = bytes.split_at_checked(length)?;
     *bytes = rest;
     Some(Some(taken))
@@ -368,13 +396,17 @@ pub(crate) fn batch_checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
 
 /// The checksum that a batch of format 2 declares.
 fn checksum(batch: &[u8]) -> Option<u32> {
-    let crc = batch[TO_MAGIC as usize..].first_chunk().filter(|_| batch[TO_MAGIC as usize - 1] == 2)?;
+    let crc = batch[TO_MAGIC as usize..]
+        .first_chunk()
+        .filter(|_| batch[TO_MAGIC as usize - 1] == 2)?;
     Some(u32::from_be_bytes(*crc))
 }
 
 /// Whether `bytes` starts with a complete batch that has a valid checksum.
 fn is_batch(bytes: &[u8]) -> bool {
-    let Some(whole) = whole_batches(bytes).next() else { return false };
+    let Some(whole) = whole_batches(bytes).next() else {
+        return false;
+    };
     checksum(whole).is_some_and(|crc| crc == crc::castagnoli(&whole[TO_ATTRIBUTES..]))
 }
 
@@ -420,7 +452,12 @@ impl BatchDecoder<'_, '_> {
 
     /// Shows a part of a batch undecoded.
     fn part(&mut self, part: BatchPart) {
-        self.tape.add_fault(REST, self.reader.pos(), self.reader.remaining(), Fault::PartOfBatch { part });
+        self.tape.add_fault(
+            REST,
+            self.reader.pos(),
+            self.reader.remaining(),
+            Fault::PartOfBatch { part },
+        );
         self.rest(REST);
     }
 
@@ -431,15 +468,28 @@ impl BatchDecoder<'_, '_> {
         let len = buffer.len() as u32;
         self.tape.switch_to_buffer(number, len);
         let reader = ByteReader::new(&buffer, len);
-        let BatchDecoder { wanted, of_metadata, .. } = *self;
-        let mut inside = BatchDecoder { reader, tape: self.tape, wanted, of_metadata, unpacked: None, is_chunk: false };
+        let BatchDecoder {
+            wanted, of_metadata, ..
+        } = *self;
+        let mut inside = BatchDecoder {
+            reader,
+            tape: self.tape,
+            wanted,
+            of_metadata,
+            unpacked: None,
+            is_chunk: false,
+        };
         match inside.batch(false) {
             Err(StopReason::Fault(fault)) => {
-                inside.tape.add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
+                inside
+                    .tape
+                    .add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
             }
             _ if inside.reader.remaining() > 0 => {
                 let count = inside.reader.remaining();
-                inside.tape.add_fault(REST, inside.reader.pos(), count, Fault::TrailingBytes { count });
+                inside
+                    .tape
+                    .add_fault(REST, inside.reader.pos(), count, Fault::TrailingBytes { count });
             }
             _ => {}
         }
@@ -462,7 +512,8 @@ impl BatchDecoder<'_, '_> {
                 return self.part(BatchPart::Start);
             }
             if let Err(StopReason::Fault(fault)) = self.make_room() {
-                self.tape.add_fault(REST, self.reader.pos(), self.reader.remaining(), fault);
+                self.tape
+                    .add_fault(REST, self.reader.pos(), self.reader.remaining(), fault);
                 return self.rest(REST);
             }
             let magic = self.reader.rest().get(TO_MAGIC as usize - 1).map(|magic| *magic as i8);
@@ -479,17 +530,27 @@ impl BatchDecoder<'_, '_> {
     /// If a message is cut off before its magic, its length tells the format: the shortest batch of magic 2 is longer than
     /// that.
     fn magic_of_cut(&self) -> Option<i8> {
-        let length = self.reader.rest().get(8..12)?.first_chunk().map(|bytes| i32::from_be_bytes(*bytes))?;
+        let length = self
+            .reader
+            .rest()
+            .get(8..12)?
+            .first_chunk()
+            .map(|bytes| i32::from_be_bytes(*bytes))?;
         (LEAST_MESSAGE..LEAST_BATCH).contains(&length).then_some(1)
     }
 
     /// Decodes one batch or message, up to its declared length or to where it was cut off.
     fn one(&mut self, id: FieldId, index: u32, least: i32, read: fn(&mut Self, bool) -> Result<(), StopReason>) {
         let (at, left) = (self.reader.pos(), self.reader.remaining());
-        let length =
-            self.reader.rest().get(8..12).and_then(|bytes| bytes.first_chunk()).map(|bytes| i32::from_be_bytes(*bytes));
+        let length = self
+            .reader
+            .rest()
+            .get(8..12)
+            .and_then(|bytes| bytes.first_chunk())
+            .map(|bytes| i32::from_be_bytes(*bytes));
         if let Some(length) = length.filter(|length| *length < least) {
-            self.tape.add_fault(BATCH_LENGTH, at + 8, 4, Fault::BatchLength { length });
+            self.tape
+                .add_fault(BATCH_LENGTH, at + 8, 4, Fault::BatchLength { length });
             return self.rest(REST);
         }
         let size = length.map_or(u64::MAX, |length| TO_LENGTH + length as u64);
@@ -500,11 +561,13 @@ impl BatchDecoder<'_, '_> {
             match done {
                 _ if is_cut => part.tape.add_fault(id, at, left, Fault::CutBatch),
                 Err(StopReason::Fault(fault)) => {
-                    part.tape.add_fault(REST, part.reader.pos(), part.reader.remaining(), fault)
+                    part.tape
+                        .add_fault(REST, part.reader.pos(), part.reader.remaining(), fault)
                 }
                 Ok(()) if part.reader.remaining() > 0 => {
                     let count = part.reader.remaining();
-                    part.tape.add_fault(REST, part.reader.pos(), count, Fault::TrailingBytes { count });
+                    part.tape
+                        .add_fault(REST, part.reader.pos(), count, Fault::TrailingBytes { count });
                 }
                 _ => {}
             }
@@ -528,7 +591,12 @@ impl BatchDecoder<'_, '_> {
         self.number(PRODUCER_ID, i64::from_be_bytes)?;
         self.number(PRODUCER_EPOCH, i16::from_be_bytes)?;
         self.number(BASE_SEQUENCE, i32::from_be_bytes)?;
-        self.records(&BatchInfo { base_offset, base_timestamp, max_timestamp, attributes })
+        self.records(&BatchInfo {
+            base_offset,
+            base_timestamp,
+            max_timestamp,
+            attributes,
+        })
     }
 
     /// Decodes the common fields of a batch in an unknown format.
@@ -561,9 +629,17 @@ impl BatchDecoder<'_, '_> {
         let bits = self.number(ATTRIBUTES, i16::from_be_bytes)?;
         let at = self.reader.pos();
         self.tape.leaf(COMPRESSION, at, 0, FieldValue::Int(bits & CODEC_BITS));
-        self.tape.leaf(TIMESTAMP_TYPE, at, 0, FieldValue::Int(i64::from(bits & TIMESTAMP_TYPE_BIT != 0)));
-        for (id, bit) in [(IS_TRANSACTIONAL, TRANSACTIONAL_BIT), (IS_CONTROL, CONTROL_BIT), (HAS_HORIZON, HORIZON_BIT)]
-        {
+        self.tape.leaf(
+            TIMESTAMP_TYPE,
+            at,
+            0,
+            FieldValue::Int(i64::from(bits & TIMESTAMP_TYPE_BIT != 0)),
+        );
+        for (id, bit) in [
+            (IS_TRANSACTIONAL, TRANSACTIONAL_BIT),
+            (IS_CONTROL, CONTROL_BIT),
+            (HAS_HORIZON, HORIZON_BIT),
+        ] {
             self.tape.leaf(id, at, 0, FieldValue::Bool((bits & bit != 0).into()));
         }
         Ok(bits)
@@ -605,9 +681,18 @@ impl BatchDecoder<'_, '_> {
         let len = buffer.len() as u32;
         self.tape.switch_to_buffer(number, len);
         let reader = ByteReader::new(&buffer, len);
-        let BatchDecoder { wanted, of_metadata, .. } = *self;
+        let BatchDecoder {
+            wanted, of_metadata, ..
+        } = *self;
         let unpacked = self.unpacked.or(Some(at));
-        let mut inside = BatchDecoder { reader, tape: self.tape, wanted, of_metadata, unpacked, is_chunk: false };
+        let mut inside = BatchDecoder {
+            reader,
+            tape: self.tape,
+            wanted,
+            of_metadata,
+            unpacked,
+            is_chunk: false,
+        };
         let done = read(&mut inside);
         match (done, outcome) {
             (_, DecompressOutcome::LimitReached(_)) => {
@@ -622,7 +707,9 @@ impl BatchDecoder<'_, '_> {
                 inside.tape.add_fault(REST, inside.reader.pos(), 0, Fault::Compression)
             }
             (Err(StopReason::Fault(fault)), _) => {
-                inside.tape.add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
+                inside
+                    .tape
+                    .add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
             }
             _ => {}
         }
@@ -638,11 +725,23 @@ impl BatchDecoder<'_, '_> {
         let room = MAX_DECOMPRESSED.saturating_sub(self.tape.buffered_bytes());
         // Kafka never compresses the metadata log. Rules read it in every message, and must find the same whoever looks.
         let is_limited = self.of_metadata || self.is_unseen();
-        let all =
-            if is_limited { DecompressLimits::proportional_to(payload.len()) } else { DecompressLimits::default() };
-        let parts = all.parts.min(DecompressLimits::default().parts - self.tape.compressed_parts());
-        let free = all.ratio_exempt.min(MAX_FREE.saturating_sub(self.tape.buffered_bytes()));
-        let mut limit = DecompressLimits { size: all.size.min(room), ratio_exempt: free, parts, ..all };
+        let all = if is_limited {
+            DecompressLimits::proportional_to(payload.len())
+        } else {
+            DecompressLimits::default()
+        };
+        let parts = all
+            .parts
+            .min(DecompressLimits::default().parts - self.tape.compressed_parts());
+        let free = all
+            .ratio_exempt
+            .min(MAX_FREE.saturating_sub(self.tape.buffered_bytes()));
+        let mut limit = DecompressLimits {
+            size: all.size.min(room),
+            ratio_exempt: free,
+            parts,
+            ..all
+        };
         let mut buffer = self.tape.take_spare_buffer();
         let outcome = decompress(codec, payload, legacy, &mut limit, &mut buffer);
         self.tape.add_compressed_parts(parts - limit.parts);
@@ -660,7 +759,10 @@ impl BatchDecoder<'_, '_> {
     fn each_record(&mut self, batch: &BatchInfo, count: u32) -> Result<(), StopReason> {
         let left = self.reader.remaining();
         if count > left {
-            return Err(StopReason::Fault(Fault::CountTooLarge { count: count.into(), left }));
+            return Err(StopReason::Fault(Fault::CountTooLarge {
+                count: count.into(),
+                left,
+            }));
         }
         let is_control = batch.attributes & CONTROL_BIT != 0;
         for index in 0..count {
@@ -681,7 +783,11 @@ impl BatchDecoder<'_, '_> {
     fn make_room(&mut self) -> Result<(), StopReason> {
         let read = self.unpacked.unwrap_or(self.reader.pos());
         // Small records of a few bytes have a dozen values each.
-        self.tape.raise_event_limit(if self.wanted == RecordsWanted::All { read.saturating_mul(2) } else { read });
+        self.tape.raise_event_limit(if self.wanted == RecordsWanted::All {
+            read.saturating_mul(2)
+        } else {
+            read
+        });
         match self.tape.is_full() {
             true => Err(StopReason::Fault(self.tape.limit_fault())),
             false => Ok(()),
@@ -697,7 +803,9 @@ impl BatchDecoder<'_, '_> {
     /// record is needed or looks unusual.
     fn pass_over(&mut self) -> bool {
         let mut reader = self.reader;
-        let Ok(Some((kind, at, len))) = unread_kind(&mut reader) else { return false };
+        let Ok(Some((kind, at, len))) = unread_kind(&mut reader) else {
+            return false;
+        };
         self.reader = reader;
         self.tape.leaf(RECORD_TYPE, at, len, FieldValue::Int(kind.into()));
         true
@@ -710,7 +818,12 @@ impl BatchDecoder<'_, '_> {
             match *event {
                 TapeEvent::Fault { .. } => return,
                 TapeEvent::Open { field, .. } if field.ord == 0 && READ_BY_RULES.contains(&field.message) => return,
-                TapeEvent::Leaf { field: RECORD_TYPE, at, len, value } => kind = Some((at, len, value)),
+                TapeEvent::Leaf {
+                    field: RECORD_TYPE,
+                    at,
+                    len,
+                    value,
+                } => kind = Some((at, len, value)),
                 _ => {}
             }
         }
@@ -730,7 +843,10 @@ impl BatchDecoder<'_, '_> {
 
     fn sized_record(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
         let length = self.varint(LENGTH)?;
-        let Some(length) = u32::try_from(length).ok().filter(|length| *length <= self.reader.remaining()) else {
+        let Some(length) = u32::try_from(length)
+            .ok()
+            .filter(|length| *length <= self.reader.remaining())
+        else {
             return Err(StopReason::Fault(Fault::Truncated {
                 needs: length.max(0) as u64,
                 left: self.reader.remaining(),
@@ -741,7 +857,9 @@ impl BatchDecoder<'_, '_> {
             let (at, left) = (part.reader.pos(), part.reader.remaining());
             match done {
                 Err(StopReason::Fault(fault)) => part.tape.add_fault(REST, at, left, fault),
-                _ if left > 0 => part.tape.add_fault(REST, at, left, Fault::TrailingBytes { count: left }),
+                _ if left > 0 => part
+                    .tape
+                    .add_fault(REST, at, left, Fault::TrailingBytes { count: left }),
                 _ => {}
             }
             part.rest(REST);
@@ -754,10 +872,20 @@ impl BatchDecoder<'_, '_> {
         let timestamp = self.varlong(TIMESTAMP_DELTA)?;
         // With the type LOG_APPEND_TIME, all records have the timestamp of the batch.
         let is_append = batch.attributes & TIMESTAMP_TYPE_BIT != 0;
-        let timestamp = if is_append { batch.max_timestamp } else { batch.base_timestamp.wrapping_add(timestamp) };
-        self.tape.leaf(TIMESTAMP, self.reader.pos(), 0, FieldValue::Int(timestamp));
+        let timestamp = if is_append {
+            batch.max_timestamp
+        } else {
+            batch.base_timestamp.wrapping_add(timestamp)
+        };
+        self.tape
+            .leaf(TIMESTAMP, self.reader.pos(), 0, FieldValue::Int(timestamp));
         let offset = i64::from(self.varint(OFFSET_DELTA)?);
-        self.tape.leaf(RECORD_OFFSET, self.reader.pos(), 0, FieldValue::Int(batch.base_offset.wrapping_add(offset)));
+        self.tape.leaf(
+            RECORD_OFFSET,
+            self.reader.pos(),
+            0,
+            FieldValue::Int(batch.base_offset.wrapping_add(offset)),
+        );
         let is_control = batch.attributes & CONTROL_BIT != 0;
         let control = self.key(is_control)?;
         self.value(control)?;
@@ -767,7 +895,9 @@ impl BatchDecoder<'_, '_> {
     /// Decodes the key. For a control record, returns its type.
     fn key(&mut self, is_control: bool) -> Result<Option<i16>, StopReason> {
         let at = self.reader.pos();
-        let Some((prefix, len)) = self.sized(KEY)? else { return Ok(None) };
+        let Some((prefix, len)) = self.sized(KEY)? else {
+            return Ok(None);
+        };
         if is_control && (4..=self.reader.remaining()).contains(&len) {
             let mark = self.tape.open(KEY, at, prefix, 0);
             let inner = self.tape.open(CONTROL, self.reader.pos(), 0, 0);
@@ -790,7 +920,9 @@ impl BatchDecoder<'_, '_> {
 
     fn value(&mut self, control: Option<i16>) -> Result<(), StopReason> {
         let at = self.reader.pos();
-        let Some((prefix, len)) = self.sized(VALUE)? else { return Ok(()) };
+        let Some((prefix, len)) = self.sized(VALUE)? else {
+            return Ok(());
+        };
         let (is_metadata, left) = (control.is_none() && self.of_metadata, self.reader.remaining());
         let read = match control {
             Some(kind) => self.inside(at, prefix, len, |batches| batches.control_value(kind)),
@@ -800,7 +932,8 @@ impl BatchDecoder<'_, '_> {
             return Ok(());
         }
         if is_metadata && len <= left {
-            self.tape.add_fault(VALUE, at, u32::from(prefix) + len, Fault::NoMetadataRecord);
+            self.tape
+                .add_fault(VALUE, at, u32::from(prefix) + len, Fault::NoMetadataRecord);
         }
         self.bytes(VALUE, at, prefix, len)
     }
@@ -817,7 +950,8 @@ impl BatchDecoder<'_, '_> {
             if known {
                 let left = part.reader.remaining();
                 if left > 0 && is_sound(&part.tape.events()[events..]) {
-                    part.tape.add_fault(REST, part.reader.pos(), left, Fault::TrailingBytes { count: left });
+                    part.tape
+                        .add_fault(REST, part.reader.pos(), left, Fault::TrailingBytes { count: left });
                 }
                 part.rest(REST);
             }
@@ -838,20 +972,25 @@ impl BatchDecoder<'_, '_> {
         let mut number = |id| {
             let at = self.reader.pos();
             let value = unsigned(&mut self.reader).ok()?;
-            self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
+            self.tape
+                .leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
             Some(value)
         };
         let numbers = [FRAME_VERSION, RECORD_TYPE, RECORD_VERSION].map(&mut number);
         // Other frame versions may have type and version elsewhere.
-        let [Some(METADATA_FRAME_VERSION), Some(kind), Some(version)] = numbers else { return false };
+        let [Some(METADATA_FRAME_VERSION), Some(kind), Some(version)] = numbers else {
+            return false;
+        };
         let message = i16::try_from(kind).ok().and_then(schema::metadata_record);
-        let known =
-            message.zip(i16::try_from(version).ok()).filter(|(message, version)| message.versions.contains(*version));
+        let known = message
+            .zip(i16::try_from(version).ok())
+            .filter(|(message, version)| message.versions.contains(*version));
         match known {
             Some((message, version)) => self.fields(message, version),
             None => {
                 let (at, left) = (self.reader.pos(), self.reader.remaining());
-                self.tape.add_fault(RECORD_TYPE, at, left, Fault::UnknownRecord { kind, version });
+                self.tape
+                    .add_fault(RECORD_TYPE, at, left, Fault::UnknownRecord { kind, version });
             }
         }
         self.rest(REST);
@@ -878,7 +1017,9 @@ impl BatchDecoder<'_, '_> {
     /// Decodes the end of a transaction: a version and the coordinator's epoch.
     fn end_of_transaction(&mut self) -> bool {
         let mut peek = self.reader;
-        let Ok(version) = peek.array().map(i16::from_be_bytes) else { return false };
+        let Ok(version) = peek.array().map(i16::from_be_bytes) else {
+            return false;
+        };
         if !END_TXN_MARKER.versions.contains(version) {
             return false;
         }
@@ -901,7 +1042,9 @@ impl BatchDecoder<'_, '_> {
             self.tape.rewind(events);
             fits
         };
-        candidates.find(fits).unwrap_or(if message.versions.contains(named) { named } else { last })
+        candidates
+            .find(fits)
+            .unwrap_or(if message.versions.contains(named) { named } else { last })
     }
 
     /// Decodes the fields of a record, up to a fault.
@@ -919,7 +1062,10 @@ impl BatchDecoder<'_, '_> {
         let left = self.reader.remaining();
         let Some(count) = u32::try_from(count).ok().filter(|count| *count <= left) else {
             self.reader.rewind(at);
-            return Err(StopReason::Fault(Fault::CountTooLarge { count: u64::from(count as u32), left }));
+            return Err(StopReason::Fault(Fault::CountTooLarge {
+                count: u64::from(count as u32),
+                left,
+            }));
         };
         let mark = self.tape.open(HEADERS, at, prefix, count);
         let mut done = Ok(());
@@ -941,11 +1087,18 @@ impl BatchDecoder<'_, '_> {
             return Err(StopReason::Fault(Fault::NullNotAllowed));
         };
         let text = self.reader.bytes(u64::from(len));
-        let Ok(text) = text else { return self.does_not_fit(at, prefix, len) };
-        let value = if self.of_metadata { FieldValue::Hidden { prefix } } else { FieldValue::Text { prefix } };
+        let Ok(text) = text else {
+            return self.does_not_fit(at, prefix, len);
+        };
+        let value = if self.of_metadata {
+            FieldValue::Hidden { prefix }
+        } else {
+            FieldValue::Text { prefix }
+        };
         self.tape.leaf(HEADER_KEY, at, u32::from(prefix) + len, value);
         if std::str::from_utf8(text).is_err() {
-            self.tape.add_fault(HEADER_KEY, at + u32::from(prefix), len, Fault::InvalidUtf8);
+            self.tape
+                .add_fault(HEADER_KEY, at + u32::from(prefix), len, Fault::InvalidUtf8);
         }
         let at = self.reader.pos();
         match self.sized(HEADER_VALUE)? {
@@ -963,7 +1116,12 @@ impl BatchDecoder<'_, '_> {
         self.checksum([SET_CRC, SET_CRC_STATUS], computed.filter(|_| !is_cut))?;
         let magic = self.number(SET_MAGIC, i8::from_be_bytes)?;
         let attributes = self.number(SET_ATTRIBUTES, i8::from_be_bytes)?;
-        self.tape.leaf(SET_COMPRESSION, self.reader.pos(), 0, FieldValue::Int(attributes & CODEC_BITS));
+        self.tape.leaf(
+            SET_COMPRESSION,
+            self.reader.pos(),
+            0,
+            FieldValue::Int(attributes & CODEC_BITS),
+        );
         if magic == 1 {
             self.number(SET_TIMESTAMP, i64::from_be_bytes)?;
         }
@@ -972,7 +1130,9 @@ impl BatchDecoder<'_, '_> {
             self.bytes(KEY_OF_SET, at, 4, len)?;
         }
         let at = self.reader.pos();
-        let Some(len) = self.long_sized(VALUE_OF_SET)? else { return Ok(()) };
+        let Some(len) = self.long_sized(VALUE_OF_SET)? else {
+            return Ok(());
+        };
         if attributes & CODEC_BITS == 0 || self.unpacked.is_some() || len > self.reader.remaining() {
             return self.bytes(VALUE_OF_SET, at, 4, len);
         }
@@ -1016,7 +1176,8 @@ impl BatchDecoder<'_, '_> {
     fn varint(&mut self, id: FieldId) -> Result<i32, StopReason> {
         let at = self.reader.pos();
         let value = self.peek_varint()?;
-        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
+        self.tape
+            .leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
         Ok(value)
     }
 
@@ -1087,15 +1248,21 @@ fn unsigned(reader: &mut ByteReader) -> Result<u32, StopReason> {
 
 /// Decodes a message without nested messages. If decoding stops, the tape knows where.
 fn read(message: &'static MessageSpec, version: i16, reader: &mut ByteReader, tape: &mut Tape, secret: bool) -> bool {
-    let mut context =
-        DecodeContext { is_nested: true, is_record: true, may_contain_secrets: secret, ..DecodeContext::default() };
+    let mut context = DecodeContext {
+        is_nested: true,
+        is_record: true,
+        may_contain_secrets: secret,
+        ..DecodeContext::default()
+    };
     decode_with_context(&mut context, message, version, reader, tape).is_ok()
 }
 
 /// The type of the metadata record at the start of `reader`, with its position and length. Moves `reader` to the next record.
 /// `None` if rules read the record, or if there may be something to say about it.
 fn unread_kind(reader: &mut ByteReader) -> Result<Option<(u32, u32, u32)>, StopReason> {
-    let Ok(length) = u32::try_from(zigzag_decode(unsigned(reader)?)) else { return Ok(None) };
+    let Ok(length) = u32::try_from(zigzag_decode(unsigned(reader)?)) else {
+        return Ok(None);
+    };
     if length > reader.remaining() {
         return Ok(None);
     }

@@ -83,14 +83,18 @@ pub(crate) fn repeats_nonce(token: &[u8]) -> bool {
 
 /// The access token in a token of OAUTHBEARER.
 fn bearer(token: &[u8]) -> Option<&[u8]> {
-    token.split(|byte| *byte == 1).find_map(|field| field.strip_prefix(b"auth=Bearer "))
+    token
+        .split(|byte| *byte == 1)
+        .find_map(|field| field.strip_prefix(b"auth=Bearer "))
 }
 
 /// When a token of OAUTHBEARER expires, in seconds since the epoch (RFC 7628 and RFC 7519). Nothing else of it is read.
 pub(crate) fn oauth_expiry_secs(token: &[u8]) -> Option<i64> {
     const MAX_TOKEN: usize = 64 * 1024;
     let bearer = bearer(token.get(..MAX_TOKEN).unwrap_or(token))?;
-    let claims = BASE64URL_NOPAD.decode(bearer.split(|byte| *byte == b'.').nth(1)?).ok()?;
+    let claims = BASE64URL_NOPAD
+        .decode(bearer.split(|byte| *byte == b'.').nth(1)?)
+        .ok()?;
     let claims: serde_json::Value = serde_json::from_slice(&claims).ok()?;
     Some(claims.get("exp")?.as_f64()? as i64)
 }
@@ -108,7 +112,15 @@ mod tests {
         assert_eq!(token(r#"{"sub":"a","exp":1700000000}"#), Some(1_700_000_000));
         assert_eq!(token(r#"{ "exp" : 1.7e9 , "sub":"a"}"#), Some(1_700_000_000));
         assert_eq!(token(r#"{"act":{"exp":1},"sub":"\\\"exp\":2,","exp":3}"#), Some(3));
-        for other in ["", "{", r#"{"exp""#, r#"{"exp":"soon"}"#, r#"{"exp":inf}"#, r#"["exp",1]"#, r#"{"sub":"exp"}"#] {
+        for other in [
+            "",
+            "{",
+            r#"{"exp""#,
+            r#"{"exp":"soon"}"#,
+            r#"{"exp":inf}"#,
+            r#"["exp",1]"#,
+            r#"{"sub":"exp"}"#,
+        ] {
             assert_eq!(token(other), None, "{other}");
         }
         assert_eq!(oauth_expiry_secs(b"\0alice\0alice-secret"), None);

@@ -11,7 +11,9 @@ const IDS: std::ops::Range<u32> = 1..1 << 24;
 
 /// The schema id and the bytes after it, if the bytes can start with a prefix. Only `None` says that they lack one.
 pub fn split_prefix(bytes: &[u8]) -> Option<(u32, &[u8])> {
-    let ([0, id @ ..], data) = bytes.split_first_chunk::<5>()? else { return None };
+    let ([0, id @ ..], data) = bytes.split_first_chunk::<5>()? else {
+        return None;
+    };
     Some((u32::from_be_bytes(*id), data)).filter(|(id, _)| IDS.contains(id))
 }
 
@@ -28,17 +30,25 @@ pub fn schema_id(bytes: &[u8]) -> Option<u32> {
 
 /// Whether a topic is one of Kafka's own. Their keys and values start with a version, which is often 0.
 pub fn is_internal_topic(topic: &[u8]) -> bool {
-    matches!(topic, b"__consumer_offsets" | b"__transaction_state" | b"__share_group_state" | b"__remote_log_metadata")
+    matches!(
+        topic,
+        b"__consumer_offsets" | b"__transaction_state" | b"__share_group_state" | b"__remote_log_metadata"
+    )
 }
 
 /// The JSON after a prefix, or else all bytes. Avro often looks like other text, because strings are in it as they are.
 pub fn json_payload(bytes: &[u8]) -> &[u8] {
-    split_prefix(bytes).map(|(_, data)| data).filter(|data| matches!(data, [b'{' | b'[', ..])).unwrap_or(bytes)
+    split_prefix(bytes)
+        .map(|(_, data)| data)
+        .filter(|data| matches!(data, [b'{' | b'[', ..]))
+        .unwrap_or(bytes)
 }
 
 /// The Protobuf message after a prefix and its message indexes, or else all bytes. No message starts with 0.
 pub fn protobuf_payload(bytes: &[u8]) -> &[u8] {
-    split_prefix(bytes).and_then(|(_, data)| skip_message_indexes(data)).unwrap_or(bytes)
+    split_prefix(bytes)
+        .and_then(|(_, data)| skip_message_indexes(data))
+        .unwrap_or(bytes)
 }
 
 /// Skips the path to a message type in its schema: a count, and that many indexes.
@@ -60,7 +70,11 @@ mod tests {
         assert_eq!(schema_id(b"\0\0\0\0\x01\xce\x49\x12green tea"), Some(1));
         assert_eq!(schema_id(b"\0\0\0\x01\0\0\x08\xe7\x24"), Some(256));
         assert_eq!(schema_id(b"\0\0\x01\x86\xa1{}"), Some(100_001));
-        assert_eq!(schema_id(b"\0\0\0\0\x07"), Some(7), "Avro needs no byte for a record without fields");
+        assert_eq!(
+            schema_id(b"\0\0\0\0\x07"),
+            Some(7),
+            "Avro needs no byte for a record without fields"
+        );
     }
 
     #[test]
@@ -96,7 +110,11 @@ mod tests {
             assert_eq!(protobuf_payload(&after(indexes)), b"\x08\x01", "{indexes:?}");
         }
         // No prefix, a negative count, and one that is too large.
-        for whole in [b"\x08\x01".to_vec(), after(&[1]), after(&[0xfe, 0xff, 0xff, 0xff, 0x0f])] {
+        for whole in [
+            b"\x08\x01".to_vec(),
+            after(&[1]),
+            after(&[0xfe, 0xff, 0xff, 0xff, 0x0f]),
+        ] {
             assert_eq!(protobuf_payload(&whole), whole);
         }
     }

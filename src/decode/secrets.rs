@@ -29,14 +29,19 @@ fn hide_configs(tape: &mut Tape, start: usize, version: i16, bytes: &[u8]) {
     for i in start..tape.len() {
         let events = tape.events();
         match events[i] {
-            TapeEvent::Open { field, events: count, .. } => {
+            TapeEvent::Open {
+                field, events: count, ..
+            } => {
                 let is_marked =
                     schema::field(field).is_some_and(|field| is_marked(field, node_events(&events[i..]), version));
                 sensitive = if is_marked { i + count as usize } else { sensitive };
             }
-            TapeEvent::Leaf { field, value: FieldValue::Text { .. }, .. }
-                if schema::field(field).is_some_and(|field| field.style == FieldStyle::Config)
-                    && (i < sensitive || name_beside(&events[start..i], bytes).is_none_or(values::is_password)) =>
+            TapeEvent::Leaf {
+                field,
+                value: FieldValue::Text { .. },
+                ..
+            } if schema::field(field).is_some_and(|field| field.style == FieldStyle::Config)
+                && (i < sensitive || name_beside(&events[start..i], bytes).is_none_or(values::is_password)) =>
             {
                 tape.hide(i);
             }
@@ -50,8 +55,15 @@ fn hide_configs(tape: &mut Tape, start: usize, version: i16, bytes: &[u8]) {
 fn hide_misread(tape: &mut Tape, start: usize, message: &MessageSpec, bytes: &[u8]) {
     for i in start..tape.len() {
         match tape.events()[i] {
-            TapeEvent::Leaf { field, at, len, value: FieldValue::Text { prefix } } if field.message == message.id => {
-                let text = bytes.get((at + u32::from(prefix)) as usize..(at + len) as usize).unwrap_or_default();
+            TapeEvent::Leaf {
+                field,
+                at,
+                len,
+                value: FieldValue::Text { prefix },
+            } if field.message == message.id => {
+                let text = bytes
+                    .get((at + u32::from(prefix)) as usize..(at + len) as usize)
+                    .unwrap_or_default();
                 if text.iter().any(u8::is_ascii_control) {
                     tape.hide(i);
                 }
@@ -68,7 +80,10 @@ const CONFIG_TYPE: &str = "ConfigType";
 
 /// Whether a struct contains a mark for sensitive configs that does not say no.
 fn is_marked(of: &FieldSpec, config: &[TapeEvent], version: i16) -> bool {
-    let has_mark = of.children().iter().any(|field| field.name == IS_SENSITIVE && field.versions.contains(version));
+    let has_mark = of
+        .children()
+        .iter()
+        .any(|field| field.name == IS_SENSITIVE && field.versions.contains(version));
     let says = |name, says: fn(FieldValue) -> bool| {
         config.iter().any(|event| match *event {
             TapeEvent::Leaf { field, value, .. } => {
@@ -86,9 +101,12 @@ fn is_marked(of: &FieldSpec, config: &[TapeEvent], version: i16) -> bool {
 fn name_beside<'a>(before: &[TapeEvent], bytes: &'a [u8]) -> Option<&'a [u8]> {
     for event in before.iter().rev() {
         match *event {
-            TapeEvent::Leaf { field, at, len, value: FieldValue::Text { prefix } }
-                if schema::field(field).is_some_and(|field| field.name == "Name") =>
-            {
+            TapeEvent::Leaf {
+                field,
+                at,
+                len,
+                value: FieldValue::Text { prefix },
+            } if schema::field(field).is_some_and(|field| field.name == "Name") => {
                 return bytes.get((at + u32::from(prefix)) as usize..(at + len) as usize);
             }
             TapeEvent::Open { .. } => return None,

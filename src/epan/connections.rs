@@ -32,42 +32,80 @@ extern "C" fn kraft_may_be_kafkas_port(port: u16) -> c_int {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_moves(stream: u32, bits: u8) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.state.streams.is_relevant(stream, bits).into()
+    unsafe { plugin() }
+        .analysis
+        .state
+        .streams
+        .is_relevant(stream, bits)
+        .into()
 }
 
 /// Looks at the header of TCP in a frame of a connection, in the first pass.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_see_tick(tick: *const sys::kraft_tick) {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
-    let (&sys::kraft_tick { connection, time_ns, sender_is_b, begin, end, acknowledges, window, scale }, plugin) =
-        unsafe { (&*tick, plugin()) };
+    let (
+        &sys::kraft_tick {
+            connection,
+            time_ns,
+            sender_is_b,
+            begin,
+            end,
+            acknowledges,
+            window,
+            scale,
+        },
+        plugin,
+    ) = unsafe { (&*tick, plugin()) };
     let tick = TcpHeader {
         time: Timestamp(time_ns),
         sender: side(sender_is_b != 0),
         seq_range: (begin != end).then_some((begin, end)),
         ack: (acknowledges != 0).then_some(acknowledges),
         window,
-        scale: u8::try_from(scale)
-            .map_or(if scale == -1 { WindowScale::Unknown } else { WindowScale::Off }, WindowScale::Shift),
+        scale: u8::try_from(scale).map_or(
+            if scale == -1 {
+                WindowScale::Unknown
+            } else {
+                WindowScale::Off
+            },
+            WindowScale::Shift,
+        ),
     };
     // A panic is a bug in the plugin. It only affects the times of this connection.
-    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_tcp_header(ConnectionId(connection - 1), &tick)));
+    let _ = catch_unwind(AssertUnwindSafe(|| {
+        plugin.analysis.on_tcp_header(ConnectionId(connection - 1), &tick)
+    }));
 }
 
 /// Processes a frame of TCP in the first pass.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_see(sight: *const sys::kraft_sight, tcp: *const sys::kraft_tcp) {
     // SAFETY: as in `kraft_connect`, and the lists of segments are those of TCP's analysis, which does not run now.
-    let (sight, route, tcp, sides, Plugin { analysis, .. }) =
-        unsafe { (&*sight, (*sight).route(), &*tcp, (*tcp).sides.each_ref().map(|side| side.sequences()), plugin()) };
+    let (sight, route, tcp, sides, Plugin { analysis, .. }) = unsafe {
+        (
+            &*sight,
+            (*sight).route(),
+            &*tcp,
+            (*tcp).sides.each_ref().map(|side| side.sequences()),
+            plugin(),
+        )
+    };
     let (stream, bits, is_tls) = (tcp.stream, tcp.bits, tcp.is_tls != 0);
     let fit = SeqAnalysis {
         previous_not_captured: tcp.skips != 0,
         acks_unseen: tcp.acknowledges_unseen != 0,
         is_retransmission: tcp.goes_back != 0,
     };
-    let values =
-        TcpValues { route, frame_ref: sight.sighting(), stream, completeness: bits, is_tls, seq_analysis: fit, sides };
+    let values = TcpValues {
+        route,
+        frame_ref: sight.sighting(),
+        stream,
+        completeness: bits,
+        is_tls,
+        seq_analysis: fit,
+        sides,
+    };
     if let Some(frame) = TcpFrame::new(&values, &analysis.state.ports) {
         // A panic is a bug in the plugin. It only affects the findings about this frame.
         let _ = catch_unwind(AssertUnwindSafe(|| analysis.on_tcp_frame(&frame, sight.connection())));
@@ -101,9 +139,16 @@ extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys:
     // SAFETY: as in `kraft_connect`, and the segment is the shim's own, too.
     let (sight, segment, plugin) = unsafe { (&*sight, (*segment).view(), plugin()) };
     let Some(connection) = sight.connection() else { return 0 };
-    let tls = TlsSegment { segment, connection, frame: sight.sighting(), sender: side(sight.sender_is_b != 0) };
+    let tls = TlsSegment {
+        segment,
+        connection,
+        frame: sight.sighting(),
+        sender: side(sight.sender_is_b != 0),
+    };
     // As above.
-    catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_tls_segment(&tls))).unwrap_or(false).into()
+    catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_tls_segment(&tls)))
+        .unwrap_or(false)
+        .into()
 }
 
 /// Reads a DNS message in the first pass.
@@ -113,7 +158,9 @@ extern "C" fn kraft_hear_name_server(sight: *const sys::kraft_sight, message: *c
     let (at, route, message, plugin) = unsafe { ((*sight).sighting(), (*sight).route(), (*message).view(), plugin()) };
     let asker = route.hosts.map(|hosts| hosts[route.sender.other() as usize]);
     // A panic is a bug in the plugin. It only affects this message.
-    let _ = catch_unwind(AssertUnwindSafe(|| plugin.analysis.on_dns_message(message.captured, asker, at)));
+    let _ = catch_unwind(AssertUnwindSafe(|| {
+        plugin.analysis.on_dns_message(message.captured, asker, at)
+    }));
 }
 
 /// Whether it is worth asking [`kraft_opens`] about a segment.
@@ -128,14 +175,18 @@ extern "C" fn kraft_may_open(captured: *const u8, length: u32) -> c_int {
 extern "C" fn kraft_opens(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
     // SAFETY: as in `kraft_see_tls`.
     let (route, segment, Plugin { analysis, tape, .. }) = unsafe { ((*sight).route(), (*segment).view(), plugin()) };
-    catch_unwind(AssertUnwindSafe(|| analysis.starts_kafka(&route, &segment, tape))).unwrap_or(false).into()
+    catch_unwind(AssertUnwindSafe(|| analysis.starts_kafka(&route, &segment, tape)))
+        .unwrap_or(false)
+        .into()
 }
 
 /// The sender of that segment is the client.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_client_speaks(connection: u32, sender_is_b: c_int) {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.set_client(ConnectionId(connection - 1), side(sender_is_b != 0));
+    unsafe { plugin() }
+        .analysis
+        .set_client(ConnectionId(connection - 1), side(sender_is_b != 0));
 }
 
 /// Whose a segment is.
@@ -163,12 +214,18 @@ extern "C" fn kraft_owner_of(arrival: *const sys::kraft_arrival) -> sys::kraft_c
 #[unsafe(no_mangle)]
 extern "C" fn kraft_is_settled(connection: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.is_plaintext_kafka(ConnectionId(connection - 1)).into()
+    unsafe { plugin() }
+        .analysis
+        .is_plaintext_kafka(ConnectionId(connection - 1))
+        .into()
 }
 
 impl sys::kraft_sight {
     fn sighting(&self) -> FrameRef {
-        FrameRef { frame: self.frame, time: Timestamp(self.time_ns) }
+        FrameRef {
+            frame: self.frame,
+            time: Timestamp(self.time_ns),
+        }
     }
 
     /// The connection, if anything was read on it.
@@ -182,7 +239,10 @@ impl sys::kraft_sight {
         let host = |side: usize| -> Option<IpAddr> {
             // SAFETY: as the caller promises.
             let address = unsafe { bytes(self.addresses[side], self.address_lengths[side]) };
-            <[u8; 4]>::try_from(address).map(IpAddr::from).or(<[u8; 16]>::try_from(address).map(IpAddr::from)).ok()
+            <[u8; 4]>::try_from(address)
+                .map(IpAddr::from)
+                .or(<[u8; 16]>::try_from(address).map(IpAddr::from))
+                .ok()
         };
         Route {
             hosts: host(0).zip(host(1)).map(Into::into),
@@ -198,7 +258,9 @@ impl sys::kraft_flow {
     /// `unacknowledged` must be null, or the start of a list that does not change during the call.
     unsafe fn sequences(&self) -> SequenceNumbers {
         // SAFETY: as the caller promises.
-        let segments = std::iter::successors(unsafe { self.unacknowledged.as_ref() }, |it| unsafe { it.next.as_ref() });
+        let segments = std::iter::successors(unsafe { self.unacknowledged.as_ref() }, |it| unsafe {
+            it.next.as_ref()
+        });
         // TCP's analysis has 0 for a number that it does not know.
         let known = |number: u32| (number != 0).then_some(number);
         SequenceNumbers {

@@ -108,7 +108,13 @@ extern "C" fn kraft_file_closed() {
 extern "C" fn kraft_see_frame(frame: u32, time_ns: i64, since_start_ns: i64) {
     // SAFETY: the shim calls this while no other entry point is running.
     let analysis = &mut unsafe { plugin() }.analysis;
-    analysis.on_frame(FrameRef { frame, time: Timestamp(time_ns) }, Timestamp(time_ns.saturating_sub(since_start_ns)));
+    analysis.on_frame(
+        FrameRef {
+            frame,
+            time: Timestamp(time_ns),
+        },
+        Timestamp(time_ns.saturating_sub(since_start_ns)),
+    );
 }
 
 /// Whether there are findings about the connection in a frame.
@@ -124,7 +130,9 @@ extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
     // SAFETY: as in `kraft_paint`.
     let (packet, Plugin { analysis, text, .. }) = unsafe { (&*packet, plugin()) };
     // SAFETY: the pointers in `packet` come from epan and are valid for this packet. A panic only affects what is shown of it.
-    let _ = catch_unwind(AssertUnwindSafe(|| unsafe { paint::paint_connection(packet, analysis, text) }));
+    let _ = catch_unwind(AssertUnwindSafe(|| unsafe {
+        paint::paint_connection(packet, analysis, text)
+    }));
 }
 
 /// A frame is dissected for the first time.
@@ -142,14 +150,25 @@ extern "C" fn kraft_first_of_frame(frame: u32) -> u32 {
     // SAFETY: the shim calls this while no other entry point is running.
     let plugin = unsafe { plugin() };
     plugin.listeners.begin_packet();
-    plugin.analysis.state.pdus.first_of_frame(frame).map_or(0, |PduId(id)| id + 1)
+    plugin
+        .analysis
+        .state
+        .pdus
+        .first_of_frame(frame)
+        .map_or(0, |PduId(id)| id + 1)
 }
 
 /// Whether a frame that was dissected before contains Kafka PDUs.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_had_frame(frame: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
-    unsafe { plugin() }.analysis.state.pdus.first_of_frame(frame).is_some().into()
+    unsafe { plugin() }
+        .analysis
+        .state
+        .pdus
+        .first_of_frame(frame)
+        .is_some()
+        .into()
 }
 
 /// How a segment is split into PDUs. In later passes, the answer comes from what the first one has recorded.
@@ -170,8 +189,13 @@ extern "C" fn kraft_split_of(next: *const sys::kraft_pdu, segment: *const sys::k
         }
         Pass::Again(id) => id.map_or(0, |id| analysis.state.pdus.stray_bytes(id, next.frame, segment.length)),
     };
-    let will_be_cut = segment.slice_from(stray).is_some_and(|rest| analysis.snap.will_truncate(&rest, next.frame));
-    sys::kraft_split { stray, will_be_cut: will_be_cut.into() }
+    let will_be_cut = segment
+        .slice_from(stray)
+        .is_some_and(|rest| analysis.snap.will_truncate(&rest, next.frame));
+    sys::kraft_split {
+        stray,
+        will_be_cut: will_be_cut.into(),
+    }
 }
 
 /// Decodes and records a PDU. Does not call epan.
@@ -211,7 +235,13 @@ extern "C" fn kraft_paint(pdu: *mut sys::kraft_pdu) {
     let painted = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: the pointers in `pdu` come from epan and are valid for this packet.
         unsafe {
-            let Plugin { analysis, tape, summary, text, .. } = plugin;
+            let Plugin {
+                analysis,
+                tape,
+                summary,
+                text,
+                ..
+            } = plugin;
             paint::paint(pdu, &pdu.view(), summary.as_ref(), tape, analysis, text);
         }
         // SAFETY: as above.
@@ -287,7 +317,10 @@ impl sys::kraft_pdu {
             // SAFETY: as the caller promises.
             captured: unsafe { bytes(self.captured, self.captured_length) },
             length: self.length,
-            frame: FrameRef { frame: self.frame, time: Timestamp(self.time_ns) },
+            frame: FrameRef {
+                frame: self.frame,
+                time: Timestamp(self.time_ns),
+            },
             connection: self.connection(),
             sender: self.sender(),
             server: (self.server >= 0).then(|| side(self.server == 1)),
@@ -304,7 +337,11 @@ impl sys::kraft_pdu {
 
     /// Writes the results that the shim needs.
     fn tell(&mut self, tape: &Tape) {
-        if let Some(DecodeStop { at, reason: StopReason::NotCaptured { needs } }) = tape.stop() {
+        if let Some(DecodeStop {
+            at,
+            reason: StopReason::NotCaptured { needs },
+        }) = tape.stop()
+        {
             (self.missing_at, self.missing_length) = (at, needs);
         }
     }

@@ -128,7 +128,11 @@ pub(crate) unsafe fn paint(
         }
         // The item of the protocol is expensive. Without it, needed fields are added to the packet's tree.
         let has_protocol = packet.has_protocol != 0;
-        let root = if has_protocol { protocol_tree(packet, registered, text) } else { packet.tree };
+        let root = if has_protocol {
+            protocol_tree(packet, registered, text)
+        } else {
+            packet.tree
+        };
         if !packet.needs_items() {
             return;
         }
@@ -136,7 +140,11 @@ pub(crate) unsafe fn paint(
         let (mut open, mut named);
         let levels = if wanted {
             open = [MaybeUninit::uninit(); DEPTH];
-            open[0].write(TreeLevel { tree: root, tvb: packet.tvb, bytes: pdu.captured });
+            open[0].write(TreeLevel {
+                tree: root,
+                tvb: packet.tvb,
+                bytes: pdu.captured,
+            });
             &mut open[..]
         } else {
             &mut []
@@ -194,7 +202,9 @@ pub(crate) unsafe fn paint(
 pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, text: &mut String) {
     let Some(registered) = registry() else { return };
     for finding in analysis.journal.findings_in(packet.frame) {
-        let Some(expert) = registered.expert(finding.rule) else { continue };
+        let Some(expert) = registered.expert(finding.rule) else {
+            continue;
+        };
         text.clear();
         text.extend([PROTOCOL, finding.rule.summary, "\0"]);
         let label = text.len();
@@ -219,7 +229,13 @@ pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analys
                 c"%s".as_ptr(),
                 text.as_ptr(),
             );
-            sys::expert_add_info_format(packet.pinfo, item, expert.field(), c"%s".as_ptr(), text[info..].as_ptr());
+            sys::expert_add_info_format(
+                packet.pinfo,
+                item,
+                expert.field(),
+                c"%s".as_ptr(),
+                text[info..].as_ptr(),
+            );
             for (field, number) in numbers.into_iter().filter_map(|(field, number)| Some((field, number?))) {
                 let below = sys::proto_item_add_subtree(item, registered.ett);
                 generated(sys::proto_tree_add_uint(below, field.id(), packet.tvb, 0, 0, number));
@@ -236,14 +252,20 @@ pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analys
 pub(crate) unsafe fn paint_failure(packet: &sys::kraft_pdu) {
     const LABEL: &str = "Apache Kafka (KRaft), message on which the plugin failed\0";
     let Some(registered) = registry() else { return };
-    let Some(expert) = registered.expert(&INTERNAL_ERROR).map(ExpertItem::field) else { return };
+    let Some(expert) = registered.expert(&INTERNAL_ERROR).map(ExpertItem::field) else {
+        return;
+    };
     // SAFETY: as the caller promises.
     unsafe {
         if !packet.columns.is_null() {
             columns(packet.columns, packet.ordinal, &LABEL[PROTOCOL.len()..]);
         }
         let is_shown = packet.has_protocol != 0;
-        let tree = if is_shown { protocol_tree(packet, registered, LABEL) } else { packet.tree };
+        let tree = if is_shown {
+            protocol_tree(packet, registered, LABEL)
+        } else {
+            packet.tree
+        };
         sys::proto_tree_add_expert_format(
             tree,
             packet.pinfo,
@@ -322,7 +344,11 @@ impl<'p> Painter<'p> {
             // SAFETY: as the caller promises.
             i += unsafe {
                 self.event(i, events);
-                if self.items < CROWDED { 1 } else { self.leave_out(&events[i..]) }
+                if self.items < CROWDED {
+                    1
+                } else {
+                    self.leave_out(&events[i..])
+                }
             };
         }
         if i < events.len() {
@@ -334,7 +360,9 @@ impl<'p> Painter<'p> {
     /// In a crowded tree, closes a node that was just opened, unless a fault is inside. Returns the number of events that are done.
     unsafe fn leave_out(&mut self, events: &[TapeEvent]) -> usize {
         // Some nodes have no item, for example a message itself.
-        let (TapeEvent::Open { field, .. }, (Some(last), item)) = (events[0], self.last) else { return 1 };
+        let (TapeEvent::Open { field, .. }, (Some(last), item)) = (events[0], self.last) else {
+            return 1;
+        };
         let within = node_events(events);
         let is_empty = within.len() <= 2;
         if field != last || is_empty || within.iter().any(|event| matches!(event, TapeEvent::Fault { .. })) {
@@ -379,7 +407,14 @@ impl<'p> Painter<'p> {
         // SAFETY: as the caller promises.
         unsafe {
             match events[i] {
-                TapeEvent::Open { field, at, len, prefix, count, .. } => {
+                TapeEvent::Open {
+                    field,
+                    at,
+                    len,
+                    prefix,
+                    count,
+                    ..
+                } => {
                     self.open(field, at, len, prefix, count, &events[i..]);
                 }
                 TapeEvent::Leaf { field, at, len, value } => {
@@ -423,7 +458,11 @@ impl<'p> Painter<'p> {
     }
 
     fn tree(&self) -> *mut sys::proto_tree {
-        if self.levels.is_empty() { self.root } else { self.level().tree }
+        if self.levels.is_empty() {
+            self.root
+        } else {
+            self.level().tree
+        }
     }
 
     /// The current level. Must not be called if no tree is needed.
@@ -473,7 +512,11 @@ impl<'p> Painter<'p> {
         if is_named && id.ord > 0 && schema::field(id).is_some_and(|field| matches!(field.kind, FieldType::Struct(_))) {
             name = summary::generic::name_of(&StructView::new(node_events(events), self.pdu, id.message)).or(name);
         }
-        self.enter(TreeLevel { tree, tvb: self.tvb, bytes: self.pdu });
+        self.enter(TreeLevel {
+            tree,
+            tvb: self.tvb,
+            bytes: self.pdu,
+        });
         if let Some(place) = self.names.get_mut(self.depth) {
             *place = name;
         }
@@ -499,14 +542,20 @@ impl<'p> Painter<'p> {
     unsafe fn switch_to_buffer(&mut self, number: u32, before: &[TapeEvent]) {
         let bytes = self.tape.buffer(number);
         let name = match before.last() {
-            Some(TapeEvent::Open { field: RECORD_BATCH, .. }) => c"Reassembled record batch",
+            Some(TapeEvent::Open {
+                field: RECORD_BATCH, ..
+            }) => c"Reassembled record batch",
             _ => c"Decompressed records",
         };
         let (start, len) = (bytes.as_ptr(), bytes.len() as u32);
         // SAFETY: as the caller promises. The shim copies the bytes, because the tape is reused for the next PDU.
         self.tvb = unsafe { sys::kraft_add_source(self.tvb, self.pinfo, start, len, name.as_ptr()) };
         self.pdu = bytes;
-        let level = TreeLevel { tvb: self.tvb, bytes, ..self.level() };
+        let level = TreeLevel {
+            tvb: self.tvb,
+            bytes,
+            ..self.level()
+        };
         self.levels[self.depth].write(level);
     }
 
@@ -639,7 +688,11 @@ impl<'p> Painter<'p> {
                 }
                 FieldValue::Hidden { prefix } => self.hidden(field, hf, at, len, prefix),
                 FieldValue::Null => {
-                    let length = if matches!(field.kind, FieldType::Records) { NO_BATCHES as c_int } else { length };
+                    let length = if matches!(field.kind, FieldType::Records) {
+                        NO_BATCHES as c_int
+                    } else {
+                        length
+                    };
                     let (format, name) = (c"%s: null".as_ptr(), title(field).as_ptr());
                     sys::proto_tree_add_none_format(tree, hf, tvb, start, length, format, name)
                 }
@@ -708,7 +761,12 @@ impl<'p> Painter<'p> {
     unsafe fn hidden(&mut self, field: &FieldSpec, hf: c_int, at: u32, len: u32, prefix: u8) -> *mut sys::proto_item {
         let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
         self.text.clear();
-        let _ = write!(self.text, "{}: {} bytes, not shown\0", field.title(), len.saturating_sub(prefix.into()));
+        let _ = write!(
+            self.text,
+            "{}: {} bytes, not shown\0",
+            field.title(),
+            len.saturating_sub(prefix.into())
+        );
         let has_value = !matches!(field.kind, FieldType::String) && field.style != FieldStyle::Secret;
         // SAFETY: as the caller promises. epan copies the text but no secret bytes.
         unsafe {
@@ -724,7 +782,9 @@ impl<'p> Painter<'p> {
 
     /// Adds the user or the server's error from a SASL token below its item.
     unsafe fn told_by_token(&mut self, field: &FieldSpec, item: *mut sys::proto_item, at: u32, token: &[u8]) {
-        let Some((id, said)) = sasl::token_info(token).map(TokenInfo::field) else { return };
+        let Some((id, said)) = sasl::token_info(token).map(TokenInfo::field) else {
+            return;
+        };
         set_text(said, self.text);
         // SAFETY: as the caller promises.
         unsafe { self.add_generated_text(id, item, self.registered.subtree(field), at) };
@@ -733,7 +793,9 @@ impl<'p> Painter<'p> {
     /// Adds the current text below an item. It is not a value in the message.
     unsafe fn add_generated_text(&mut self, id: FieldId, item: *mut sys::proto_item, subtree: c_int, at: u32) {
         let Some(field) = schema::field(id) else { return };
-        let Some(hf) = self.registered.hf(field).filter(|hf| self.shows(*hf)) else { return };
+        let Some(hf) = self.registered.hf(field).filter(|hf| self.shows(*hf)) else {
+            return;
+        };
         // SAFETY: as the caller promises.
         unsafe {
             let tree = sys::proto_item_add_subtree(item, subtree);
@@ -755,7 +817,11 @@ impl<'p> Painter<'p> {
     /// Adds the findings about the whole PDU. Without a tree, adds all findings.
     unsafe fn add_findings_of_pdu(&mut self) {
         let anywhere = !self.visible;
-        for finding in self.findings.iter().filter(|finding| anywhere || finding.place == ByteRange::WHOLE_PDU) {
+        for finding in self
+            .findings
+            .iter()
+            .filter(|finding| anywhere || finding.place == ByteRange::WHOLE_PDU)
+        {
             // SAFETY: as the caller promises. A tree and an item have the same type.
             unsafe { self.finding(finding, self.root) };
         }
@@ -782,11 +848,16 @@ impl<'p> Painter<'p> {
 
     /// Adds a finding with links to its evidence and to its last repetition.
     unsafe fn finding(&mut self, finding: &Finding, item: *mut sys::proto_item) {
-        let Some(expert) = self.registered.expert(finding.rule) else { return };
+        let Some(expert) = self.registered.expert(finding.rule) else {
+            return;
+        };
         if !self.needs_text(expert) {
             return;
         }
-        let (proof, times) = (self.analysis.evidence_frame(finding), self.analysis.occurrences(finding));
+        let (proof, times) = (
+            self.analysis.evidence_frame(finding),
+            self.analysis.occurrences(finding),
+        );
         self.text.clear();
         self.analysis.write_finding(finding, self.text);
         self.end_text();
@@ -863,7 +934,9 @@ impl<'p> Painter<'p> {
     /// Adds a UUID. Its value has the RFC 4122 form. Kafka's form is in the text, and in a separate field for filters.
     unsafe fn uuid(&mut self, field: &FieldSpec, hf: c_int, at: u32) -> *mut sys::proto_item {
         let (mut added, mut below) = (self.tree(), self.tree());
-        let Some(&id) = self.pdu.get(at as usize..).and_then(|bytes| bytes.first_chunk()) else { return added };
+        let Some(&id) = self.pdu.get(at as usize..).and_then(|bytes| bytes.first_chunk()) else {
+            return added;
+        };
         let kafka = text::kafka_uuid(id);
         self.items += 1;
         // SAFETY: as the caller promises; the text ends with NUL.
@@ -878,7 +951,14 @@ impl<'p> Painter<'p> {
                 self.text.push_str(&kafka);
                 self.text.push('\0');
                 let text = self.text.as_ptr().cast();
-                generated(sys::proto_tree_add_string(below, of_text.id(), self.tvb, at as c_int, 0, text));
+                generated(sys::proto_tree_add_string(
+                    below,
+                    of_text.id(),
+                    self.tvb,
+                    at as c_int,
+                    0,
+                    text,
+                ));
             }
             if field.names == ValueNames::TopicIds {
                 self.topic(field, id, added, below, at);
@@ -917,7 +997,9 @@ impl<'p> Painter<'p> {
 
     /// Writes the name of a topic id to the current text. Returns false if it is unknown.
     fn with_topic_name(&mut self, id: [u8; 16], write: fn(&[u8], &mut String)) -> bool {
-        self.analysis.read_topic_name(id, |name| write(name, self.text)).is_some()
+        self.analysis
+            .read_topic_name(id, |name| write(name, self.text))
+            .is_some()
     }
 
     /// Adds the item of the UUID itself.
@@ -931,7 +1013,11 @@ impl<'p> Painter<'p> {
     ) -> *mut sys::proto_item {
         // SAFETY: as the caller promises.
         let added = unsafe { sys::proto_tree_add_guid(self.tree(), hf, self.tvb, at as c_int, 16, &guid(id)) };
-        let reserved = if field.names == ValueNames::DirectoryIds { values::reserved_directory(id) } else { None };
+        let reserved = if field.names == ValueNames::DirectoryIds {
+            values::reserved_directory(id)
+        } else {
+            None
+        };
         self.text.clear();
         self.text.extend([field.title(), ": "]);
         let value_at = self.text.len();
@@ -945,7 +1031,9 @@ impl<'p> Painter<'p> {
 
     /// Adds a note to its item, or to the bytes if there is no item.
     unsafe fn note(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
-        let Some(expert) = self.registered.expert(fault.expert_info()) else { return };
+        let Some(expert) = self.registered.expert(fault.expert_info()) else {
+            return;
+        };
         if !self.needs_text(expert) {
             return;
         }
@@ -1002,7 +1090,10 @@ impl<'p> Painter<'p> {
                 Direction::Response => registered.response_to,
             };
             self.generated_number(tree, link, partner.frame);
-            summary.response_time.into_iter().for_each(|time| self.times(time, summary));
+            summary
+                .response_time
+                .into_iter()
+                .for_each(|time| self.times(time, summary));
         }
     }
 
@@ -1010,7 +1101,9 @@ impl<'p> Painter<'p> {
     unsafe fn times(&mut self, time: TimeDelta, summary: &Summary) {
         let (tree, tvb, registered) = (self.root, self.tvb, self.registered);
         let is_wanted = self.shows(registered.queue_time) || self.shows(registered.service_time);
-        let inside = is_wanted.then(|| self.analysis.timing_of(summary)?.queue_and_service).flatten();
+        let inside = is_wanted
+            .then(|| self.analysis.timing_of(summary)?.queue_and_service)
+            .flatten();
         // SAFETY: as the caller promises.
         unsafe {
             self.time(registered.time, "Time: ", time);
@@ -1030,7 +1123,10 @@ impl<'p> Painter<'p> {
         if !self.shows(hf) {
             return;
         }
-        let time = sys::nstime_t { secs: ns.div_euclid(1_000_000_000), nsecs: ns.rem_euclid(1_000_000_000) as c_int };
+        let time = sys::nstime_t {
+            secs: ns.div_euclid(1_000_000_000),
+            nsecs: ns.rem_euclid(1_000_000_000) as c_int,
+        };
         // SAFETY: as the caller promises.
         unsafe {
             let added = sys::proto_tree_add_time(self.root, hf.id(), self.tvb, 0, 0, &time);
@@ -1045,7 +1141,9 @@ impl<'p> Painter<'p> {
 
     /// A response gets the broker id from its request.
     unsafe fn named_broker(&self, summary: &Summary) {
-        let Some((field, broker)) = self.analysis.broker_of_request(summary) else { return };
+        let Some((field, broker)) = self.analysis.broker_of_request(summary) else {
+            return;
+        };
         let hf = schema::field(field).and_then(|field| self.registered.hf(field));
         if let Some(hf) = hf.filter(|hf| self.shows(*hf)) {
             // SAFETY: as the caller promises.
@@ -1058,10 +1156,19 @@ impl<'p> Painter<'p> {
         if !self.shows(self.registered.client_id) {
             return;
         }
-        let Some(name) = self.analysis.client_of_request(summary, self.packet.connection()) else { return };
+        let Some(name) = self.analysis.client_of_request(summary, self.packet.connection()) else {
+            return;
+        };
         set_text(&self.analysis.state.names.bytes(name), self.text);
         // SAFETY: as the caller promises.
-        unsafe { generated(self.string(self.root, self.registered.client_id.id(), "Client ID", ByteRange::WHOLE_PDU)) };
+        unsafe {
+            generated(self.string(
+                self.root,
+                self.registered.client_id.id(),
+                "Client ID",
+                ByteRange::WHOLE_PDU,
+            ))
+        };
     }
 
     /// Adds how far the reader of a partition is behind.
@@ -1125,7 +1232,10 @@ fn is_plain(id: FieldId) -> bool {
     static PLAIN: [bool; FIELDS.len()] = {
         let (mut all, mut i) = ([false; FIELDS.len()], 0);
         while i < all.len() {
-            let is_told = matches!(FIELDS[i].style, FieldStyle::Plain | FieldStyle::Time | FieldStyle::Operations);
+            let is_told = matches!(
+                FIELDS[i].style,
+                FieldStyle::Plain | FieldStyle::Time | FieldStyle::Operations
+            );
             let is_bytes = matches!(FIELDS[i].kind, FieldType::Bytes | FieldType::Records | FieldType::Rest);
             all[i] = is_told && !is_bytes;
             i += 1;

@@ -110,7 +110,9 @@ static PRINTED: LazyLock<Vec<c_int>> = LazyLock::new(|| {
         CString::new(&argument[start..]).ok()
     });
     // SAFETY: all dissectors are registered before a packet is dissected. Registered fields are never freed.
-    names.filter_map(|name| unsafe { Some(sys::proto_registrar_get_byname(name.as_ptr()).as_ref()?.id) }).collect()
+    names
+        .filter_map(|name| unsafe { Some(sys::proto_registrar_get_byname(name.as_ptr()).as_ref()?.id) })
+        .collect()
 });
 
 /// Everything that was registered.
@@ -227,13 +229,19 @@ impl Registry {
     /// The registered field; `None` for a message itself.
     #[inline]
     pub(crate) fn hf(&self, field: &FieldSpec) -> Option<HeaderField> {
-        Some(HeaderField(&raw const self.filters.get(usize::from(field.filter?))?.hfinfo))
+        Some(HeaderField(
+            &raw const self.filters.get(usize::from(field.filter?))?.hfinfo,
+        ))
     }
 
     /// The subtree below a field.
     #[inline]
     pub(crate) fn subtree(&self, field: &FieldSpec) -> c_int {
-        field.filter.and_then(|place| self.subtrees.get(usize::from(place))).copied().unwrap_or(self.ett)
+        field
+            .filter
+            .and_then(|place| self.subtrees.get(usize::from(place)))
+            .copied()
+            .unwrap_or(self.ett)
     }
 
     /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
@@ -305,8 +313,12 @@ impl FieldList {
     unsafe fn register(mut self, protocol: c_int) -> Registry {
         self.filters();
         let null = self.field("Null", generated::NULL, sys::FT_NONE, "A value that is null");
-        let secret =
-            self.field("Secret", generated::SECRET, sys::FT_NONE, "A value that is never shown, such as a password");
+        let secret = self.field(
+            "Secret",
+            generated::SECRET,
+            sys::FT_NONE,
+            "A value that is never shown, such as a password",
+        );
         let uuid = self.field(
             "UUID",
             generated::UUID,
@@ -319,8 +331,12 @@ impl FieldList {
             sys::FT_FRAMENUM_RESPONSE,
             "Frame of the response",
         );
-        let response_to =
-            self.frame_number("Response to", generated::RESPONSE_TO, sys::FT_FRAMENUM_REQUEST, "Frame of the request");
+        let response_to = self.frame_number(
+            "Response to",
+            generated::RESPONSE_TO,
+            sys::FT_FRAMENUM_REQUEST,
+            "Frame of the request",
+        );
         let retry_of = self.frame_number(
             "Retry of",
             generated::RETRY_OF,
@@ -333,8 +349,12 @@ impl FieldList {
             sys::FT_FRAMENUM_NONE,
             "Frame of the last accepted registration with the same broker id",
         );
-        let evidence =
-            self.frame_number("Evidence", generated::EVIDENCE, sys::FT_FRAMENUM_NONE, "Frame that proves the finding");
+        let evidence = self.frame_number(
+            "Evidence",
+            generated::EVIDENCE,
+            sys::FT_FRAMENUM_NONE,
+            "Frame that proves the finding",
+        );
         let occurrences = self.add(
             "Occurrences",
             generated::OCCURRENCES,
@@ -349,8 +369,12 @@ impl FieldList {
             sys::FT_FRAMENUM_NONE,
             "Last frame in which the cause of the finding occurred",
         );
-        let time =
-            self.field("Time", generated::TIME, sys::FT_RELATIVE_TIME, "Time between the request and its response");
+        let time = self.field(
+            "Time",
+            generated::TIME,
+            sys::FT_RELATIVE_TIME,
+            "Time between the request and its response",
+        );
         let queue_time = self.field(
             "Queue time",
             generated::QUEUE_TIME,
@@ -371,7 +395,10 @@ impl FieldList {
             ptr::null(),
             "Time between the request and its response, in milliseconds, for columns",
         );
-        let codes = self.fields[FILTERS.iter().position(|filter| filter.names == ValueNames::ErrorCodes).unwrap_or(0)];
+        let codes = self.fields[FILTERS
+            .iter()
+            .position(|filter| filter.names == ValueNames::ErrorCodes)
+            .unwrap_or(0)];
         let error = self.add(
             "Error",
             generated::ERROR,
@@ -402,8 +429,12 @@ impl FieldList {
         // SAFETY: as the caller promises.
         let experts = unsafe { register_experts(protocol) };
         let hf = |place: usize| HeaderField(&raw const fields[place].hfinfo);
-        let of_schema =
-            |name| hf(FILTER_NAMES.iter().position(|known| Some(*known) == name).expect("a filter of the schema"));
+        let of_schema = |name| {
+            hf(FILTER_NAMES
+                .iter()
+                .position(|known| Some(*known) == name)
+                .expect("a filter of the schema"))
+        };
         let asked = |field: &&FieldSpec| match field.filter {
             _ if holds_message(field) => &raw const ALWAYS,
             Some(place) => &raw const fields[usize::from(place)].hfinfo.ref_type,
@@ -455,8 +486,15 @@ impl FieldList {
         let mut tables: Vec<(ValueNames, *const c_void)> = vec![(ValueNames::None, ptr::null())];
         for filter in &FILTERS {
             // epan would show all values without a name as unknown. For such fields, the plugin writes the names itself.
-            let names = if matches!(filter.names, ValueNames::Special(_)) { ValueNames::None } else { filter.names };
-            let known = tables.iter().find(|(known, _)| *known == names).map(|(_, strings)| *strings);
+            let names = if matches!(filter.names, ValueNames::Special(_)) {
+                ValueNames::None
+            } else {
+                filter.names
+            };
+            let known = tables
+                .iter()
+                .find(|(known, _)| *known == names)
+                .map(|(_, strings)| *strings);
             let strings = known.unwrap_or_else(|| {
                 let made = value_strings(names);
                 tables.push((names, made));
@@ -487,7 +525,14 @@ impl FieldList {
         strings: *const c_void,
         about: &str,
     ) -> usize {
-        self.fields.push(info(c_text(name), c_text(filter), c_text(about), kind, display, strings));
+        self.fields.push(info(
+            c_text(name),
+            c_text(filter),
+            c_text(about),
+            kind,
+            display,
+            strings,
+        ));
         self.fields.len() - 1
     }
 }
@@ -512,7 +557,10 @@ fn of_records() -> impl Iterator<Item = usize> {
         .iter()
         .filter(|message| header::is_record_structure(message.id) || METADATA_RECORDS.contains(&Some(message)));
     let bytes = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
-    structures.flat_map(|message| message.fields()).chain(bytes).filter_map(|field| field.filter.map(usize::from))
+    structures
+        .flat_map(|message| message.fields())
+        .chain(bytes)
+        .filter_map(|field| field.filter.map(usize::from))
 }
 
 /// The registration data of a field. The texts must never be freed.
@@ -583,10 +631,16 @@ fn value_strings(names: ValueNames) -> *const c_void {
     let mut rest: &'static [u8] = text.leak();
     let mut strings = Vec::with_capacity(names.len() + 1);
     for (value, name) in names {
-        strings.push(sys::value_string { value: value as u32, strptr: rest.as_ptr().cast() });
+        strings.push(sys::value_string {
+            value: value as u32,
+            strptr: rest.as_ptr().cast(),
+        });
         rest = &rest[name.len() + 1..];
     }
-    strings.push(sys::value_string { value: 0, strptr: ptr::null() });
+    strings.push(sys::value_string {
+        value: 0,
+        strptr: ptr::null(),
+    });
     strings.leak().as_ptr().cast()
 }
 
@@ -615,7 +669,11 @@ unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, ExpertItem>
     // SAFETY: the array and everything in it are leaked, and the indexes are valid.
     unsafe {
         sys::expert_register_field_array(sys::expert_register_protocol(protocol), first, count as c_int);
-        rules.iter().enumerate().map(|(i, rule)| (rule.name, ExpertItem(first.add(i)))).collect()
+        rules
+            .iter()
+            .enumerate()
+            .map(|(i, rule)| (rule.name, ExpertItem(first.add(i))))
+            .collect()
     }
 }
 

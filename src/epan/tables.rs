@@ -21,7 +21,10 @@ use crate::report::text::Style;
 
 /// Registers the tables, and the options that print the report. Their data is never freed.
 pub(crate) fn register() {
-    let tables = (0..=REPORT_TAP).map(|number| described(Tap::new(number))).collect::<Vec<_>>().leak();
+    let tables = (0..=REPORT_TAP)
+        .map(|number| described(Tap::new(number)))
+        .collect::<Vec<_>>()
+        .leak();
     // SAFETY: everything in the tables is leaked.
     unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };
     for (name, listener) in [
@@ -36,7 +39,12 @@ pub(crate) fn register() {
 }
 
 fn described(mut table: Tap) -> sys::kraft_table {
-    let text = |text: &str| CString::new(text).expect("no name has a zero byte").into_raw().cast_const();
+    let text = |text: &str| {
+        CString::new(text)
+            .expect("no name has a zero byte")
+            .into_raw()
+            .cast_const()
+    };
     let kind = |kind| match kind {
         ColumnType::Text => sys::KRAFT_TEXT,
         ColumnType::Number => sys::KRAFT_NUMBER,
@@ -45,8 +53,10 @@ fn described(mut table: Tap) -> sys::kraft_table {
         ColumnType::Seconds => sys::KRAFT_SECONDS,
     };
     let ((name, title), sections) = (table.names(), table.sections(&Analysis::new()));
-    let columns =
-        all_columns(&sections).into_iter().map(|(name, of)| sys::kraft_column { name: text(name), kind: kind(of) });
+    let columns = all_columns(&sections).into_iter().map(|(name, of)| sys::kraft_column {
+        name: text(name),
+        kind: kind(of),
+    });
     let columns: Vec<sys::kraft_column> = columns.collect();
     let sections: Vec<*const c_char> = sections.iter().map(|section| text(section.title)).collect();
     sys::kraft_table {
@@ -65,7 +75,10 @@ fn all_columns(sections: &[TableSection]) -> Vec<(&'static str, ColumnType)> {
     let mut all = sections[0].columns.clone();
     for columns in sections.iter().map(|section| &section.columns) {
         let place_in = |all: &[(&str, ColumnType)], name| all.iter().position(|(known, _)| *known == name);
-        let mut next = columns.iter().find_map(|(name, _)| place_in(&all, *name)).unwrap_or(all.len());
+        let mut next = columns
+            .iter()
+            .find_map(|(name, _)| place_in(&all, *name))
+            .unwrap_or(all.len());
         for column in columns {
             next = 1 + place_in(&all, column.0).unwrap_or_else(|| {
                 all.insert(next, *column);
@@ -83,10 +96,21 @@ fn all_columns(sections: &[TableSection]) -> Vec<(&'static str, ColumnType)> {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_tell_pdu(pdu: *const sys::kraft_pdu) {
     // SAFETY: the shim passes its own PDU, whose bytes are epan's for this packet, and no other entry point is running.
-    let (pdu, Plugin { analysis, tape, summary, listeners, .. }) = unsafe { ((*pdu).view(), plugin()) };
+    let (
+        pdu,
+        Plugin {
+            analysis,
+            tape,
+            summary,
+            listeners,
+            ..
+        },
+    ) = unsafe { ((*pdu).view(), plugin()) };
     // A panic is a bug in the plugin. It only affects what is counted of this PDU.
     let _ = catch_unwind(AssertUnwindSafe(|| {
-        let seen = summary.as_ref().and_then(|summary| TappedPdu::new(summary, &pdu, tape, &analysis.state));
+        let seen = summary
+            .as_ref()
+            .and_then(|summary| TappedPdu::new(summary, &pdu, tape, &analysis.state));
         seen.into_iter().for_each(|seen| listeners.add_pdu(seen, analysis));
     }));
 }
@@ -95,16 +119,22 @@ extern "C" fn kraft_tell_pdu(pdu: *const sys::kraft_pdu) {
 #[unsafe(no_mangle)]
 pub(super) extern "C" fn kraft_table_packet(listener: u32, frame: u32) {
     // SAFETY: the packet is already dissected, and no other entry point is running.
-    let Plugin { analysis, listeners, .. } = unsafe { plugin() };
+    let Plugin {
+        analysis, listeners, ..
+    } = unsafe { plugin() };
     // As above.
-    let _ = catch_unwind(AssertUnwindSafe(|| listeners.on_filter_match(listener as usize, frame, analysis)));
+    let _ = catch_unwind(AssertUnwindSafe(|| {
+        listeners.on_filter_match(listener as usize, frame, analysis)
+    }));
 }
 
 /// Shows the rows of a table, if a packet has passed its filter.
 #[unsafe(no_mangle)]
 extern "C" fn kraft_table_show(table: u32) {
     // SAFETY: no packet is being painted, and no other entry point is running.
-    let Plugin { analysis, listeners, .. } = unsafe { plugin() };
+    let Plugin {
+        analysis, listeners, ..
+    } = unsafe { plugin() };
     if let Some(listener) = listeners.get_mut(table as usize) {
         // A panic is a bug in the plugin. The table then says so, instead of what it has said before.
         let sections = catch_unwind(AssertUnwindSafe(|| listener.sections(analysis)));
@@ -121,8 +151,14 @@ fn failure(table: u32) -> Vec<TableSection> {
 
 /// A row with a text in the first column for texts.
 fn only_text(section: &TableSection, text: String) -> Vec<Cell> {
-    let place = section.columns.iter().take_while(|(_, kind)| *kind != ColumnType::Text).count();
-    std::iter::repeat_n(Cell::Unknown, place).chain([RedactableText::from(text).into()]).collect()
+    let place = section
+        .columns
+        .iter()
+        .take_while(|(_, kind)| *kind != ColumnType::Text)
+        .count();
+    std::iter::repeat_n(Cell::Unknown, place)
+        .chain([RedactableText::from(text).into()])
+        .collect()
 }
 
 /// Resets a table. It may never get a packet.
@@ -137,10 +173,15 @@ extern "C" fn kraft_table_reset(table: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_print_report(listener: u32, is_masked: std::ffi::c_int) -> std::ffi::c_int {
     // SAFETY: tshark calls this after the last packet.
-    let Plugin { analysis, listeners, .. } = unsafe { plugin() };
+    let Plugin {
+        analysis, listeners, ..
+    } = unsafe { plugin() };
     let printed = catch_unwind(AssertUnwindSafe(|| {
         let listener = listener as usize;
-        let mut report = listeners.close(listener).unwrap_or_else(|| Tap::new(listener)).into_report(analysis);
+        let mut report = listeners
+            .close(listener)
+            .unwrap_or_else(|| Tap::new(listener))
+            .into_report(analysis);
         if is_masked != 0 {
             NameMasker::default().mask_report(&mut report);
         }
@@ -154,7 +195,13 @@ extern "C" fn kraft_print_report(listener: u32, is_masked: std::ffi::c_int) -> s
         out.flush()
     }));
     // Who has closed the pipe wants no more.
-    printed.is_ok_and(|written| written.err().is_none_or(|error| error.kind() == std::io::ErrorKind::BrokenPipe)).into()
+    printed
+        .is_ok_and(|written| {
+            written
+                .err()
+                .is_none_or(|error| error.kind() == std::io::ErrorKind::BrokenPipe)
+        })
+        .into()
 }
 
 /// Replaces the rows of a table.
@@ -170,11 +217,21 @@ fn show(table: u32, sections: Vec<TableSection>) {
             );
             section.rows.push(only_text(&section, note));
         }
-        let columns: Vec<Option<usize>> =
-            section.columns.iter().map(|(name, _)| all.iter().position(|(known, _)| known == name)).collect();
+        let columns: Vec<Option<usize>> = section
+            .columns
+            .iter()
+            .map(|(name, _)| all.iter().position(|(known, _)| known == name))
+            .collect();
         for (row, cells) in (0..).zip(section.rows) {
-            let place = sys::kraft_place { table, section: number, row };
-            let cells = columns.iter().zip(cells).filter_map(|(column, cell)| Some(((*column)?, cell)));
+            let place = sys::kraft_place {
+                table,
+                section: number,
+                row,
+            };
+            let cells = columns
+                .iter()
+                .zip(cells)
+                .filter_map(|(column, cell)| Some(((*column)?, cell)));
             for (column, cell) in cells {
                 let is_number = matches!(cell, Cell::Number(_) | Cell::Seconds(_));
                 let cell = if is_number && all[column].1 == ColumnType::Text {
@@ -194,9 +251,11 @@ fn show_cell(place: &sys::kraft_place, column: u32, cell: Cell) {
         match cell {
             Cell::Unknown => {}
             // tshark puts a bar between columns. Control characters were replaced before, so there is no zero byte.
-            Cell::Text(prose) => {
-                sys::kraft_show_text(place, column, (prose.text.replace('|', "\u{a6}") + "\0").as_ptr().cast())
-            }
+            Cell::Text(prose) => sys::kraft_show_text(
+                place,
+                column,
+                (prose.text.replace('|', "\u{a6}") + "\0").as_ptr().cast(),
+            ),
             Cell::Number(number) => sys::kraft_show_number(place, column, number as f64),
             Cell::Seconds(seconds) => sys::kraft_show_number(place, column, seconds),
         }

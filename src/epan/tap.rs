@@ -26,10 +26,20 @@ pub(crate) struct StatsTrees(Vec<(StatsTree, UnansweredRequests)>);
 
 impl StatsTrees {
     fn of(&mut self, tree: *mut sys::stats_tree) -> &mut (StatsTree, UnansweredRequests) {
-        let place = self.0.iter().position(|(known, _)| known.tree == tree).unwrap_or_else(|| {
-            self.0.push((StatsTree { tree, counted: HashSet::default() }, UnansweredRequests::default()));
-            self.0.len() - 1
-        });
+        let place = self
+            .0
+            .iter()
+            .position(|(known, _)| known.tree == tree)
+            .unwrap_or_else(|| {
+                self.0.push((
+                    StatsTree {
+                        tree,
+                        counted: HashSet::default(),
+                    },
+                    UnansweredRequests::default(),
+                ));
+                self.0.len() - 1
+            });
         &mut self.0[place]
     }
 
@@ -51,11 +61,24 @@ struct StatsTree {
 extern "C" fn kraft_tally_pdu(pdu: *const sys::kraft_pdu, tally: *mut sys::kraft_tally) -> c_int {
     // SAFETY: the shim passes its own structs, and no other entry point is running.
     let (pdu, plugin) = unsafe { (&*pdu, plugin()) };
-    let Plugin { analysis, tape, summary, text, trees, .. } = plugin;
+    let Plugin {
+        analysis,
+        tape,
+        summary,
+        text,
+        trees,
+        ..
+    } = plugin;
     let Some(summary) = summary else { return 0 };
     let told = catch_unwind(AssertUnwindSafe(|| {
         // SAFETY: `captured` is epan's memory for this packet.
-        let told = PduStats::new(summary, pdu.connection(), unsafe { pdu.view() }.captured, tape, analysis);
+        let told = PduStats::new(
+            summary,
+            pdu.connection(),
+            unsafe { pdu.view() }.captured,
+            tape,
+            analysis,
+        );
         for (tree, unanswered) in &mut trees.0 {
             // SAFETY: a tree is in the list from its first packet until epan removes it.
             unanswered.on_response(&told, &mut |path, count| unsafe { tree.set(text, path, count) });
@@ -97,15 +120,23 @@ extern "C" fn kraft_tree_packet(
 ) -> sys::tap_packet_status {
     // SAFETY: epan passes what the shim has queued. The packet is already dissected, and no other entry point is running.
     let (tally, plugin) = unsafe { (&*tally.cast::<PduStats>(), plugin()) };
-    let Plugin { analysis, text, trees, .. } = plugin;
+    let Plugin {
+        analysis, text, trees, ..
+    } = plugin;
     let counted = catch_unwind(AssertUnwindSafe(|| {
         let (tree, unanswered) = trees.of(tree);
         // SAFETY: epan passes the tree that counts.
         tally.count(analysis, &mut |path, raised| unsafe { tree.raise(text, path, raised) });
         // SAFETY: as above.
-        unanswered.on_request(tally, analysis, &mut |path, count| unsafe { tree.set(text, path, count) });
+        unanswered.on_request(tally, analysis, &mut |path, count| unsafe {
+            tree.set(text, path, count)
+        });
     }));
-    if counted.is_ok() { sys::TAP_PACKET_REDRAW } else { sys::TAP_PACKET_DONT_REDRAW }
+    if counted.is_ok() {
+        sys::TAP_PACKET_REDRAW
+    } else {
+        sys::TAP_PACKET_DONT_REDRAW
+    }
 }
 
 impl StatsTree {
@@ -134,7 +165,11 @@ impl StatsTree {
         unsafe {
             let parent = self.find(text, above);
             let row = self.row(text, parent, *last, sys::MN_SET, count as c_int);
-            let is_changed = if count > 0 { self.counted.insert(row) } else { self.counted.remove(&row) };
+            let is_changed = if count > 0 {
+                self.counted.insert(row)
+            } else {
+                self.counted.remove(&row)
+            };
             if is_changed {
                 sys::kraft_tree_mark(self.tree, text.as_ptr().cast(), parent, (count > 0).into());
             }
@@ -145,7 +180,9 @@ impl StatsTree {
     unsafe fn find(&self, text: &mut String, path: &[RowLabel]) -> c_int {
         // Without flags to set, this only finds the row.
         // SAFETY: as the caller promises.
-        path.iter().fold(ROOT, |parent, label| unsafe { self.row(text, parent, *label, sys::MN_SET_FLAGS, 0) })
+        path.iter().fold(ROOT, |parent, label| unsafe {
+            self.row(text, parent, *label, sys::MN_SET_FLAGS, 0)
+        })
     }
 
     /// Changes a row, and returns its id. Its name is then in `text`.
@@ -216,8 +253,10 @@ extern "C" fn kraft_srt_packet(
         return sys::TAP_PACKET_DONT_REDRAW;
     };
     // epan measures the time from a moment to the packet.
-    let since =
-        |ns: i64| sys::nstime_t { secs: ns.div_euclid(1_000_000_000), nsecs: ns.rem_euclid(1_000_000_000) as c_int };
+    let since = |ns: i64| sys::nstime_t {
+        secs: ns.div_euclid(1_000_000_000),
+        nsecs: ns.rem_euclid(1_000_000_000) as c_int,
+    };
     let waited_ns = tally.long_poll_time().0;
     // SAFETY: epan passes the data of the only table, which `kraft_srt_init` has created with these rows.
     unsafe {

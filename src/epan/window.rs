@@ -34,13 +34,33 @@ impl DiagnosisWindow {
 
     fn view(&mut self, chosen: usize, is_masked: bool) -> Option<sys::kraft_view> {
         let (report, mut text) = (self.report(is_masked)?, Vec::new());
-        report.write_text_with_selection(Style::PLAIN, Some(chosen), &mut text).ok()?;
-        let entry = report.numbered_entries().nth(chosen).map(|(list, place)| &list.entries[place]);
-        let (entries, frame) = (report.numbered_entries().count() as u32, entry.map_or(0, |entry| entry.first_frame));
+        report
+            .write_text_with_selection(Style::PLAIN, Some(chosen), &mut text)
+            .ok()?;
+        let entry = report
+            .numbered_entries()
+            .nth(chosen)
+            .map(|(list, place)| &list.entries[place]);
+        let (entries, frame) = (
+            report.numbered_entries().count() as u32,
+            entry.map_or(0, |entry| entry.first_frame),
+        );
         // Control characters were replaced, so there is no zero byte.
-        (self.text, self.filter) = (CString::new(text).ok()?, CString::new(entry.map_or("", |it| &it.filter)).ok()?);
-        let filter = if self.filter.is_empty() { std::ptr::null() } else { self.filter.as_ptr() };
-        Some(sys::kraft_view { text: self.text.as_ptr(), entries, filter, frame })
+        (self.text, self.filter) = (
+            CString::new(text).ok()?,
+            CString::new(entry.map_or("", |it| &it.filter)).ok()?,
+        );
+        let filter = if self.filter.is_empty() {
+            std::ptr::null()
+        } else {
+            self.filter.as_ptr()
+        };
+        Some(sys::kraft_view {
+            text: self.text.as_ptr(),
+            entries,
+            filter,
+            frame,
+        })
     }
 
     /// Lends a text to C. Without one, the plugin has failed, and says so.
@@ -52,7 +72,9 @@ impl DiagnosisWindow {
 
     /// Saves the page, and says what has come of it.
     fn save(&self, path: &str, is_masked: bool) -> String {
-        let Some(report) = self.report(is_masked) else { return "There is no answer to save.".to_owned() };
+        let Some(report) = self.report(is_masked) else {
+            return "There is no answer to save.".to_owned();
+        };
         match write_page(&report, path) {
             Ok(()) if is_masked => format!("Saved {path}, with masked names."),
             Ok(()) => format!("Saved {path}. It has the real names: to replace them, click Mask first."),
@@ -88,7 +110,12 @@ extern "C" fn kraft_window_packet(frame: u32) {
 #[unsafe(no_mangle)]
 extern "C" fn kraft_window_update(frame: u32) -> c_int {
     // SAFETY: Wireshark draws between dissections.
-    let Plugin { analysis, listeners, window, .. } = unsafe { plugin() };
+    let Plugin {
+        analysis,
+        listeners,
+        window,
+        ..
+    } = unsafe { plugin() };
     let is_all = frame >= analysis.state.coverage.frames;
     if is_all {
         let report = || match listeners.get_mut(DIAGNOSIS_TAP) {
@@ -106,10 +133,21 @@ extern "C" fn kraft_window_update(frame: u32) -> c_int {
 extern "C" fn kraft_window_view(chosen: u32, is_masked: c_int) -> sys::kraft_view {
     // SAFETY: Wireshark draws, and handles clicks, between dissections.
     let window = &mut unsafe { plugin() }.window;
-    let view = catch_unwind(AssertUnwindSafe(|| window.view(chosen as usize, is_masked != 0))).ok().flatten();
+    let view = catch_unwind(AssertUnwindSafe(|| window.view(chosen as usize, is_masked != 0)))
+        .ok()
+        .flatten();
     view.unwrap_or_else(|| {
-        let text = if window.report.is_some() { window.lend(None) } else { std::ptr::null() };
-        sys::kraft_view { text, entries: 0, filter: std::ptr::null(), frame: 0 }
+        let text = if window.report.is_some() {
+            window.lend(None)
+        } else {
+            std::ptr::null()
+        };
+        sys::kraft_view {
+            text,
+            entries: 0,
+            filter: std::ptr::null(),
+            frame: 0,
+        }
     })
 }
 

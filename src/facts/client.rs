@@ -17,7 +17,9 @@ pub struct ClientKey {
 
 /// A client id. A damaged one names nobody.
 pub(crate) fn intern_client_id(bytes: &[u8], names: &NameTable) -> Option<Name> {
-    is_plausible_name(bytes).then(|| names.intern(NameKind::Client, bytes)).filter(|name| name.is_known())
+    is_plausible_name(bytes)
+        .then(|| names.intern(NameKind::Client, bytes))
+        .filter(|name| name.is_known())
 }
 
 /// Whether a client id is that of a broker that copies partitions: `broker-2-fetcher-0` (`ReplicaFetcherManager`).
@@ -27,7 +29,10 @@ pub(crate) fn is_replica_fetcher(name: &[u8]) -> bool {
 
 /// The node with this client id. Kafka's nodes call themselves after their id when they ask the controllers.
 pub(crate) fn raft_node_id(name: &[u8]) -> Option<i32> {
-    std::str::from_utf8(name.strip_prefix(b"raft-client-")?).ok()?.parse().ok()
+    std::str::from_utf8(name.strip_prefix(b"raft-client-")?)
+        .ok()?
+        .parse()
+        .ok()
 }
 
 /// The sender of a request that a broker forwards to the controller, in an Envelope.

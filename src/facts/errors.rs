@@ -57,7 +57,10 @@ impl<'a> ResponseError<'a> {
 
     /// The partition that it is about, or else the topic.
     pub(crate) fn target(&self) -> Option<TopicPartition> {
-        Some(TopicPartition { topic: self.topic?, partition: self.partition })
+        Some(TopicPartition {
+            topic: self.topic?,
+            partition: self.partition,
+        })
     }
 }
 
@@ -71,7 +74,11 @@ pub(crate) struct ResponseErrors<'a> {
 }
 
 fn partition_number(value: FieldValue) -> Option<i32> {
-    if let FieldValue::Int(number) = value { number.try_into().ok() } else { None }
+    if let FieldValue::Int(number) = value {
+        number.try_into().ok()
+    } else {
+        None
+    }
 }
 
 /// A topic, or one of its partitions.
@@ -102,8 +109,13 @@ impl<'a> ResponseErrors<'a> {
         let mut errors = Vec::new();
         collect(message, view.events(), view.pdu(), names, &mut errors);
         let throttled = schema::throttle_time_ord(message).and_then(|ord| view.find(ord));
-        let throttled = throttled.and_then(|time| Some((time.int()?, time.range()))).filter(|(ms, _)| *ms != 0);
-        ResponseErrors { errors, throttle: throttled }
+        let throttled = throttled
+            .and_then(|time| Some((time.int()?, time.range())))
+            .filter(|(ms, _)| *ms != 0);
+        ResponseErrors {
+            errors,
+            throttle: throttled,
+        }
     }
 
     /// Whether the response refuses nothing.
@@ -123,14 +135,22 @@ impl<'a> ResponseErrors<'a> {
         response: &StructView,
         names: &NameTable,
     ) -> Vec<TopicPartition> {
-        let Some(refused) = self.errors.iter().map(ResponseError::target).collect::<Option<HashSet<TopicPartition>>>()
+        let Some(refused) = self
+            .errors
+            .iter()
+            .map(ResponseError::target)
+            .collect::<Option<HashSet<TopicPartition>>>()
         else {
             return Vec::new();
         };
         let failing: HashSet<Name> = refused.iter().map(|target| target.topic).collect();
         // A topic may have been refused before its name was known.
         let (mut topic, mut id, mut served) = (None, None, Vec::new());
-        for (field, value, bytes) in response.events().iter().filter_map(|event| leaf(message, event, response.pdu())) {
+        for (field, value, bytes) in response
+            .events()
+            .iter()
+            .filter_map(|event| leaf(message, event, response.pdu()))
+        {
             let partition = match subject_of(field) {
                 Some(FieldSubject::Topic) => {
                     (topic, id) = (topic_name(value, bytes, names), topic_id(value, bytes, names));
@@ -147,7 +167,12 @@ impl<'a> ResponseErrors<'a> {
                 }
             };
             if topic.is_some_and(|topic| !is_refused(topic)) {
-                served.extend([topic, id].into_iter().flatten().map(|topic| TopicPartition { topic, partition }));
+                served.extend(
+                    [topic, id]
+                        .into_iter()
+                        .flatten()
+                        .map(|topic| TopicPartition { topic, partition }),
+                );
             }
         }
         served
@@ -172,13 +197,20 @@ fn collect<'a>(
             TapeEvent::Open { field, .. } if field.message == message.id => {
                 collect(message, &events[at..], pdu, names, errors)
             }
-            TapeEvent::Leaf { field, at, len, value: FieldValue::Int(code) }
-                if code != 0 && field.message == message.id =>
-            {
+            TapeEvent::Leaf {
+                field,
+                at,
+                len,
+                value: FieldValue::Int(code),
+            } if code != 0 && field.message == message.id => {
                 let is_code = field != NO_CONFIGS
                     && schema::field(field).is_some_and(|field| field.names == ValueNames::ErrorCodes);
                 if is_code && !is_routine(message.key, code) {
-                    errors.push(ResponseError { code, place: ByteRange { at, len }, ..ResponseError::NONE });
+                    errors.push(ResponseError {
+                        code,
+                        place: ByteRange { at, len },
+                        ..ResponseError::NONE
+                    });
                 }
             }
             _ => {}
@@ -216,8 +248,15 @@ fn about<'a>(message: &MessageSpec, events: &[TapeEvent], pdu: &'a [u8], names: 
 fn children(events: &[TapeEvent]) -> impl Iterator<Item = (usize, &TapeEvent)> {
     let mut next = 1;
     std::iter::from_fn(move || {
-        let (at, event) = (next, events.get(next).filter(|event| !matches!(event, TapeEvent::Close))?);
-        next += if let TapeEvent::Open { events: count, .. } = event { *count as usize } else { 1 };
+        let (at, event) = (
+            next,
+            events.get(next).filter(|event| !matches!(event, TapeEvent::Close))?,
+        );
+        next += if let TapeEvent::Open { events: count, .. } = event {
+            *count as usize
+        } else {
+            1
+        };
         Some((at, event))
     })
 }
@@ -226,16 +265,20 @@ fn children(events: &[TapeEvent]) -> impl Iterator<Item = (usize, &TapeEvent)> {
 fn topic_name(value: FieldValue, bytes: &[u8], names: &NameTable) -> Option<Name> {
     match value {
         FieldValue::Text { .. } => Some(names.intern(NameKind::Topic, bytes)),
-        FieldValue::Uuid => {
-            names.topic_name(bytes.try_into().ok()?).map(|(name, _)| name).or_else(|| topic_id(value, bytes, names))
-        }
+        FieldValue::Uuid => names
+            .topic_name(bytes.try_into().ok()?)
+            .map(|(name, _)| name)
+            .or_else(|| topic_id(value, bytes, names)),
         _ => None,
     }
 }
 
 /// What stands for the name of a topic as long as only its id is known.
 fn topic_id(value: FieldValue, bytes: &[u8], names: &NameTable) -> Option<Name> {
-    let id = bytes.try_into().ok().filter(|id| value == FieldValue::Uuid && *id != [0; 16])?;
+    let id = bytes
+        .try_into()
+        .ok()
+        .filter(|id| value == FieldValue::Uuid && *id != [0; 16])?;
     Some(names.intern(NameKind::Id, kafka_uuid(id).as_bytes()))
 }
 
@@ -246,7 +289,13 @@ fn leaf<'a>(
     event: &TapeEvent,
     pdu: &'a [u8],
 ) -> Option<(&'static schema::FieldSpec, FieldValue, &'a [u8])> {
-    let TapeEvent::Leaf { field, at, len, value } = *event else { return None };
+    let TapeEvent::Leaf { field, at, len, value } = *event else {
+        return None;
+    };
     let field = (field.message == message.id).then(|| schema::field(field))??;
-    Some((field, value, pdu.get((at + u32::from(value.prefix())) as usize..(at + len) as usize)?))
+    Some((
+        field,
+        value,
+        pdu.get((at + u32::from(value.prefix())) as usize..(at + len) as usize)?,
+    ))
 }

@@ -64,12 +64,19 @@ pub(crate) fn partitions<'a>(
     view: &StructView<'a>,
 ) -> impl Iterator<Item = FetchPartition<'a>> + use<'a> {
     let fields = if message == FETCH_REQUEST.id { &ASKED } else { &ANSWERED };
-    let topics =
-        view.structs(fields.topics).filter_map(|of| Some((of.find(fields.id).or_else(|| of.find(fields.name))?, of)));
+    let topics = view
+        .structs(fields.topics)
+        .filter_map(|of| Some((of.find(fields.id).or_else(|| of.find(fields.name))?, of)));
     topics.flat_map(move |(topic, of)| {
         of.structs(fields.partitions).filter_map(move |view| {
             let (number, found) = (view.int(fields.number)?, view.find(fields.offset)?);
-            Some(FetchPartition { topic, index: number, offset: found.int()?, place: found.range(), view })
+            Some(FetchPartition {
+                topic,
+                index: number,
+                offset: found.int()?,
+                place: found.range(),
+                view,
+            })
         })
     })
 }
@@ -86,10 +93,12 @@ pub(crate) fn forgotten_partitions<'a>(view: &StructView<'a>) -> impl Iterator<I
     const NAME: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Topic");
     const ID: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.TopicId");
     const PARTITIONS: u16 = FETCH_REQUEST.ord("ForgottenTopicsData.ForgottenTopic.Partitions");
-    view.structs(const { FETCH_REQUEST.ord("ForgottenTopicsData") }).flat_map(|of| {
-        let topic = of.find(ID).or_else(|| of.find(NAME));
-        of.values(PARTITIONS).filter_map(move |number| Some(key(&topic?, number.int()?)))
-    })
+    view.structs(const { FETCH_REQUEST.ord("ForgottenTopicsData") })
+        .flat_map(|of| {
+            let topic = of.find(ID).or_else(|| of.find(NAME));
+            of.values(PARTITIONS)
+                .filter_map(move |number| Some(key(&topic?, number.int()?)))
+        })
 }
 
 /// How a client fetches on a connection.
@@ -132,7 +141,9 @@ impl FetchConfig {
         Some(FetchConfig {
             max_wait: wait(const { FETCH_REQUEST.ord("MaxWaitMs") })?,
             is_read_committed: view.int(const { FETCH_REQUEST.ord("IsolationLevel") }) == Some(1),
-            has_session: view.int(const { FETCH_REQUEST.ord("SessionId") }).is_some_and(|id| id != 0),
+            has_session: view
+                .int(const { FETCH_REQUEST.ord("SessionId") })
+                .is_some_and(|id| id != 0),
             replica_id: view
                 .int(const { FETCH_REQUEST.ord("ReplicaId") })
                 .or_else(of_state)
@@ -187,7 +198,8 @@ impl<'a> FetchPartition<'a> {
 
     /// The batches in a response.
     pub(crate) fn batches(&self) -> &'a [u8] {
-        self.view.content(const { FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records") })
+        self.view
+            .content(const { FETCH_RESPONSE.ord("Responses.Response.Partitions.Partition.Records") })
     }
 
     /// What a response brings to a consumer that has asked for this offset; `None` if it is an error.
@@ -204,11 +216,18 @@ impl<'a> FetchPartition<'a> {
 
         let view = Some(self.view).filter(|view| view.int(ERROR) == Some(0))?;
         let unstable = view.int(STABLE).filter(|stable| (0..self.offset).contains(stable));
-        let (batches, has_aborted) = (self.batches(), reads_committed && view.structs(ABORTED).next().is_some());
+        let (batches, has_aborted) = (
+            self.batches(),
+            reads_committed && view.structs(ABORTED).next().is_some(),
+        );
         let (mut next, mut data_end) = (asked, None);
         for batch in records::batch_headers(batches).filter(|batch| batch.next_offset > asked) {
             next = batch.next_offset;
-            data_end = if batch.is_control || (has_aborted && batch.is_transactional) { data_end } else { Some(next) };
+            data_end = if batch.is_control || (has_aborted && batch.is_transactional) {
+                data_end
+            } else {
+                Some(next)
+            };
         }
         Some(FetchedPartition {
             target: TopicPartition {

@@ -92,7 +92,11 @@ impl<'a> GroupRequest<'a> {
     /// Reads a request. A consumer without a group has none.
     pub(crate) fn read(message: &MessageSpec, view: &StructView<'a>) -> Option<GroupRequest<'a>> {
         let text = |name| view.text(message.top_level(name)?).filter(|text| !text.is_empty());
-        let limit = |name| view.int(message.top_level(name)?).filter(|ms| *ms >= 0).map(TimeDelta::from_millis);
+        let limit = |name| {
+            view.int(message.top_level(name)?)
+                .filter(|ms| *ms >= 0)
+                .map(TimeDelta::from_millis)
+        };
         // In the new protocol (KIP-848), the epoch says it.
         let epoch = message.top_level("MemberEpoch").and_then(|epoch| view.int(epoch));
         let wish = match epoch {
@@ -128,11 +132,22 @@ impl<'a> GroupRequest<'a> {
         const ID: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.MemberId");
         const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
         let itself = (self.action == MemberAction::Leave && !self.member_id.is_empty()).then_some(self.member_id);
-        let itself = itself.map(|member| LeavingMember { member_id: member, reason: None });
-        let listed = self.as_a(LEAVE_GROUP_REQUEST.id).flat_map(|view| view.structs(MEMBERS)).take(MOST_MEMBERS);
+        let itself = itself.map(|member| LeavingMember {
+            member_id: member,
+            reason: None,
+        });
+        let listed = self
+            .as_a(LEAVE_GROUP_REQUEST.id)
+            .flat_map(|view| view.structs(MEMBERS))
+            .take(MOST_MEMBERS);
         itself.into_iter().chain(listed.map(|member| {
-            let reason = member.find(REASON).and_then(|reason| Some((reason.text()?, reason.range())));
-            LeavingMember { member_id: member.text(ID).unwrap_or_default(), reason }
+            let reason = member
+                .find(REASON)
+                .and_then(|reason| Some((reason.text()?, reason.range())));
+            LeavingMember {
+                member_id: member.text(ID).unwrap_or_default(),
+                reason,
+            }
         }))
     }
 
@@ -152,17 +167,20 @@ impl<'a> GroupRequest<'a> {
         const BYTES: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.Assignment");
         const TOPIC: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Topic");
         let view = self.as_a(SYNC_GROUP_REQUEST.id).next()?;
-        let (members, mut all) = (view.structs(const { SYNC_GROUP_REQUEST.ord("Assignments") }), HashSet::default());
+        let (members, mut all) = (
+            view.structs(const { SYNC_GROUP_REQUEST.ord("Assignments") }),
+            HashSet::default(),
+        );
         members.clone().next()?;
         for member in members.filter(|member| member.find(BYTES).is_none_or(|bytes| bytes.size() > 0)) {
             for of in
                 StructView::nested(member.events(), member.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?.structs(ASSIGNED[0])
             {
                 let topic = names.intern(NameKind::Topic, of.text(TOPIC)?);
-                all.extend(
-                    of.values(ASSIGNED[1])
-                        .map(|number| TopicPartition { topic, partition: number.int().map(|number| number as i32) }),
-                );
+                all.extend(of.values(ASSIGNED[1]).map(|number| TopicPartition {
+                    topic,
+                    partition: number.int().map(|number| number as i32),
+                }));
             }
         }
         Some(all)
@@ -173,7 +191,9 @@ impl<'a> GroupRequest<'a> {
         const PROTOCOLS: u16 = JOIN_GROUP_REQUEST.ord("Protocols");
         const NAME: u16 = JOIN_GROUP_REQUEST.ord("Protocols.Protocol.Name");
         const MOST: usize = 3;
-        let protocols = self.as_a(JOIN_GROUP_REQUEST.id).flat_map(|view| view.structs(PROTOCOLS));
+        let protocols = self
+            .as_a(JOIN_GROUP_REQUEST.id)
+            .flat_map(|view| view.structs(PROTOCOLS));
         let names = protocols.take(MOST).filter_map(|protocol| protocol.text(NAME));
         names.collect::<Vec<_>>().join(&b", "[..])
     }
@@ -209,13 +229,23 @@ impl<'a> GroupResponse<'a> {
         let error = match message.top_level("ErrorCode") {
             Some(error) => view.find(error),
             // If the group refuses a commit, each partition has the same error.
-            None => view.structs(TOPICS).next().and_then(|topic| topic.structs(PARTITIONS).next()?.find(ERROR)),
+            None => view
+                .structs(TOPICS)
+                .next()
+                .and_then(|topic| topic.structs(PARTITIONS).next()?.find(ERROR)),
         };
-        let generation = message.top_level("GenerationId").or_else(|| message.top_level("MemberEpoch"));
+        let generation = message
+            .top_level("GenerationId")
+            .or_else(|| message.top_level("MemberEpoch"));
         Some(GroupResponse {
             error: error.and_then(|error| Some((error.int()?, error.range())))?,
-            member_id: message.top_level("MemberId").and_then(|member| view.text(member)).unwrap_or_default(),
-            generation: generation.and_then(|generation| view.int(generation)).filter(|generation| *generation > 0),
+            member_id: message
+                .top_level("MemberId")
+                .and_then(|member| view.text(member))
+                .unwrap_or_default(),
+            generation: generation
+                .and_then(|generation| view.int(generation))
+                .filter(|generation| *generation > 0),
             view: *view,
         })
     }
@@ -225,7 +255,10 @@ impl<'a> GroupResponse<'a> {
         const MEMBERS: u16 = JOIN_GROUP_RESPONSE.ord("Members");
         const ID: u16 = JOIN_GROUP_RESPONSE.ord("Members.Member.MemberId");
         let view = Some(self.view).filter(|_| message.id == JOIN_GROUP_RESPONSE.id);
-        let members = view.into_iter().flat_map(|view| view.structs(MEMBERS)).take(MOST_MEMBERS);
+        let members = view
+            .into_iter()
+            .flat_map(|view| view.structs(MEMBERS))
+            .take(MOST_MEMBERS);
         members.filter_map(|member| MemberId::of(member.text(ID)?)).collect()
     }
 
@@ -241,12 +274,14 @@ impl<'a> GroupResponse<'a> {
             id if id == SYNC_GROUP_RESPONSE.id && view.find(BYTES).is_some_and(|bytes| bytes.size() == 0) => {
                 return Some(0);
             }
-            id if id == SYNC_GROUP_RESPONSE.id => {
-                (StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?, ASSIGNED)
-            }
-            id if id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id => {
-                (view.nested_struct(const { CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment") })?, NEW)
-            }
+            id if id == SYNC_GROUP_RESPONSE.id => (
+                StructView::nested(view.events(), view.pdu(), CONSUMER_PROTOCOL_ASSIGNMENT.id)?,
+                ASSIGNED,
+            ),
+            id if id == CONSUMER_GROUP_HEARTBEAT_RESPONSE.id => (
+                view.nested_struct(const { CONSUMER_GROUP_HEARTBEAT_RESPONSE.ord("Assignment") })?,
+                NEW,
+            ),
             _ => return None,
         };
         Some(
@@ -273,11 +308,15 @@ impl<'a> GroupResponse<'a> {
 /// The group distributes its partitions anew, and the member has to join again.
 pub(crate) const REBALANCE_IN_PROGRESS: i64 = error_codes::code("REBALANCE_IN_PROGRESS");
 /// The group does not know the member, or no longer.
-pub(crate) const UNKNOWN_MEMBER_ERRORS: [i64; 2] =
-    [error_codes::code("UNKNOWN_MEMBER_ID"), error_codes::code("FENCED_MEMBER_EPOCH")];
+pub(crate) const UNKNOWN_MEMBER_ERRORS: [i64; 2] = [
+    error_codes::code("UNKNOWN_MEMBER_ID"),
+    error_codes::code("FENCED_MEMBER_EPOCH"),
+];
 /// Another member has the same `group.instance.id`.
-pub(crate) const DUPLICATE_INSTANCE_ERRORS: [i64; 2] =
-    [error_codes::code("FENCED_INSTANCE_ID"), error_codes::code("UNRELEASED_INSTANCE_ID")];
+pub(crate) const DUPLICATE_INSTANCE_ERRORS: [i64; 2] = [
+    error_codes::code("FENCED_INSTANCE_ID"),
+    error_codes::code("UNRELEASED_INSTANCE_ID"),
+];
 
 /// The id of a member, as a hash: ids are long and random, and nobody needs to read them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

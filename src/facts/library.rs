@@ -39,7 +39,15 @@ const MARKS: [(&str, Library); 10] = [
 impl Library {
     /// The library that names itself like this in ApiVersions (KIP-511). Only if it does not, its client id is a hint.
     pub(crate) fn detect(software: Option<&[u8]>, client_id: &[u8]) -> Library {
-        let has = |mark: &str| software.unwrap_or(client_id).windows(mark.len()).any(|part| part == mark.as_bytes());
-        MARKS.iter().find(|(mark, _)| has(mark)).map_or(Library::Other, |(_, library)| *library)
+        let has = |mark: &str| {
+            software
+                .unwrap_or(client_id)
+                .windows(mark.len())
+                .any(|part| part == mark.as_bytes())
+        };
+        MARKS
+            .iter()
+            .find(|(mark, _)| has(mark))
+            .map_or(Library::Other, |(_, library)| *library)
     }
 }

@@ -112,7 +112,11 @@ impl LogEntry {
     /// controller is ignored if it contradicts the capture: the record was written after `after`, and before it was seen.
     pub(crate) fn written_at(&self, after: Timestamp, seen_at: Timestamp) -> Timestamp {
         let written = Timestamp::from_millis(self.time_ms);
-        if (after..=seen_at).contains(&written) { written } else { seen_at }
+        if (after..=seen_at).contains(&written) {
+            written
+        } else {
+            seen_at
+        }
     }
 }
 
@@ -125,7 +129,11 @@ const MAX_ENTRIES: usize = 100_000;
 /// The relevant metadata records in a PDU. Most PDUs have none, which is detected quickly.
 pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<LogEntry> {
     let mut found = Vec::new();
-    if !tape.body().iter().any(|event| matches!(event, TapeEvent::Open { field, .. } if may_tell(*field))) {
+    if !tape
+        .body()
+        .iter()
+        .any(|event| matches!(event, TapeEvent::Open { field, .. } if may_tell(*field)))
+    {
         return found;
     }
     let mut sources = vec![captured];
@@ -153,10 +161,26 @@ pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<Lo
                     *source = tape.buffer(number);
                 }
             }
-            TapeEvent::Leaf { field: SNAPSHOT_END, value: FieldValue::Int(n), .. } => end = Some(n),
-            TapeEvent::Leaf { field: records::LEADER_EPOCH, value: FieldValue::Int(n), .. } => epoch = n,
-            TapeEvent::Leaf { field: records::OFFSET, value: FieldValue::Int(n), .. } => offset = n,
-            TapeEvent::Leaf { field: records::WRITTEN, value: FieldValue::Int(n), .. } => time_ms = n,
+            TapeEvent::Leaf {
+                field: SNAPSHOT_END,
+                value: FieldValue::Int(n),
+                ..
+            } => end = Some(n),
+            TapeEvent::Leaf {
+                field: records::LEADER_EPOCH,
+                value: FieldValue::Int(n),
+                ..
+            } => epoch = n,
+            TapeEvent::Leaf {
+                field: records::OFFSET,
+                value: FieldValue::Int(n),
+                ..
+            } => offset = n,
+            TapeEvent::Leaf {
+                field: records::WRITTEN,
+                value: FieldValue::Int(n),
+                ..
+            } => time_ms = n,
             _ => {}
         }
     }
@@ -174,7 +198,12 @@ fn content(field: FieldId, events: &[TapeEvent], source: &[u8], names: &NameTabl
         let (message, view) = record(events, source)?;
         return log_record(message, &view, names);
     }
-    may_tell(field).then(|| of_quorum(field.message, &StructView::new(node_events(events), source, field.message)))?
+    may_tell(field).then(|| {
+        of_quorum(
+            field.message,
+            &StructView::new(node_events(events), source, field.message),
+        )
+    })?
 }
 
 /// The record at the start of `events`.
@@ -192,10 +221,18 @@ fn log_record(message: u16, view: &StructView, names: &NameTable) -> Option<LogR
     let broker = |ord| view.int(ord)?.try_into().ok();
     match message {
         id if id == REGISTER.id => registered(view, names),
-        id if id == FENCE.id => Some(LogRecord::Fenced { broker: broker(FENCE.ord("Id"))?, fenced: true }),
-        id if id == UNFENCE.id => Some(LogRecord::Fenced { broker: broker(UNFENCE.ord("Id"))?, fenced: false }),
+        id if id == FENCE.id => Some(LogRecord::Fenced {
+            broker: broker(FENCE.ord("Id"))?,
+            fenced: true,
+        }),
+        id if id == UNFENCE.id => Some(LogRecord::Fenced {
+            broker: broker(UNFENCE.ord("Id"))?,
+            fenced: false,
+        }),
         id if id == CHANGE.id => fencing_change(view),
-        id if id == UNREGISTER.id => Some(LogRecord::Unregistered { broker: broker(UNREGISTER.ord("BrokerId"))? }),
+        id if id == UNREGISTER.id => Some(LogRecord::Unregistered {
+            broker: broker(UNREGISTER.ord("BrokerId"))?,
+        }),
         id if id == LEVEL.id => Some(LogRecord::FeatureLevel {
             feature: names.intern(NameKind::Keyword, view.text(LEVEL.ord("Name"))?),
             level: view.int(LEVEL.ord("FeatureLevel"))?.try_into().ok()?,
@@ -211,7 +248,9 @@ fn log_record(message: u16, view: &StructView, names: &NameTable) -> Option<LogR
             name: names.intern(NameKind::Topic, view.text(TOPIC.ord("Name"))?),
             id: view.uuid(TOPIC.ord("TopicId"))?,
         }),
-        id if id == REMOVE.id => Some(LogRecord::TopicRemoved { id: view.uuid(REMOVE.ord("TopicId"))? }),
+        id if id == REMOVE.id => Some(LogRecord::TopicRemoved {
+            id: view.uuid(REMOVE.ord("TopicId"))?,
+        }),
         _ => None,
     }
 }
@@ -219,11 +258,15 @@ fn log_record(message: u16, view: &StructView, names: &NameTable) -> Option<LogR
 /// The content of a control record about the quorum.
 fn of_quorum(message: u16, view: &StructView) -> Option<LogRecord> {
     let ids = |array, id: u16| {
-        let voters = view.structs(array).filter_map(move |voter| voter.int(id)?.try_into().ok());
+        let voters = view
+            .structs(array)
+            .filter_map(move |voter| voter.int(id)?.try_into().ok());
         voters.take(64).collect::<VoterIds>()
     };
     if message == VOTERS.id {
-        return Some(LogRecord::Voters { voters: ids(VOTERS.ord("Voters"), VOTERS.ord("Voters.Voter.VoterId")) });
+        return Some(LogRecord::Voters {
+            voters: ids(VOTERS.ord("Voters"), VOTERS.ord("Voters.Voter.VoterId")),
+        });
     }
     Some(LogRecord::LeaderChange {
         leader: view.int(ELECTED.ord("LeaderId"))?.try_into().ok()?,
@@ -232,8 +275,11 @@ fn of_quorum(message: u16, view: &StructView) -> Option<LogRecord> {
 }
 
 fn registered(view: &StructView, names: &NameTable) -> Option<LogRecord> {
-    const LISTENER: [u16; 3] =
-        [REGISTER.ord("EndPoints"), REGISTER.ord("EndPoints.EndPoint.Host"), REGISTER.ord("EndPoints.EndPoint.Port")];
+    const LISTENER: [u16; 3] = [
+        REGISTER.ord("EndPoints"),
+        REGISTER.ord("EndPoints.EndPoint.Host"),
+        REGISTER.ord("EndPoints.EndPoint.Port"),
+    ];
     Some(LogRecord::Registered {
         broker: view.int(REGISTER.ord("BrokerId"))?.try_into().ok()?,
         incarnation: view.uuid(REGISTER.ord("IncarnationId"))?,
@@ -251,7 +297,10 @@ fn registered(view: &StructView, names: &NameTable) -> Option<LogRecord> {
 /// In Kafka's `BrokerRegistrationFencingChange`, 1 means fence and -1 unfence.
 fn fencing_change(view: &StructView) -> Option<LogRecord> {
     let broker = view.int(CHANGE.ord("BrokerId"))?.try_into().ok()?;
-    match (view.int(CHANGE.ord("Fenced")), view.int(CHANGE.ord("InControlledShutdown"))) {
+    match (
+        view.int(CHANGE.ord("Fenced")),
+        view.int(CHANGE.ord("InControlledShutdown")),
+    ) {
         (Some(1), _) => Some(LogRecord::Fenced { broker, fenced: true }),
         (Some(-1), _) => Some(LogRecord::Fenced { broker, fenced: false }),
         (_, Some(1)) => Some(LogRecord::ShuttingDown { broker }),

@@ -65,7 +65,10 @@ pub(crate) enum RequestInfo {
 impl RequestInfo {
     /// Whether a node of the cluster asks a controller.
     pub(crate) const fn is_controller_request(&self) -> bool {
-        matches!(self, RequestInfo::Registration(_) | RequestInfo::Heartbeat(_) | RequestInfo::Quorum(_))
+        matches!(
+            self,
+            RequestInfo::Registration(_) | RequestInfo::Heartbeat(_) | RequestInfo::Quorum(_)
+        )
     }
 
     /// The request of a member, if it is one.
@@ -79,12 +82,20 @@ impl RequestInfo {
 
     /// The request to the quorum, if it is one.
     pub(crate) const fn quorum_request(&self) -> Option<&PendingQuorumRequest> {
-        if let RequestInfo::Quorum(question) = self { Some(question) } else { None }
+        if let RequestInfo::Quorum(question) = self {
+            Some(question)
+        } else {
+            None
+        }
     }
 
     /// How records are sent, if it is a Produce request.
     pub(crate) const fn produce(&self) -> Option<&ProduceInfo> {
-        if let RequestInfo::Produce(sending) = self { Some(sending) } else { None }
+        if let RequestInfo::Produce(sending) = self {
+            Some(sending)
+        } else {
+            None
+        }
     }
 }
 
@@ -138,7 +149,11 @@ pub(crate) struct Facts<'a> {
 impl Facts<'_> {
     /// The message as evidence.
     pub(crate) const fn pdu_ref(&self) -> PduRef {
-        PduRef { pdu: self.id, frame: self.frame, time: self.now }
+        PduRef {
+            pdu: self.id,
+            frame: self.frame,
+            time: self.now,
+        }
     }
 
     /// The error code of a response.

@@ -53,7 +53,8 @@ pub(crate) fn topics<'a>(
 ) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
     let (view, teller) = (*view, TELLERS.into_iter().find(|(teller, ..)| *teller == message));
     teller.into_iter().flat_map(move |(_, topics, name, id)| {
-        view.structs(topics).filter_map(move |topic| Some((topic.text(name)?, topic.uuid(id))))
+        view.structs(topics)
+            .filter_map(move |topic| Some((topic.text(name)?, topic.uuid(id))))
     })
 }
 
@@ -62,7 +63,8 @@ pub(crate) fn brokers<'a>(view: &StructView<'a>) -> impl Iterator<Item = (i32, &
     const ID: u16 = METADATA_RESPONSE.ord("Brokers.Broker.NodeId");
     const HOST: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Host");
     const PORT: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Port");
-    view.structs(const { METADATA_RESPONSE.ord("Brokers") }).filter_map(|broker| address(&broker, [ID, HOST, PORT]))
+    view.structs(const { METADATA_RESPONSE.ord("Brokers") })
+        .filter_map(|broker| address(&broker, [ID, HOST, PORT]))
 }
 
 /// The same, or the coordinator in a FindCoordinator response.
@@ -79,11 +81,18 @@ pub(crate) fn addresses<'a>(
     let coordinator =
         || address(view, OLD).or_else(|| address(&view.structs(const { FOUND.ord("Coordinators") }).next()?, NEW));
     let listed = (message == METADATA_RESPONSE.id).then(|| brokers(view));
-    listed.into_iter().flatten().chain((message == FOUND.id).then(coordinator).flatten())
+    listed
+        .into_iter()
+        .flatten()
+        .chain((message == FOUND.id).then(coordinator).flatten())
 }
 
 fn address<'a>(view: &StructView<'a>, [id, host, port]: [u16; 3]) -> Option<(i32, &'a [u8], u16)> {
-    Some((view.int(id)?.try_into().ok()?, view.text(host)?, view.int(port)?.try_into().ok()?))
+    Some((
+        view.int(id)?.try_into().ok()?,
+        view.text(host)?,
+        view.int(port)?.try_into().ok()?,
+    ))
 }
 
 /// What a request looks for before the work of a client begins: its only topic, its group or its transactional id. Responses do not
@@ -94,31 +103,51 @@ pub(crate) fn lookup_key(message: u16, view: &StructView, names: &NameTable) -> 
     let (kind, name) = if message == METADATA_REQUEST.id {
         let mut topics = view.structs(const { METADATA_REQUEST.ord("Topics") });
         let first = topics.next().filter(|_| topics.next().is_none())?;
-        (NameKind::Topic, first.text(const { METADATA_REQUEST.ord("Topics.Topic.Name") }))
+        (
+            NameKind::Topic,
+            first.text(const { METADATA_REQUEST.ord("Topics.Topic.Name") }),
+        )
     } else if message == FIND_COORDINATOR_REQUEST.id {
-        let first = || view.values(const { FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys") }).next()?.text();
-        let is_group = view.int(const { FIND_COORDINATOR_REQUEST.ord("KeyType") }).is_none_or(|kind| kind == GROUP);
+        let first = || {
+            view.values(const { FIND_COORDINATOR_REQUEST.ord("CoordinatorKeys") })
+                .next()?
+                .text()
+        };
+        let is_group = view
+            .int(const { FIND_COORDINATOR_REQUEST.ord("KeyType") })
+            .is_none_or(|kind| kind == GROUP);
         let key = view.text(const { FIND_COORDINATOR_REQUEST.ord("Key") }).or_else(first);
         (if is_group { NameKind::Group } else { NameKind::Id }, key)
     } else if message == OFFSET_FETCH_REQUEST.id {
         let mut groups = view.structs(const { OFFSET_FETCH_REQUEST.ord("Groups") });
         let only = groups.next().filter(|_| groups.next().is_none());
         let of_only = only.and_then(|group| group.text(const { OFFSET_FETCH_REQUEST.ord("Groups.Group.GroupId") }));
-        (NameKind::Group, view.text(const { OFFSET_FETCH_REQUEST.ord("GroupId") }).or(of_only))
+        (
+            NameKind::Group,
+            view.text(const { OFFSET_FETCH_REQUEST.ord("GroupId") }).or(of_only),
+        )
     } else {
-        (NameKind::Id, view.text(const { INIT_PRODUCER_ID_REQUEST.ord("TransactionalId") }))
+        (
+            NameKind::Id,
+            view.text(const { INIT_PRODUCER_ID_REQUEST.ord("TransactionalId") }),
+        )
     };
-    name.filter(|name| !name.is_empty()).map(|name| names.intern(kind, name))
+    name.filter(|name| !name.is_empty())
+        .map(|name| names.intern(kind, name))
 }
 
 /// The topic that a name or an id stands for.
 pub(crate) fn resolve_topic(found: &FoundValue, names: &NameTable) -> Option<Name> {
-    found.uuid().map(|id| names.topic_name_or_id(id)).or_else(|| Some(names.intern(NameKind::Topic, found.text()?)))
+    found
+        .uuid()
+        .map(|id| names.topic_name_or_id(id))
+        .or_else(|| Some(names.intern(NameKind::Topic, found.text()?)))
 }
 
 /// The id of the cluster in a Metadata response.
 pub(crate) fn cluster_id(view: &StructView, names: &NameTable) -> Option<Name> {
-    view.text(const { METADATA_RESPONSE.ord("ClusterId") }).map(|id| names.intern(NameKind::Cluster, id))
+    view.text(const { METADATA_RESPONSE.ord("ClusterId") })
+        .map(|id| names.intern(NameKind::Cluster, id))
 }
 
 /// The brokers that a client is told of.
@@ -136,10 +165,22 @@ impl BrokerList {
         let mut all: SmallVec<[_; 8]> = brokers(view).map(|(id, host, port)| ((host, port), id)).collect();
         all.sort_unstable();
         all.dedup();
-        let shared = all.chunk_by(|one, other| one.0 == other.0).find(|same| same.len() > 1).map(|same| {
-            let ((host, port), _) = same[0];
-            (Endpoint { host: names.intern(NameKind::Host, host), port }, same.iter().map(|(_, id)| *id).collect())
-        });
-        BrokerList { count: all.len(), shared_address: shared }
+        let shared = all
+            .chunk_by(|one, other| one.0 == other.0)
+            .find(|same| same.len() > 1)
+            .map(|same| {
+                let ((host, port), _) = same[0];
+                (
+                    Endpoint {
+                        host: names.intern(NameKind::Host, host),
+                        port,
+                    },
+                    same.iter().map(|(_, id)| *id).collect(),
+                )
+            });
+        BrokerList {
+            count: all.len(),
+            shared_address: shared,
+        }
     }
 }

@@ -42,7 +42,10 @@ impl OffsetFields {
             topics.flat_map(|(topic, of)| of.structs(self.partitions).map(move |partition| (topic, partition)));
         let read = |(topic, partition): (Name, StructView)| {
             Some((
-                TopicPartition { topic, partition: Some(partition.int(self.number)?.try_into().ok()?) },
+                TopicPartition {
+                    topic,
+                    partition: Some(partition.int(self.number)?.try_into().ok()?),
+                },
                 partition.int(self.offset)?,
             ))
         };
@@ -84,8 +87,15 @@ impl OffsetCommit {
 /// The offsets in an OffsetFetch response for one group. They are negative where the group has committed none.
 pub(crate) fn committed_offsets(view: &StructView, names: &NameTable) -> Vec<(TopicPartition, i64)> {
     match view.structs(const { OFFSET_FETCH_RESPONSE.ord("Groups") }).next() {
-        Some(group) => const { fields!(OFFSET_FETCH_RESPONSE, "Groups.Group.Topics", "CommittedOffset", "TopicId") }
-            .read(&group, names),
+        Some(group) => const {
+            fields!(
+                OFFSET_FETCH_RESPONSE,
+                "Groups.Group.Topics",
+                "CommittedOffset",
+                "TopicId"
+            )
+        }
+        .read(&group, names),
         None => const { fields!(OFFSET_FETCH_RESPONSE, "Topics", "CommittedOffset") }.read(view, names),
     }
 }

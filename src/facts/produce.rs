@@ -36,14 +36,19 @@ impl ProduceInfo {
         const PARTITIONS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData");
         const RECORDS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
         let (mut records, mut largest, mut first) = (0_u32, (0, 0), None);
-        for partition in view.structs(const { REQUEST.ord("TopicData") }).flat_map(|topic| topic.structs(PARTITIONS)) {
+        for partition in view
+            .structs(const { REQUEST.ord("TopicData") })
+            .flat_map(|topic| topic.structs(PARTITIONS))
+        {
             let (batches, size) = (partition.content(RECORDS), partition.content_length(RECORDS));
             let count = count_records(batches, size, Default::default());
             (records, largest) = (records.saturating_add(count), largest.max((size, count)));
             first.get_or_insert_with(|| batch_headers(batches).next());
         }
         let (first, moment) = (first.flatten(), |ms: i64| (ms > 0).then(|| Timestamp::from_millis(ms)));
-        let transaction = view.text(const { REQUEST.ord("TransactionalId") }).filter(|id| !id.is_empty());
+        let transaction = view
+            .text(const { REQUEST.ord("TransactionalId") })
+            .filter(|id| !id.is_empty());
         ProduceInfo {
             records,
             first_timestamp: first.and_then(|batch| moment(batch.base_timestamp()?)),
@@ -71,12 +76,26 @@ pub(crate) fn for_each_appended(
     const OFFSET: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
     const START: u16 = RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.LogStartOffset");
     for of in view.structs(const { RESPONSE.ord("Responses") }) {
-        let Some(topic) = of.find(NAME).or_else(|| of.find(ID)).and_then(|topic| resolve_topic(&topic, names)) else {
+        let Some(topic) = of
+            .find(NAME)
+            .or_else(|| of.find(ID))
+            .and_then(|topic| resolve_topic(&topic, names))
+        else {
             continue;
         };
-        for partition in of.structs(PARTITIONS).filter(|partition| partition.int(ERROR) == Some(0)) {
+        for partition in of
+            .structs(PARTITIONS)
+            .filter(|partition| partition.int(ERROR) == Some(0))
+        {
             if let Some((number, offset)) = partition.int(NUMBER).zip(partition.int(OFFSET)) {
-                each(TopicPartition { topic, partition: number.try_into().ok() }, offset, partition.int(START));
+                each(
+                    TopicPartition {
+                        topic,
+                        partition: number.try_into().ok(),
+                    },
+                    offset,
+                    partition.int(START),
+                );
             }
         }
     }

@@ -197,44 +197,78 @@ pub(crate) fn read<'a>(message: u16, view: &StructView<'a>, answers_quorum: bool
         id if id == VOTED.id => answer(view, &VOTED_LAYOUT, answers_quorum, voted),
         id if id == BEGIN.id => begin(view),
         id if id == END.id => end(view),
-        id if id == BEGUN.id => answer(view, &BEGUN_LAYOUT, answers_quorum, |_| Some(QuorumContent::EpochResponse)),
-        id if id == ENDED.id => answer(view, &ENDED_LAYOUT, answers_quorum, |_| Some(QuorumContent::EpochResponse)),
+        id if id == BEGUN.id => answer(view, &BEGUN_LAYOUT, answers_quorum, |_| {
+            Some(QuorumContent::EpochResponse)
+        }),
+        id if id == ENDED.id => answer(view, &ENDED_LAYOUT, answers_quorum, |_| {
+            Some(QuorumContent::EpochResponse)
+        }),
         id if id == LOAD.id => load(view),
         id if id == LOADED.id => answer(view, &LOADED_LAYOUT, answers_quorum, loaded),
         id if id == DESCRIBED.id => answer(view, &DESCRIBED_LAYOUT, answers_quorum, described),
         id if id == REGISTER.id => Some(asked(
             None,
-            QuorumContent::RegistrationRequest { controller: number(view, REGISTER.ord("ControllerId"))? },
+            QuorumContent::RegistrationRequest {
+                controller: number(view, REGISTER.ord("ControllerId"))?,
+            },
         )),
-        id if id == REGISTERED.id => {
-            Some(answered(QuorumContent::RegistrationResponse, None, view.find(REGISTERED.ord("ErrorCode"))))
-        }
+        id if id == REGISTERED.id => Some(answered(
+            QuorumContent::RegistrationResponse,
+            None,
+            view.find(REGISTERED.ord("ErrorCode")),
+        )),
         _ => voters(message, view),
     }
 }
 
 fn voters<'a>(message: u16, view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     let change = |change, cluster, voter, directory, epoch: Option<u16>| {
-        let details =
-            QuorumRequestDetails { directory: view.uuid(directory), epoch: epoch.and_then(|ord| view.int(ord)) };
+        let details = QuorumRequestDetails {
+            directory: view.uuid(directory),
+            epoch: epoch.and_then(|ord| view.int(ord)),
+        };
         Some(QuorumMessage {
             details,
-            ..asked(view.text(cluster), QuorumContent::VoterChangeRequest(change, number(view, voter)?))
+            ..asked(
+                view.text(cluster),
+                QuorumContent::VoterChangeRequest(change, number(view, voter)?),
+            )
         })
     };
-    let done =
-        |change, claim, error| Some(answered(QuorumContent::VoterChangeResponse(change), claim, view.find(error)));
+    let done = |change, claim, error| {
+        Some(answered(
+            QuorumContent::VoterChangeResponse(change),
+            claim,
+            view.find(error),
+        ))
+    };
     match message {
-        id if id == ADD.id => {
-            change(VoterChange::Add, ADD.ord("ClusterId"), ADD.ord("VoterId"), ADD.ord("VoterDirectoryId"), None)
-        }
+        id if id == ADD.id => change(
+            VoterChange::Add,
+            ADD.ord("ClusterId"),
+            ADD.ord("VoterId"),
+            ADD.ord("VoterDirectoryId"),
+            None,
+        ),
         id if id == REMOVE.id => {
             let directory = REMOVE.ord("VoterDirectoryId");
-            change(VoterChange::Remove, REMOVE.ord("ClusterId"), REMOVE.ord("VoterId"), directory, None)
+            change(
+                VoterChange::Remove,
+                REMOVE.ord("ClusterId"),
+                REMOVE.ord("VoterId"),
+                directory,
+                None,
+            )
         }
         id if id == UPDATE.id => {
             let (directory, epoch) = (UPDATE.ord("VoterDirectoryId"), Some(UPDATE.ord("CurrentLeaderEpoch")));
-            change(VoterChange::Update, UPDATE.ord("ClusterId"), UPDATE.ord("VoterId"), directory, epoch)
+            change(
+                VoterChange::Update,
+                UPDATE.ord("ClusterId"),
+                UPDATE.ord("VoterId"),
+                directory,
+                epoch,
+            )
         }
         id if id == ADDED.id => done(VoterChange::Add, None, ADDED.ord("ErrorCode")),
         id if id == REMOVED.id => done(VoterChange::Remove, None, REMOVED.ord("ErrorCode")),
@@ -243,7 +277,10 @@ fn voters<'a>(message: u16, view: &StructView<'a>) -> Option<QuorumMessage<'a>> 
             let claim = leader.and_then(|leader| {
                 leader_of_epoch(
                     &leader,
-                    [UPDATED.ord("CurrentLeader.LeaderId"), UPDATED.ord("CurrentLeader.LeaderEpoch")],
+                    [
+                        UPDATED.ord("CurrentLeader.LeaderId"),
+                        UPDATED.ord("CurrentLeader.LeaderEpoch"),
+                    ],
                 )
             });
             done(VoterChange::Update, claim, UPDATED.ord("ErrorCode"))
@@ -265,8 +302,9 @@ fn asked(cluster: Option<&[u8]>, what: QuorumContent) -> QuorumMessage<'_> {
 }
 
 fn answered<'a>(what: QuorumContent, claim: Option<LeaderAndEpoch>, error: Option<FoundValue>) -> QuorumMessage<'a> {
-    let (code, place) =
-        error.and_then(|found| Some((found.int()?, found.range()))).unwrap_or((0, ByteRange::WHOLE_PDU));
+    let (code, place) = error
+        .and_then(|found| Some((found.int()?, found.range())))
+        .unwrap_or((0, ByteRange::WHOLE_PDU));
     QuorumMessage {
         content: what,
         cluster: None,
@@ -361,13 +399,17 @@ impl LogResponseFields {
             return of_all.filter(|error| is_of_quorum(error) || answers_quorum);
         }
         let partition = || view.structs(self.topics).next()?.structs(self.partitions).next();
-        of_all.or_else(|| partition()?.find(self.error_of_partition)).filter(|error| error.int() != Some(0))
+        of_all
+            .or_else(|| partition()?.find(self.error_of_partition))
+            .filter(|error| error.int() != Some(0))
     }
 }
 
 /// Errors of a whole Fetch response that only the quorum gives.
-const OF_QUORUM: [i64; 2] =
-    [error_codes::code("INCONSISTENT_CLUSTER_ID"), error_codes::code("CLUSTER_AUTHORIZATION_FAILED")];
+const OF_QUORUM: [i64; 2] = [
+    error_codes::code("INCONSISTENT_CLUSTER_ID"),
+    error_codes::code("CLUSTER_AUTHORIZATION_FAILED"),
+];
 
 /// Reads a response: its error, its leader, and `what` its partition says.
 fn answer<'a>(
@@ -377,12 +419,20 @@ fn answer<'a>(
     what: impl Fn(&StructView<'a>) -> Option<QuorumContent>,
 ) -> Option<QuorumMessage<'a>> {
     let Some(partition) = layout.partition(view) else {
-        return layout.refusal(view, answers_quorum).map(|error| answered(QuorumContent::Rejected, None, Some(error)));
+        return layout
+            .refusal(view, answers_quorum)
+            .map(|error| answered(QuorumContent::Rejected, None, Some(error)));
     };
-    let leader = layout.leader.map_or(Some(partition), |leader| partition.nested_struct(leader));
+    let leader = layout
+        .leader
+        .map_or(Some(partition), |leader| partition.nested_struct(leader));
     let claim = leader.and_then(|leader| leader_of_epoch(&leader, layout.claim));
     let of_all = view.find(layout.error).filter(|error| error.int() != Some(0));
-    Some(answered(what(&partition)?, claim, of_all.or_else(|| partition.find(layout.error_of_partition))))
+    Some(answered(
+        what(&partition)?,
+        claim,
+        of_all.or_else(|| partition.find(layout.error_of_partition)),
+    ))
 }
 
 /// A number that is a valid node id or epoch.
@@ -396,7 +446,10 @@ fn node(view: &StructView, ord: u16) -> Option<i32> {
 }
 
 fn leader_of_epoch(view: &StructView, [node_at, epoch]: [u16; 2]) -> Option<LeaderAndEpoch> {
-    Some(LeaderAndEpoch { node: node(view, node_at), epoch: number(view, epoch).filter(|epoch| *epoch >= 0)? })
+    Some(LeaderAndEpoch {
+        node: node(view, node_at),
+        epoch: number(view, epoch).filter(|epoch| *epoch >= 0)?,
+    })
 }
 
 /// The `ord`s of topics, their names and their partitions.
@@ -420,13 +473,22 @@ fn fetch<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     const REPLICA: u16 = FETCH.ord("ReplicaId");
     const STATE: u16 = FETCH.ord("ReplicaState");
     const STATE_REPLICA: u16 = FETCH.ord("ReplicaState.ReplicaId");
-    let topic = view.structs(TOPICS).next().filter(|topic| is_metadata_topic(topic, NAME, ID))?;
+    let topic = view
+        .structs(TOPICS)
+        .next()
+        .filter(|topic| is_metadata_topic(topic, NAME, ID))?;
     let partition = topic.structs(PARTITIONS).next()?;
     let (offset, epoch) = (partition.int(OFFSET)?, partition.int(EPOCH));
     let replica = node(view, REPLICA).or_else(|| node(&view.nested_struct(STATE)?, STATE_REPLICA));
     let details = QuorumRequestDetails { directory: None, epoch };
     let epoch = epoch.and_then(|epoch| epoch.try_into().ok()).unwrap_or(-1);
-    Some(QuorumMessage { details, ..asked(view.text(CLUSTER), QuorumContent::FetchRequest { replica, offset, epoch }) })
+    Some(QuorumMessage {
+        details,
+        ..asked(
+            view.text(CLUSTER),
+            QuorumContent::FetchRequest { replica, offset, epoch },
+        )
+    })
 }
 
 /// Whether a topic is the metadata log. Depending on the version, a message contains its name or its id.
@@ -437,12 +499,17 @@ pub(crate) fn is_metadata_topic(topic: &StructView, name: u16, id: u16) -> bool 
 fn fetched(partition: &StructView) -> Option<QuorumContent> {
     const HIGH_WATERMARK: u16 = FETCHED.ord("Responses.Response.Partitions.Partition.HighWatermark");
 
-    Some(QuorumContent::FetchResponse { end: partition.int(HIGH_WATERMARK).unwrap_or(-1) })
+    Some(QuorumContent::FetchResponse {
+        end: partition.int(HIGH_WATERMARK).unwrap_or(-1),
+    })
 }
 
 fn vote<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: TopicFields =
-        (VOTE.ord("Topics"), VOTE.ord("Topics.Topic.TopicName"), VOTE.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields = (
+        VOTE.ord("Topics"),
+        VOTE.ord("Topics.Topic.TopicName"),
+        VOTE.ord("Topics.Topic.Partitions"),
+    );
     const EPOCH: u16 = VOTE.ord("Topics.Topic.Partitions.Partition.ReplicaEpoch");
     const CANDIDATE: u16 = VOTE.ord("Topics.Topic.Partitions.Partition.ReplicaId");
     const LAST_OFFSET: u16 = VOTE.ord("Topics.Topic.Partitions.Partition.LastOffset");
@@ -456,8 +523,14 @@ fn vote<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
         last_offset: partition.int(LAST_OFFSET)?,
         pre_vote: partition.boolean(PRE_VOTE) == Some(true),
     };
-    let details = QuorumRequestDetails { epoch: Some(vote.epoch.into()), directory: partition.uuid(DIRECTORY) };
-    Some(QuorumMessage { details, ..asked(view.text(VOTE.ord("ClusterId")), QuorumContent::VoteRequest(vote)) })
+    let details = QuorumRequestDetails {
+        epoch: Some(vote.epoch.into()),
+        directory: partition.uuid(DIRECTORY),
+    };
+    Some(QuorumMessage {
+        details,
+        ..asked(view.text(VOTE.ord("ClusterId")), QuorumContent::VoteRequest(vote))
+    })
 }
 
 fn voted(partition: &StructView) -> Option<QuorumContent> {
@@ -467,8 +540,11 @@ fn voted(partition: &StructView) -> Option<QuorumContent> {
 }
 
 fn begin<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: TopicFields =
-        (BEGIN.ord("Topics"), BEGIN.ord("Topics.Topic.TopicName"), BEGIN.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields = (
+        BEGIN.ord("Topics"),
+        BEGIN.ord("Topics.Topic.TopicName"),
+        BEGIN.ord("Topics.Topic.Partitions"),
+    );
     const CLAIM: [u16; 2] = [
         BEGIN.ord("Topics.Topic.Partitions.Partition.LeaderId"),
         BEGIN.ord("Topics.Topic.Partitions.Partition.LeaderEpoch"),
@@ -476,57 +552,103 @@ fn begin<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
     const DIRECTORY: u16 = BEGIN.ord("Topics.Topic.Partitions.Partition.VoterDirectoryId");
     let partition = partition(view, PARTS)?;
     let claim = leader_of_epoch(&partition, CLAIM);
-    let what = QuorumContent::BeginEpoch { voter: node(view, BEGIN.ord("VoterId")) };
+    let what = QuorumContent::BeginEpoch {
+        voter: node(view, BEGIN.ord("VoterId")),
+    };
     let epoch = claim.map(|claim| claim.epoch.into());
-    let details = QuorumRequestDetails { epoch, directory: partition.uuid(DIRECTORY) };
-    Some(QuorumMessage { leader: claim, details, ..asked(view.text(BEGIN.ord("ClusterId")), what) })
+    let details = QuorumRequestDetails {
+        epoch,
+        directory: partition.uuid(DIRECTORY),
+    };
+    Some(QuorumMessage {
+        leader: claim,
+        details,
+        ..asked(view.text(BEGIN.ord("ClusterId")), what)
+    })
 }
 
 fn end<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: TopicFields =
-        (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields = (
+        END.ord("Topics"),
+        END.ord("Topics.Topic.TopicName"),
+        END.ord("Topics.Topic.Partitions"),
+    );
     const CLAIM: [u16; 2] = [
         END.ord("Topics.Topic.Partitions.Partition.LeaderId"),
         END.ord("Topics.Topic.Partitions.Partition.LeaderEpoch"),
     ];
     let claim = leader_of_epoch(&partition(view, PARTS)?, CLAIM);
-    let details = QuorumRequestDetails { directory: None, epoch: claim.map(|claim| claim.epoch.into()) };
-    Some(QuorumMessage { leader: claim, details, ..asked(view.text(END.ord("ClusterId")), QuorumContent::EndEpoch) })
+    let details = QuorumRequestDetails {
+        directory: None,
+        epoch: claim.map(|claim| claim.epoch.into()),
+    };
+    Some(QuorumMessage {
+        leader: claim,
+        details,
+        ..asked(view.text(END.ord("ClusterId")), QuorumContent::EndEpoch)
+    })
 }
 
 /// The preferred successors in an EndQuorumEpoch request, best first.
 pub(crate) fn preferred_successors<'a>(view: &StructView<'a>) -> impl Iterator<Item = i64> + use<'a> {
-    const PARTS: TopicFields =
-        (END.ord("Topics"), END.ord("Topics.Topic.TopicName"), END.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields = (
+        END.ord("Topics"),
+        END.ord("Topics.Topic.TopicName"),
+        END.ord("Topics.Topic.Partitions"),
+    );
     const SUCCESSORS: u16 = END.ord("Topics.Topic.Partitions.Partition.PreferredSuccessors");
     const CANDIDATES: u16 = END.ord("Topics.Topic.Partitions.Partition.PreferredCandidates");
     const CANDIDATE: u16 =
         END.ord("Topics.Topic.Partitions.Partition.PreferredCandidates.PreferredCandidate.CandidateId");
     partition(view, PARTS).into_iter().flat_map(|partition| {
-        let candidates = partition.structs(CANDIDATES).filter_map(|candidate| candidate.int(CANDIDATE));
-        partition.values(SUCCESSORS).filter_map(|found| found.int()).chain(candidates)
+        let candidates = partition
+            .structs(CANDIDATES)
+            .filter_map(|candidate| candidate.int(CANDIDATE));
+        partition
+            .values(SUCCESSORS)
+            .filter_map(|found| found.int())
+            .chain(candidates)
     })
 }
 
 fn load<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
-    const PARTS: TopicFields = (LOAD.ord("Topics"), LOAD.ord("Topics.Topic.Name"), LOAD.ord("Topics.Topic.Partitions"));
+    const PARTS: TopicFields = (
+        LOAD.ord("Topics"),
+        LOAD.ord("Topics.Topic.Name"),
+        LOAD.ord("Topics.Topic.Partitions"),
+    );
     const ID: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.SnapshotId");
     const END_OFFSET: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.SnapshotId.EndOffset");
     const EPOCH: u16 = LOAD.ord("Topics.Topic.Partitions.Partition.CurrentLeaderEpoch");
     let partition = partition(view, PARTS)?;
     let end = partition.nested_struct(ID)?.int(END_OFFSET)?;
     let position = partition.int(LOAD.ord("Topics.Topic.Partitions.Partition.Position"))?;
-    let what = QuorumContent::SnapshotRequest { replica: node(view, LOAD.ord("ReplicaId")), end, position };
-    let details = QuorumRequestDetails { directory: None, epoch: partition.int(EPOCH) };
-    Some(QuorumMessage { details, ..asked(view.text(LOAD.ord("ClusterId")), what) })
+    let what = QuorumContent::SnapshotRequest {
+        replica: node(view, LOAD.ord("ReplicaId")),
+        end,
+        position,
+    };
+    let details = QuorumRequestDetails {
+        directory: None,
+        epoch: partition.int(EPOCH),
+    };
+    Some(QuorumMessage {
+        details,
+        ..asked(view.text(LOAD.ord("ClusterId")), what)
+    })
 }
 
 fn loaded(partition: &StructView) -> Option<QuorumContent> {
     const SIZE: u16 = LOADED.ord("Topics.Topic.Partitions.Partition.Size");
     const POSITION: u16 = LOADED.ord("Topics.Topic.Partitions.Partition.Position");
     const RECORDS: u16 = LOADED.ord("Topics.Topic.Partitions.Partition.UnalignedRecords");
-    let read = partition.int(POSITION)?.saturating_add(partition.content_length(RECORDS).into());
-    Some(QuorumContent::SnapshotResponse { read, size: partition.int(SIZE)? })
+    let read = partition
+        .int(POSITION)?
+        .saturating_add(partition.content_length(RECORDS).into());
+    Some(QuorumContent::SnapshotResponse {
+        read,
+        size: partition.int(SIZE)?,
+    })
 }
 
 fn described(partition: &StructView) -> Option<QuorumContent> {
@@ -549,7 +671,10 @@ pub(crate) fn replicas<'a>(view: &StructView<'a>) -> impl Iterator<Item = (i32, 
     ];
     let one = |replica: StructView, [id, end]: [u16; 2]| Some((node(&replica, id)?, replica.int(end)?));
     DESCRIBED_LAYOUT.partition(view).into_iter().flat_map(move |partition| {
-        let voters = partition.structs(VOTERS).filter_map(move |of| one(of, VOTER)).map(|(id, end)| (id, end, true));
+        let voters = partition
+            .structs(VOTERS)
+            .filter_map(move |of| one(of, VOTER))
+            .map(|(id, end)| (id, end, true));
         let rest = partition.structs(OBSERVERS).filter_map(move |of| one(of, OBSERVER));
         voters.chain(rest.map(|(id, end)| (id, end, false)))
     })
@@ -607,7 +732,11 @@ impl QuorumMessage<'_> {
             node: self.content.sender(self.leader).filter(|id| *id >= 0),
             cluster: self.cluster.map(|id| names.intern(NameKind::Cluster, id)),
             epoch: self.details.epoch,
-            voter: self.content.voter().filter(|id| *id >= 0).map(|id| (id, self.details.directory)),
+            voter: self
+                .content
+                .voter()
+                .filter(|id| *id >= 0)
+                .map(|id| (id, self.details.directory)),
         }
     }
 }

@@ -33,7 +33,10 @@ pub(crate) fn first_listener(message: &StructView, [listeners, host, port]: [u16
         let first = message.structs(listeners).next()?;
         let host = first.text(host).filter(|host| !host.is_empty())?;
         let host = names.intern(NameKind::Host, truncate_utf8(host, MAX_HOST));
-        Some(Endpoint { host, port: first.int(port)?.try_into().ok()? })
+        Some(Endpoint {
+            host,
+            port: first.int(port)?.try_into().ok()?,
+        })
     };
     read().unwrap_or(Endpoint::UNKNOWN)
 }
@@ -76,7 +79,9 @@ impl Registration {
                 listener: first_listener(view, LISTENER, names),
                 sender: Endpoint::host_only(sender),
             },
-            has_rack: view.text(const { REGISTER.ord("Rack") }).is_some_and(|rack| !rack.is_empty()),
+            has_rack: view
+                .text(const { REGISTER.ord("Rack") })
+                .is_some_and(|rack| !rack.is_empty()),
             directories: directories.filter_map(|found| found.uuid()).collect(),
             is_complete: is_whole,
         })

@@ -36,8 +36,13 @@ impl IsrUpdate {
     /// Reads a struct with these `ord`s.
     fn read(view: &StructView, topic: [u8; 16], [number, in_sync]: [u16; 2], all: Option<u16>) -> Option<IsrUpdate> {
         let brokers = |ord| {
-            let ids = view.values(ord).take(MAX_REPLICAS).filter_map(|id| id.int()?.try_into().ok());
-            view.count(ord).map(|_| ids.collect::<BrokerIds>()).filter(|ids| !ids.is_empty())
+            let ids = view
+                .values(ord)
+                .take(MAX_REPLICAS)
+                .filter_map(|id| id.int()?.try_into().ok());
+            view.count(ord)
+                .map(|_| ids.collect::<BrokerIds>())
+                .filter(|ids| !ids.is_empty())
         };
         Some(IsrUpdate {
             topic,
@@ -56,7 +61,13 @@ impl IsrUpdate {
             let (version, body) = value.strip_prefix(&START)?.split_first()?;
             let version = Some(i16::from(*version)).filter(|version| CHANGE.versions.contains(*version))?;
             tape.clear();
-            decode(&CHANGE, version, &mut ByteReader::new(body, body.len() as u32), &mut tape).ok()?;
+            decode(
+                &CHANGE,
+                version,
+                &mut ByteReader::new(body, body.len() as u32),
+                &mut tape,
+            )
+            .ok()?;
             let view = StructView::new(tape.events(), body, CHANGE.id);
             let topic = view.uuid(const { CHANGE.ord("TopicId") })?;
             IsrUpdate::read(
@@ -83,7 +94,9 @@ impl IsrUpdate {
         const IN_SYNC: u16 = METADATA.ord("Topics.Topic.Partitions.Partition.IsrNodes");
         view.structs(const { METADATA.ord("Topics") }).flat_map(|of| {
             let name = of.text(const { METADATA.ord("Topics.Topic.Name") }).unwrap_or_default();
-            let id = of.uuid(const { METADATA.ord("Topics.Topic.TopicId") }).filter(|id| *id != [0; 16]);
+            let id = of
+                .uuid(const { METADATA.ord("Topics.Topic.TopicId") })
+                .filter(|id| *id != [0; 16]);
             let id = id.unwrap_or_else(|| u128::from(FixedState::default().hash_one(name)).to_be_bytes());
             let partitions = of.structs(const { METADATA.ord("Topics.Topic.Partitions") });
             partitions.filter_map(move |partition| {
@@ -99,8 +112,9 @@ impl IsrUpdate {
         const IN_SYNC: u16 = ALTERED.ord("Topics.Topic.Partitions.Partition.Isr");
         view.structs(const { ALTERED.ord("Topics") }).flat_map(|of| {
             let id = of.uuid(const { ALTERED.ord("Topics.Topic.TopicId") });
-            let accepted =
-                of.structs(const { ALTERED.ord("Topics.Topic.Partitions") }).filter(|it| it.int(ERROR) == Some(0));
+            let accepted = of
+                .structs(const { ALTERED.ord("Topics.Topic.Partitions") })
+                .filter(|it| it.int(ERROR) == Some(0));
             accepted.filter_map(move |partition| IsrUpdate::read(&partition, id?, [NUMBER, IN_SYNC], None))
         })
     }

@@ -43,7 +43,13 @@ pub(crate) enum SaslStep {
 impl SaslStep {
     /// For how long the token in a request has been expired, and its place. Tokens count in seconds.
     pub(crate) fn expired_for(self, now: Timestamp) -> Option<(TimeDelta, ByteRange)> {
-        let SaslStep::Token { expires: Some((expires, place)), .. } = self else { return None };
+        let SaslStep::Token {
+            expires: Some((expires, place)),
+            ..
+        } = self
+        else {
+            return None;
+        };
         (now - expires >= TimeDelta::from_secs(1)).then_some((now - expires, place))
     }
 
@@ -53,7 +59,9 @@ impl SaslStep {
         match message {
             id if id == HANDSHAKE.id => {
                 let mechanism = view.text(const { HANDSHAKE.ord("Mechanism") });
-                Some(SaslStep::Mechanism(mechanism.map(|mechanism| name(NameKind::Keyword, mechanism))))
+                Some(SaslStep::Mechanism(
+                    mechanism.map(|mechanism| name(NameKind::Keyword, mechanism)),
+                ))
             }
             id if id == AUTHENTICATE.id => {
                 let token = view.find(const { AUTHENTICATE.ord("AuthBytes") });
@@ -62,15 +70,26 @@ impl SaslStep {
                     Some(TokenInfo::User(user)) => Some(name(NameKind::User, user)),
                     _ => None,
                 };
-                let expires = oauth_expiry_secs(bytes).map(Timestamp::from_secs).zip(token.map(|token| token.range()));
-                Some(SaslStep::Token { user, expires, repeats_nonce: repeats_nonce(bytes) })
+                let expires = oauth_expiry_secs(bytes)
+                    .map(Timestamp::from_secs)
+                    .zip(token.map(|token| token.range()));
+                Some(SaslStep::Token {
+                    user,
+                    expires,
+                    repeats_nonce: repeats_nonce(bytes),
+                })
             }
             id if id == AUTHENTICATED.id => {
                 let token = view.find(const { AUTHENTICATED.ord("AuthBytes") });
                 let token = token.map(|token| token.bytes_even_if_hidden()).unwrap_or_default();
-                let lifetime = view.int(const { AUTHENTICATED.ord("SessionLifetimeMs") }).filter(|ms| *ms > 0);
+                let lifetime = view
+                    .int(const { AUTHENTICATED.ord("SessionLifetimeMs") })
+                    .filter(|ms| *ms > 0);
                 let is_challenge = CHALLENGES.iter().any(|start| token.starts_with(start));
-                Some(SaslStep::Response { is_challenge, lifetime: lifetime.map(TimeDelta::from_millis) })
+                Some(SaslStep::Response {
+                    is_challenge,
+                    lifetime: lifetime.map(TimeDelta::from_millis),
+                })
             }
             _ => None,
         }

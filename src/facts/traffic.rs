@@ -122,7 +122,9 @@ impl MessageTraffic {
         MessageTraffic {
             group: GroupRequest::read(message, view).map(|request| names.intern(NameKind::Group, request.group)),
             topics: layout.map(|layout| layout.read(view, names)).unwrap_or_default(),
-            error: codes.find(|code| *code != 0 && !is_routine(message.key, *code)).map(|code| code as i16),
+            error: codes
+                .find(|code| *code != 0 && !is_routine(message.key, *code))
+                .map(|code| code as i16),
         }
     }
 }
@@ -130,7 +132,9 @@ impl MessageTraffic {
 impl TrafficFields {
     fn read(&self, view: &StructView, names: &NameTable) -> SmallVec<[TopicTraffic; 1]> {
         let loads = view.structs(self.topics).map(|topic| self.load(&topic, names));
-        loads.filter(|load| load.bytes > 0 || !load.failed_partitions.is_empty()).collect()
+        loads
+            .filter(|load| load.bytes > 0 || !load.failed_partitions.is_empty())
+            .collect()
     }
 
     /// The transactions that a consumer with `read_committed` skips in a partition.
@@ -141,11 +145,17 @@ impl TrafficFields {
         const FIRST: u16 = FETCH_RESPONSE
             .ord("Responses.Response.Partitions.Partition.AbortedTransactions.AbortedTransaction.FirstOffset");
         let all = (self.message == FETCH_RESPONSE.id).then(|| partition.structs(ALL));
-        all.into_iter().flatten().filter_map(|it| it.int(PRODUCER).zip(it.int(FIRST))).collect()
+        all.into_iter()
+            .flatten()
+            .filter_map(|it| it.int(PRODUCER).zip(it.int(FIRST)))
+            .collect()
     }
 
     fn load(&self, topic: &StructView, names: &NameTable) -> TopicTraffic {
-        let named = self.name.and_then(|name| topic.text(name)).map(|name| names.intern(NameKind::Topic, name));
+        let named = self
+            .name
+            .and_then(|name| topic.text(name))
+            .map(|name| names.intern(NameKind::Topic, name));
         let id = topic.uuid(self.id);
         let name = named.or_else(|| Some(names.topic_name_or_id(id?)));
         let mut load = TopicTraffic {
@@ -166,7 +176,8 @@ impl TrafficFields {
                     partition.content_length(records),
                     self.aborted(&partition),
                 );
-                load.partitions.extend((self.does == TopicUse::Produce).then_some((number, count)));
+                load.partitions
+                    .extend((self.does == TopicUse::Produce).then_some((number, count)));
                 load.bytes = load.bytes.saturating_add(partition.content_length(records));
                 load.records = load.records.saturating_add(count);
                 load.batch_checksums.extend(batch_checksums(partition.content(records)));

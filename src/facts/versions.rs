@@ -27,7 +27,10 @@ pub(crate) struct ApiVersions {
 impl ApiVersions {
     /// Whether the server supports an API.
     pub(crate) fn supports(&self, key: i16) -> bool {
-        u32::try_from(key).ok().and_then(|key| self.keys.checked_shr(key)).is_some_and(|keys| keys & 1 == 1)
+        u32::try_from(key)
+            .ok()
+            .and_then(|key| self.keys.checked_shr(key))
+            .is_some_and(|keys| keys & 1 == 1)
     }
 
     /// Whether they are those of a controller's listener.
@@ -43,8 +46,9 @@ pub(crate) struct Release(pub(crate) u8, pub(crate) u8);
 impl Release {
     /// The release in a version such as `3.7.1` or `3.7-IV4`.
     pub(crate) fn parse(version: &[u8]) -> Option<Release> {
-        let mut numbers =
-            version.split(|byte| !byte.is_ascii_digit()).map(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
+        let mut numbers = version
+            .split(|byte| !byte.is_ascii_digit())
+            .map(|digits| std::str::from_utf8(digits).ok()?.parse().ok());
         Some(Release(numbers.next()??, numbers.next()??))
     }
 }
@@ -55,9 +59,15 @@ impl ApiVersions {
         const APIS: u16 = RESPONSE.ord("ApiKeys");
         const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
         const MIN: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
-        let mut offer = ApiVersions { response: seen, keys: 0, is_kafka_4: false };
+        let mut offer = ApiVersions {
+            response: seen,
+            keys: 0,
+            is_kafka_4: false,
+        };
         for api in view.structs(APIS).take(MOST_APIS) {
-            let Some(key) = api.int(KEY).and_then(|key| u32::try_from(key).ok()) else { continue };
+            let Some(key) = api.int(KEY).and_then(|key| u32::try_from(key).ok()) else {
+                continue;
+            };
             offer.keys |= 1_u128.checked_shl(key).unwrap_or(0);
             // Kafka 4 supports Fetch only from v4 on (KIP-896).
             offer.is_kafka_4 |= key == FETCH_REQUEST.key as u32 && api.int(MIN) >= Some(4);
@@ -70,10 +80,16 @@ impl ApiVersions {
 pub(crate) fn finalized_features(view: &StructView, names: &NameTable) -> Option<Vec<(Name, i16)>> {
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
     const LEVEL: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
-    view.int(const { RESPONSE.ord("FinalizedFeaturesEpoch") }).filter(|epoch| *epoch >= 0)?;
-    let features = view.structs(const { RESPONSE.ord("FinalizedFeatures") }).take(MAX_FEATURES);
+    view.int(const { RESPONSE.ord("FinalizedFeaturesEpoch") })
+        .filter(|epoch| *epoch >= 0)?;
+    let features = view
+        .structs(const { RESPONSE.ord("FinalizedFeatures") })
+        .take(MAX_FEATURES);
     let level = |feature: StructView| {
-        Some((names.intern(NameKind::Keyword, feature.text(NAME)?), feature.int(LEVEL)?.try_into().ok()?))
+        Some((
+            names.intern(NameKind::Keyword, feature.text(NAME)?),
+            feature.int(LEVEL)?.try_into().ok()?,
+        ))
     };
     Some(features.filter_map(level).collect())
 }
@@ -83,7 +99,10 @@ pub(crate) fn client_software(view: &StructView, names: &NameTable) -> Option<(N
     let name = view.text(const { REQUEST.ord("ClientSoftwareName") })?;
     let version = view.text(const { REQUEST.ord("ClientSoftwareVersion") })?;
     let release = Release::parse(version).filter(|_| name == b"apache-kafka-java");
-    Some((names.intern(NameKind::Keyword, &[name, b" ", version].concat()), release))
+    Some((
+        names.intern(NameKind::Keyword, &[name, b" ", version].concat()),
+        release,
+    ))
 }
 #[cfg(test)]
 mod tests {

@@ -111,7 +111,13 @@ enum Concerns {
 impl Check {
     /// A rule for all messages. `look` checks a message, and reports what it finds.
     pub(crate) const fn new(rule: Rule, look: fn(&RuleContext, &mut Reporter)) -> Check {
-        Check { rule, later: None, concerns: Concerns::All, explains: &[], look }
+        Check {
+            rule,
+            later: None,
+            concerns: Concerns::All,
+            explains: &[],
+            look,
+        }
     }
 
     /// Sets what its findings may become if they last.
@@ -165,7 +171,12 @@ impl Rules {
 
     /// Empty rules for several messages.
     pub(crate) const fn of_each(messages: &'static [u16]) -> Rules {
-        Rules { messages, gate: None, checks: &[], only_on_errors: false }
+        Rules {
+            messages,
+            gate: None,
+            checks: &[],
+            only_on_errors: false,
+        }
     }
 
     /// Applies the rules only if a quick test says that one may.
@@ -291,7 +302,8 @@ impl<'a> EventContext<'a> {
 
     /// Whether the server may have answered although the capture does not show it.
     pub(crate) fn may_lack_answer(&self) -> bool {
-        self.connection.is_some_and(|connection| connection.gaps.may_hide_response())
+        self.connection
+            .is_some_and(|connection| connection.gaps.may_hide_response())
     }
 
     /// The same for the server.
@@ -301,12 +313,16 @@ impl<'a> EventContext<'a> {
 
     /// The call that the server has to answer next. If decryption has stopped, nobody knows.
     pub(crate) fn pending_request(&self) -> Option<&'a Exchange<PendingRequest>> {
-        self.connection.filter(|connection| !connection.has_stopped_decrypting())?.exchanges.next_expected()
+        self.connection
+            .filter(|connection| !connection.has_stopped_decrypting())?
+            .exchanges
+            .next_expected()
     }
 
     /// Whether that is an ApiVersions request. Kafka answers it even before a login.
     pub(crate) fn asks_versions(&self) -> bool {
-        self.pending_request().is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
+        self.pending_request()
+            .is_some_and(|call| call.api.0 == API_VERSIONS_REQUEST.key)
     }
 
     /// Whether that is a request for brokers, sent to a controller. It closes the connection then.
@@ -460,10 +476,23 @@ impl EndCheck {
                  is_harmless,
                  is_resolved: is_over,
              }| {
-                let streak = Streak { first: first.frame_ref(), last: last.frame_ref(), count };
+                let streak = Streak {
+                    first: first.frame_ref(),
+                    last: last.frame_ref(),
+                    count,
+                };
                 let scope = who.cluster().and_then(|cluster| state.known_cluster_id(cluster));
-                let subject = Subject { who, scope, target, server: Endpoint::UNKNOWN };
-                let library = if let Who::Client(client) = who { state.library_of(client) } else { Library::default() };
+                let subject = Subject {
+                    who,
+                    scope,
+                    target,
+                    server: Endpoint::UNKNOWN,
+                };
+                let library = if let Who::Client(client) = who {
+                    state.library_of(client)
+                } else {
+                    Library::default()
+                };
                 let said = smallvec::smallvec![Explanation {
                     rule: &self.rule,
                     cause: cause.for_library(library),
@@ -474,7 +503,12 @@ impl EndCheck {
                 let ended = is_over.then_some((streak.last, None));
                 (
                     last.pdu,
-                    Problem { explanations: said, is_harmless, resolved_at: ended, ..Problem::new(subject, streak, 0) },
+                    Problem {
+                        explanations: said,
+                        is_harmless,
+                        resolved_at: ended,
+                        ..Problem::new(subject, streak, 0)
+                    },
                 )
             },
         )

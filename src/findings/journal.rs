@@ -35,7 +35,9 @@ impl Pool {
     const ALL: [Pool; 3] = [Pool::Open, Pool::Notes, Pool::Resolved];
 
     fn of(trouble: &Problem) -> Pool {
-        let is_serious = trouble.explanation().is_some_and(|said| matches!(said.rule.tier, Tier::Problem));
+        let is_serious = trouble
+            .explanation()
+            .is_some_and(|said| matches!(said.rule.tier, Tier::Problem));
         match trouble.resolved_at {
             _ if !is_serious => Pool::Notes,
             None => Pool::Open,
@@ -72,13 +74,20 @@ pub struct Journal {
 impl Journal {
     /// A trouble, unless it had to make room.
     pub(crate) fn problem(&self, id: ProblemId) -> Option<&Problem> {
-        Pool::ALL.iter().find_map(|room| self.pools[*room as usize].get(&id)).map(|trouble| &**trouble)
+        Pool::ALL
+            .iter()
+            .find_map(|room| self.pools[*room as usize].get(&id))
+            .map(|trouble| &**trouble)
     }
 
     /// All troubles, in the order in which they have opened.
     pub fn problems(&self) -> Vec<(ProblemId, &Problem)> {
-        let mut all: Vec<_> =
-            self.pools.iter().flat_map(BoundedMap::iter).map(|(id, trouble)| (id, &**trouble)).collect();
+        let mut all: Vec<_> = self
+            .pools
+            .iter()
+            .flat_map(BoundedMap::iter)
+            .map(|(id, trouble)| (id, &**trouble))
+            .collect();
         all.sort_unstable_by_key(|(id, _)| *id);
         all
     }
@@ -101,10 +110,13 @@ impl Journal {
 
     /// Each PDU in which a trouble was found, with that trouble.
     pub(crate) fn occurrences(&self) -> impl Iterator<Item = (PduId, ProblemId)> {
-        let shown = self
-            .in_pdus
-            .iter()
-            .filter_map(|it| if let Site::Pdu(pdu) = it.site { Some((pdu, it.problem)) } else { None });
+        let shown = self.in_pdus.iter().filter_map(|it| {
+            if let Site::Pdu(pdu) = it.site {
+                Some((pdu, it.problem))
+            } else {
+                None
+            }
+        });
         shown.chain(self.repeats.iter().copied())
     }
 
@@ -116,9 +128,14 @@ impl Journal {
     /// The findings about the connection in a frame.
     #[inline]
     pub(crate) fn findings_in(&self, frame: u32) -> &[Finding] {
-        let start = self.in_frames.partition_point(|finding| matches!(finding.site, Site::Frame(of) if of < frame));
+        let start = self
+            .in_frames
+            .partition_point(|finding| matches!(finding.site, Site::Frame(of) if of < frame));
         let rest = &self.in_frames[start..];
-        &rest[..rest.iter().take_while(|finding| finding.site == Site::Frame(frame)).count()]
+        &rest[..rest
+            .iter()
+            .take_while(|finding| finding.site == Site::Frame(frame))
+            .count()]
     }
 
     /// The troubles that a PDU repeats without a finding of its own.
@@ -133,8 +150,10 @@ impl Journal {
 
     /// Forgets what was found in all other PDUs than these, and where troubles were found that had to make room.
     pub(crate) fn retain_pdus(&mut self, needed: &HashSet<PduId>) {
-        self.in_pdus.retain(|finding| matches!(finding.site, Site::Pdu(pdu) if needed.contains(&pdu)));
-        self.in_frames.retain(|finding| self.pools.iter().any(|room| room.get(&finding.problem).is_some()));
+        self.in_pdus
+            .retain(|finding| matches!(finding.site, Site::Pdu(pdu) if needed.contains(&pdu)));
+        self.in_frames
+            .retain(|finding| self.pools.iter().any(|room| room.get(&finding.problem).is_some()));
         self.repeats.clear();
         self.endings.clear();
     }
@@ -167,13 +186,22 @@ impl Journal {
     ) -> (ProblemId, &Problem) {
         let known = self.open.get(&key).copied();
         let repeated = known.filter(|(id, room)| {
-            let trouble = self.pools[*room as usize].get_mut(id).filter(|trouble| goes_on(&trouble.occurrences));
+            let trouble = self.pools[*room as usize]
+                .get_mut(id)
+                .filter(|trouble| goes_on(&trouble.occurrences));
             trouble
                 .map(|it| (it.occurrences.last, it.occurrences.count) = (at, it.occurrences.count.saturating_add(1)))
                 .is_some()
         });
         let (id, room) = repeated.unwrap_or_else(|| {
-            let (id, streak) = (ProblemId(self.next), Streak { first: at, last: at, count: 1 });
+            let (id, streak) = (
+                ProblemId(self.next),
+                Streak {
+                    first: at,
+                    last: at,
+                    count: 1,
+                },
+            );
             self.next += 1;
             self.open.insert(key, (id, Pool::Notes));
             (id, self.keep(id, Box::new(Problem::new(*subject, streak, key))))
@@ -206,7 +234,9 @@ impl Journal {
     /// A trouble that is over, or has made room, waits for nothing.
     fn stop_waiting(&mut self, id: ProblemId, trouble: &Problem) {
         let party = trouble.subject.who.party();
-        let Some(all) = self.awaited.get_mut(&party) else { return };
+        let Some(all) = self.awaited.get_mut(&party) else {
+            return;
+        };
         for purpose in &trouble.awaits {
             let Some(waiting) = all.get_mut(purpose) else { continue };
             if let Some(place) = waiting.iter().position(|(other, _)| *other == id) {
@@ -223,8 +253,9 @@ impl Journal {
 
     /// Changes a trouble that has not ended in a way that may move it to another room.
     fn change(&mut self, id: ProblemId, change: impl FnOnce(&mut Problem)) {
-        if let Some(mut trouble) =
-            [Pool::Notes, Pool::Open].iter().find_map(|room| self.pools[*room as usize].remove(&id))
+        if let Some(mut trouble) = [Pool::Notes, Pool::Open]
+            .iter()
+            .find_map(|room| self.pools[*room as usize].remove(&id))
         {
             change(&mut trouble);
             self.keep(id, trouble);
@@ -256,8 +287,16 @@ impl Journal {
 
     /// Lets a trouble wait until its party reaches a purpose. If it waits for several, one is enough.
     pub(super) fn wait(&mut self, id: ProblemId, subject: &Subject, purpose: Goal) {
-        self.awaited.entry(subject.who.party()).entry(purpose).or_default().push((id, subject.scope));
-        self.pools.iter_mut().find_map(|room| room.get_mut(&id)).into_iter().for_each(|it| it.awaits.push(purpose));
+        self.awaited
+            .entry(subject.who.party())
+            .entry(purpose)
+            .or_default()
+            .push((id, subject.scope));
+        self.pools
+            .iter_mut()
+            .find_map(|room| room.get_mut(&id))
+            .into_iter()
+            .for_each(|it| it.awaits.push(purpose));
     }
 
     /// Whether any trouble waits for a purpose. In a healthy capture, none does.
@@ -279,7 +318,10 @@ impl Journal {
 
     /// Whether a trouble of a party waits until an API succeeds for a topic or partition.
     pub(crate) fn awaits_target(&self, party: Party, api: i16) -> bool {
-        let next = self.awaited.get(&party).and_then(|all| all.range(Goal::Uses(api, TopicPartition::FIRST)..).next());
+        let next = self
+            .awaited
+            .get(&party)
+            .and_then(|all| all.range(Goal::Uses(api, TopicPartition::FIRST)..).next());
         matches!(next, Some((Goal::Uses(of, _), _)) if *of == api)
     }
 
@@ -290,10 +332,13 @@ impl Journal {
         purpose: Goal,
         at: (FrameRef, Option<PduId>),
     ) {
-        let Some(all) = self.awaited.get_mut(&party) else { return };
+        let Some(all) = self.awaited.get_mut(&party) else {
+            return;
+        };
         let Some(waiting) = all.remove(&purpose) else { return };
-        let (over, others): (SmallVec<_>, _) =
-            waiting.into_iter().partition(|(_, of)| of.zip(scope).is_none_or(|(of, scope)| of == scope));
+        let (over, others): (SmallVec<_>, _) = waiting
+            .into_iter()
+            .partition(|(_, of)| of.zip(scope).is_none_or(|(of, scope)| of == scope));
         if !others.is_empty() {
             all.insert(purpose, others);
         } else if all.is_empty() {
@@ -313,5 +358,8 @@ impl Journal {
 /// The troubles that a list in the order of the capture has for a PDU.
 fn of_pdu(pdu: PduId, list: &[(PduId, ProblemId)], place: &SearchCursor) -> impl Iterator<Item = ProblemId> {
     let start = place.partition_point(list, |(of, _)| *of < pdu);
-    list[start..].iter().take_while(move |(of, _)| *of == pdu).map(|(_, trouble)| *trouble)
+    list[start..]
+        .iter()
+        .take_while(move |(of, _)| *of == pdu)
+        .map(|(_, trouble)| *trouble)
 }

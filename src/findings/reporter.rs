@@ -206,7 +206,11 @@ impl<'a> Reporter<'a> {
 
     /// What was said of a request by one of these rules, if any.
     pub(crate) fn foretold(&self, request: PduId, rules: &[&Rule]) -> impl Iterator<Item = (&Finding, &Explanation)> {
-        let findings = self.journal.findings_of(request).iter().filter(move |finding| rules.contains(&finding.rule));
+        let findings = self
+            .journal
+            .findings_of(request)
+            .iter()
+            .filter(move |finding| rules.contains(&finding.rule));
         findings.filter_map(|finding| Some((finding, self.journal.explanation(finding)?)))
     }
 
@@ -222,7 +226,9 @@ impl<'a> Reporter<'a> {
             self.journal.hit(id, who);
         }
         if streak.count == 1 {
-            until.iter().for_each(|purpose| self.journal.wait(id, &self.subject, *purpose));
+            until
+                .iter()
+                .for_each(|purpose| self.journal.wait(id, &self.subject, *purpose));
         }
         self.counted = Some(id);
         streak
@@ -230,7 +236,11 @@ impl<'a> Reporter<'a> {
 
     /// What [`count`](Reporter::count) has counted for a rule between this host and this server, unless it is over.
     pub(crate) fn streak(&self, rule: &Rule, host: Name) -> Option<Streak> {
-        Some(self.journal.current(self.journal.key((rule.name, Some(host), self.subject.server, ())))?.occurrences)
+        Some(
+            self.journal
+                .current(self.journal.key((rule.name, Some(host), self.subject.server, ())))?
+                .occurrences,
+        )
     }
 
     /// Says what the events are that were counted last, unless something as serious was said before.
@@ -245,8 +255,13 @@ impl<'a> Reporter<'a> {
         place: ByteRange,
         words: impl FnOnce() -> (Sentence, Sentence),
     ) {
-        let Some((id, trouble)) = self.counted.and_then(|id| Some((id, self.journal.problem(id)?))) else { return };
-        if trouble.explanation().is_none_or(|said| said.rule.severity < rule.severity) {
+        let Some((id, trouble)) = self.counted.and_then(|id| Some((id, self.journal.problem(id)?))) else {
+            return;
+        };
+        if trouble
+            .explanation()
+            .is_none_or(|said| said.rule.severity < rule.severity)
+        {
             let (checked, (cause, remedy)) = (std::mem::replace(&mut self.rule, rule), words());
             self.say(place, None, cause, remedy);
             self.rule = checked;
@@ -262,13 +277,20 @@ impl<'a> Reporter<'a> {
     fn key_of(&self, rule: &Rule, key: impl Hash) -> u64 {
         let Subject { who, scope, target, .. } = self.subject;
         // Only what ends with a success depends on what the request is for.
-        let aim = self.trigger.group_or_transaction.filter(|_| matches!(rule.until, Until::Succeeds));
+        let aim = self
+            .trigger
+            .group_or_transaction
+            .filter(|_| matches!(rule.until, Until::Succeeds));
         self.journal.key((rule.name, who, scope, target, aim, key))
     }
 
     /// Many programs take a new client id for each attempt, so only the host counts.
     fn key_of_path(&self, rule: &Rule, key: impl Hash) -> u64 {
-        let host = if let Who::Client(client) = self.subject.who { Some(client.host) } else { None };
+        let host = if let Who::Client(client) = self.subject.who {
+            Some(client.host)
+        } else {
+            None
+        };
         self.journal.key((rule.name, host, self.subject.server, key))
     }
 
@@ -292,10 +314,29 @@ impl<'a> Reporter<'a> {
     }
 
     fn explain(&mut self, id: ProblemId, evidence: Option<PduId>, (cause, remedy): (Sentence, Sentence)) {
-        let Trigger { at, site, event: sign, library, .. } = self.trigger;
-        let message = if let Site::Pdu(pdu) = site { Some(Basis::Message(pdu, evidence)) } else { None };
+        let Trigger {
+            at,
+            site,
+            event: sign,
+            library,
+            ..
+        } = self.trigger;
+        let message = if let Site::Pdu(pdu) = site {
+            Some(Basis::Message(pdu, evidence))
+        } else {
+            None
+        };
         let (remedy, basis) = (remedy.for_library(library), sign.map(Basis::Event).or(message));
-        self.journal.explain(id, Explanation { rule: self.rule, cause, remedy, at, basis });
+        self.journal.explain(
+            id,
+            Explanation {
+                rule: self.rule,
+                cause,
+                remedy,
+                at,
+                basis,
+            },
+        );
     }
 
     fn repeat(&mut self, id: ProblemId) {

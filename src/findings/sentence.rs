@@ -107,7 +107,9 @@ impl Argument {
             Argument::Term(term) => return settings::write(term, Library::default(), out.text()),
             Argument::Target(TopicPartition { topic, partition }) => {
                 names.write(*topic, out);
-                partition.iter().try_for_each(|partition| write!(out.text(), "-{partition}"))
+                partition
+                    .iter()
+                    .try_for_each(|partition| write!(out.text(), "-{partition}"))
             }
             Argument::Node(id) => write!(out.text(), "{id}"),
             Argument::Nodes(ids) => ids.iter().enumerate().try_for_each(|(place, id)| match place {
@@ -117,7 +119,11 @@ impl Argument {
             }),
             Argument::Number(number) | Argument::Measure(number) => write!(out.text(), "{number}"),
             Argument::Error(code) => {
-                write!(out.text(), "{} ({code})", ValueNames::ErrorCodes.name_of(*code).unwrap_or("an unknown error"))
+                write!(
+                    out.text(),
+                    "{} ({code})",
+                    ValueNames::ErrorCodes.name_of(*code).unwrap_or("an unknown error")
+                )
             }
             Argument::Level(level) => match values::metadata_version(*level) {
                 Some(release) => write!(out.text(), "{level} ({release})"),
@@ -208,7 +214,12 @@ impl Sentence {
     /// A sentence with the values of its template. Use `say!`.
     #[inline]
     pub(crate) const fn new(template: &'static Template, values: SmallVec<[Argument; 3]>) -> Sentence {
-        Sentence { template, values, certainty: Certainty::Proven, library: Library::Java }
+        Sentence {
+            template,
+            values,
+            certainty: Certainty::Proven,
+            library: Library::Java,
+        }
     }
 
     /// Says that this cause is only likely.
@@ -231,23 +242,34 @@ impl Sentence {
 
     /// How sure it is: as sure as its weakest part.
     pub(crate) fn certainty(&self) -> Certainty {
-        let parts =
-            self.values.iter().filter_map(|value| if let Argument::Part(part) = value { Some(part) } else { None });
+        let parts = self.values.iter().filter_map(|value| {
+            if let Argument::Part(part) = value {
+                Some(part)
+            } else {
+                None
+            }
+        });
         parts.map(|part| part.certainty()).fold(self.certainty, Ord::max)
     }
 
     /// Its values with their names, and those of its parts.
     pub(crate) fn values(&self) -> Vec<(&'static str, &Argument)> {
-        let all = self.template.names.iter().zip(&self.values).flat_map(|(name, value)| match value {
-            Argument::Part(part) => part.values(),
-            _ => vec![(*name, value)],
-        });
+        let all = self
+            .template
+            .names
+            .iter()
+            .zip(&self.values)
+            .flat_map(|(name, value)| match value {
+                Argument::Part(part) => part.values(),
+                _ => vec![(*name, value)],
+            });
         all.collect()
     }
 
     /// The value with this name.
     pub(crate) fn value(&self, name: &str) -> Option<&Argument> {
-        self.values.get(self.template.names.iter().position(|known| *known == name)?)
+        self.values
+            .get(self.template.names.iter().position(|known| *known == name)?)
     }
 
     /// The topic or partition that it names, if the same cause may hit others.
@@ -261,7 +283,8 @@ impl Sentence {
 
     /// Whether it names a broker or node.
     pub(crate) fn names_node(&self, node: i32) -> bool {
-        self.find(&|value| matches!(value, Argument::Node(id) if *id == node)).is_some()
+        self.find(&|value| matches!(value, Argument::Node(id) if *id == node))
+            .is_some()
     }
 
     /// Whether it names the client that has the trouble.
@@ -284,8 +307,9 @@ impl Sentence {
 
     fn write_for(&self, library: Library, names: &NameTable, out: &mut impl TextSink) {
         let mut rest = self.template.text;
-        while let Some((before, (name, behind))) =
-            rest.split_once('{').and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
+        while let Some((before, (name, behind))) = rest
+            .split_once('{')
+            .and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
         {
             settings::write(before, library, out.text());
             match self.value(name) {
@@ -310,7 +334,10 @@ impl Sentence {
 
 impl From<&'static str> for Sentence {
     fn from(text: &'static str) -> Sentence {
-        static PLAIN: Template = Template { text: "{}", names: &[""] };
+        static PLAIN: Template = Template {
+            text: "{}",
+            names: &[""],
+        };
         Sentence::new(&PLAIN, smallvec::smallvec![Argument::Term(text)])
     }
 }
@@ -331,18 +358,30 @@ mod tests {
     #[test]
     fn a_name_is_only_a_value() {
         let (names, mut text) = (NameTable::default(), String::new());
-        let sentence = say!("{host} refuses node {id}", host = names.intern(NameKind::Host, b"unlikely{id}\n"), id = 7);
+        let sentence = say!(
+            "{host} refuses node {id}",
+            host = names.intern(NameKind::Host, b"unlikely{id}\n"),
+            id = 7
+        );
         sentence.write(&names, &mut text);
-        assert_eq!((&*text, sentence.certainty()), ("unlikely{id}\u{240a} refuses node 7", Certainty::Proven));
-        assert_eq!(say!("{why}", why = say!("late").likely()).certainty(), Certainty::Likely);
+        assert_eq!(
+            (&*text, sentence.certainty()),
+            ("unlikely{id}\u{240a} refuses node 7", Certainty::Proven)
+        );
+        assert_eq!(
+            say!("{why}", why = say!("late").likely()).certainty(),
+            Certainty::Likely
+        );
     }
 
     #[test]
     fn a_cause_is_the_same_for_each_client_that_it_hits() {
         let names = NameTable::default();
         let hash = |client: &[u8], topic: &[u8]| {
-            let (client, topic) =
-                (Argument::Party(names.intern(NameKind::Client, client)), names.intern(NameKind::Topic, topic));
+            let (client, topic) = (
+                Argument::Party(names.intern(NameKind::Client, client)),
+                names.intern(NameKind::Topic, topic),
+            );
             foldhash::fast::FixedState::default().hash_one(say!("{client} cannot write to {topic}", client, topic))
         };
         assert_eq!(hash(b"shop", b"orders"), hash(b"till", b"orders"));

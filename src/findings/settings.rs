@@ -59,7 +59,13 @@ pub(crate) fn write(text: &str, library: Library, out: &mut String) {
 }
 
 fn name(in_java: &str, library: Library) -> &str {
-    let names = SETTINGS.iter().find(|(known, _)| *known == in_java).map(|(_, names)| names);
+    let names = SETTINGS
+        .iter()
+        .find(|(known, _)| *known == in_java)
+        .map(|(_, names)| names);
     debug_assert!(names.is_some(), "{in_java} is not in the table of settings");
-    names.and_then(|names| names.get(library as usize)).filter(|name| !name.is_empty()).unwrap_or(&in_java)
+    names
+        .and_then(|names| names.get(library as usize))
+        .filter(|name| !name.is_empty())
+        .unwrap_or(&in_java)
 }

@@ -40,7 +40,11 @@ impl Who {
 
     /// The client, if it is one.
     pub(crate) const fn client(self) -> Option<ClientKey> {
-        if let Who::Client(client) = self { Some(client) } else { None }
+        if let Who::Client(client) = self {
+            Some(client)
+        } else {
+            None
+        }
     }
 
     /// Its cluster, or the placeholder for it.

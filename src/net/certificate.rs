@@ -44,7 +44,9 @@ impl Certificate {
         // The serial number, the algorithm of the signature, and the issuer.
         let mut dates = DerReader(body.nth(3).filter(|(tag, _)| *tag == tag::SEQUENCE)?.1);
         let valid = seconds(dates.next()?)?..seconds(dates.next()?)?;
-        let extensions = body.find(|(tag, _)| *tag == tag::EXTENSIONS).map(|(_, extensions)| extensions);
+        let extensions = body
+            .find(|(tag, _)| *tag == tag::EXTENSIONS)
+            .map(|(_, extensions)| extensions);
         let names = extensions.and_then(alternative_names).unwrap_or_default();
         Some(Certificate { validity: valid, names })
     }
@@ -52,7 +54,9 @@ impl Certificate {
     /// Whether it is for this host. Names of certificates may begin with `*`, which stands for one label (RFC 6125).
     pub(crate) fn matches_host(&self, host: &str) -> bool {
         let is_one = |name: &str| match name.strip_prefix("*.") {
-            Some(domain) => host.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
+            Some(domain) => host
+                .split_once('.')
+                .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
             None => name.eq_ignore_ascii_case(host),
         };
         self.names.iter().any(|name| is_one(name))
@@ -61,12 +65,21 @@ impl Certificate {
 
 fn alternative_names(extensions: &[u8]) -> Option<Vec<Box<str>>> {
     let is_wanted = |(_, extension): &(u8, &[u8])| {
-        DerReader(extension).next().is_some_and(|id| id == (tag::OBJECT_ID, ALTERNATIVE_NAMES))
+        DerReader(extension)
+            .next()
+            .is_some_and(|id| id == (tag::OBJECT_ID, ALTERNATIVE_NAMES))
     };
     let (_, extension) = DerReader(extensions).inside(tag::SEQUENCE)?.find(is_wanted)?;
     let (_, value) = DerReader(extension).find(|(tag, _)| *tag == tag::OCTETS)?;
-    let names = DerReader(value).inside(tag::SEQUENCE)?.filter(|(tag, _)| *tag == tag::DNS_NAME);
-    Some(names.filter_map(|(_, name)| parse_host_name(name)).take(MAX_NAMES).collect())
+    let names = DerReader(value)
+        .inside(tag::SEQUENCE)?
+        .filter(|(tag, _)| *tag == tag::DNS_NAME);
+    Some(
+        names
+            .filter_map(|(_, name)| parse_host_name(name))
+            .take(MAX_NAMES)
+            .collect(),
+    )
 }
 
 /// A host name, if these bytes can be one. It goes into texts, so nothing else may be in it.
@@ -100,7 +113,9 @@ struct DerReader<'a>(&'a [u8]);
 impl<'a> DerReader<'a> {
     /// The values inside the next one, if that has this tag.
     fn inside(&mut self, tag: u8) -> Option<DerReader<'a>> {
-        self.next().filter(|(found, _)| *found == tag).map(|(_, inside)| DerReader(inside))
+        self.next()
+            .filter(|(found, _)| *found == tag)
+            .map(|(_, inside)| DerReader(inside))
     }
 }
 
@@ -114,7 +129,10 @@ impl<'a> Iterator for DerReader<'a> {
             0..=0x7f => (usize::from(first), rest),
             0x81..=0x83 => {
                 let (length, rest) = rest.split_at_checked(usize::from(first - 0x80))?;
-                (length.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
+                (
+                    length.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)),
+                    rest,
+                )
             }
             _ => return None,
         };
@@ -142,10 +160,20 @@ mod tests {
     fn dates_and_names_are_read() {
         let certificate = Certificate::parse(&expired()).expect("a certificate");
         assert_eq!(certificate.validity, 1_735_689_600..1_767_225_601);
-        assert_eq!(certificate.names.join(" "), "controller-1.example.test *.kafka.example.test");
-        let hosts =
-            ["CONTROLLER-1.example.test", "a.kafka.example.test", "kafka.example.test", "a.b.kafka.example.test"];
-        assert_eq!(hosts.map(|host| certificate.matches_host(host)), [true, true, false, false]);
+        assert_eq!(
+            certificate.names.join(" "),
+            "controller-1.example.test *.kafka.example.test"
+        );
+        let hosts = [
+            "CONTROLLER-1.example.test",
+            "a.kafka.example.test",
+            "kafka.example.test",
+            "a.b.kafka.example.test",
+        ];
+        assert_eq!(
+            hosts.map(|host| certificate.matches_host(host)),
+            [true, true, false, false]
+        );
     }
 
     #[test]
@@ -157,7 +185,9 @@ mod tests {
         for at in 0..whole.len() {
             let mut damaged = whole.clone();
             damaged[at] ^= 0xff;
-            let names = Certificate::parse(&damaged).map(|certificate| certificate.names).unwrap_or_default();
+            let names = Certificate::parse(&damaged)
+                .map(|certificate| certificate.names)
+                .unwrap_or_default();
             assert!(names.iter().all(|name| name.is_ascii()));
         }
     }
@@ -165,6 +195,9 @@ mod tests {
     #[test]
     fn only_host_names_are_names() {
         let names = [&b"b1.example.test"[..], b"", b"a b", b"a\n", &[b'a'; 254]];
-        assert_eq!(names.map(|name| parse_host_name(name).is_some()), [true, false, false, false, false]);
+        assert_eq!(
+            names.map(|name| parse_host_name(name).is_some()),
+            [true, false, false, false, false]
+        );
     }
 }

@@ -29,7 +29,10 @@ impl CorrelationIdPrefix {
 
     /// Whether this correlation id starts with these bytes.
     fn matches(self, correlation_id: i32) -> bool {
-        self.len > 0 && correlation_id.to_be_bytes().starts_with(&self.bytes[..usize::from(self.len)])
+        self.len > 0
+            && correlation_id
+                .to_be_bytes()
+                .starts_with(&self.bytes[..usize::from(self.len)])
     }
 }
 
@@ -75,7 +78,10 @@ pub(crate) struct InFlightRequests<F> {
 
 impl<F> Default for InFlightRequests<F> {
     fn default() -> Self {
-        InFlightRequests { pending: BTreeMap::new(), last_response: None }
+        InFlightRequests {
+            pending: BTreeMap::new(),
+            last_response: None,
+        }
     }
 }
 
@@ -87,7 +93,9 @@ impl<F> InFlightRequests<F> {
 
     /// The requests with this correlation id, from a request on.
     fn with_id(&self, id: i32, from: PduId) -> impl DoubleEndedIterator<Item = PduId> {
-        self.pending.range((id, from)..=(id, PduId(u32::MAX))).map(|((_, request), _)| *request)
+        self.pending
+            .range((id, from)..=(id, PduId(u32::MAX)))
+            .map(|((_, request), _)| *request)
     }
 
     /// Whether a request with this correlation id waits.
@@ -113,7 +121,12 @@ impl<F> InFlightRequests<F> {
                 self.pending.remove(&(correlation_id, request))?
             }
         };
-        self.last_response = Some(LastResponse { correlation_id, request: last.max(call.request), response, time });
+        self.last_response = Some(LastResponse {
+            correlation_id,
+            request: last.max(call.request),
+            response,
+            time,
+        });
         Some(call)
     }
 
@@ -126,16 +139,26 @@ impl<F> InFlightRequests<F> {
 
     /// The call that the server has to answer next. Clients count their correlation ids upwards.
     pub(crate) fn next_expected(&self) -> Option<&Exchange<F>> {
-        let Some(last) = self.last_response else { return self.pending.values().next() };
+        let Some(last) = self.last_response else {
+            return self.pending.values().next();
+        };
         let later = self.pending.range((last.correlation_id, PduId(u32::MAX))..).next();
         // A capture of several interfaces may have copies of requests that were answered.
-        let again = || self.pending.last_key_value().filter(|((_, request), _)| *request > last.response);
-        later.or_else(again).map(|(_, call)| call).filter(|call| call.request >= last.request)
+        let again = || {
+            self.pending
+                .last_key_value()
+                .filter(|((_, request), _)| *request > last.response)
+        };
+        later
+            .or_else(again)
+            .map(|(_, call)| call)
+            .filter(|call| call.request >= last.request)
     }
 
     /// How long the connection was silent before a call; no time if nothing was answered before.
     pub(crate) fn idle_time_before(&self, call: &Exchange<F>) -> TimeDelta {
-        self.last_response.map_or(TimeDelta::ZERO, |last| (call.sent_at - last.time).max(TimeDelta::ZERO))
+        self.last_response
+            .map_or(TimeDelta::ZERO, |last| (call.sent_at - last.time).max(TimeDelta::ZERO))
     }
 
     /// Whether any call was answered.
@@ -160,12 +183,18 @@ impl<F> InFlightRequests<F> {
 
     /// Keeps only the [next](Calls::next) call and the `most` newest ones. Returns the number of others that could still be answered.
     pub(crate) fn evict_oldest(&mut self, most: usize) -> usize {
-        let Some(surplus) = self.len().checked_sub(most).filter(|surplus| *surplus > 0) else { return 0 };
+        let Some(surplus) = self.len().checked_sub(most).filter(|surplus| *surplus > 0) else {
+            return 0;
+        };
         let mut requests: Vec<PduId> = self.requests().collect();
         let (older, oldest_kept, _) = requests.select_nth_unstable(surplus);
         let next = self.next_expected().map(|call| call.request);
-        self.pending.retain(|(_, request), _| request >= oldest_kept || Some(*request) == next);
-        older.iter().filter(|request| next.is_some_and(|next| **request > next)).count()
+        self.pending
+            .retain(|(_, request), _| request >= oldest_kept || Some(*request) == next);
+        older
+            .iter()
+            .filter(|request| next.is_some_and(|next| **request > next))
+            .count()
     }
 
     /// Frees what an empty list keeps for the next call.
@@ -186,9 +215,16 @@ mod tests {
         let (mut calls, mut paired, time) = (InFlightRequests::default(), Vec::new(), Timestamp(0));
         for (pdu, id) in (0..).map(PduId).zip(ids) {
             match *id > 0 {
-                true => {
-                    calls.add_request(*id, Exchange { request: pdu, api: (0, 0), sent_at: time, length: 0, fact: () })
-                }
+                true => calls.add_request(
+                    *id,
+                    Exchange {
+                        request: pdu,
+                        api: (0, 0),
+                        sent_at: time,
+                        length: 0,
+                        fact: (),
+                    },
+                ),
                 false => paired.push(calls.match_response(-id, pdu, time).map(|call| call.request.0)),
             }
         }
@@ -197,7 +233,10 @@ mod tests {
 
     #[test]
     fn a_response_belongs_to_the_request_with_its_id() {
-        assert_eq!(paired(&[1, 2, -2, -1, -1, -3]), (vec![Some(1), Some(0), None, None], None));
+        assert_eq!(
+            paired(&[1, 2, -2, -1, -1, -3]),
+            (vec![Some(1), Some(0), None, None], None)
+        );
     }
 
     #[test]

@@ -31,7 +31,9 @@ impl DnsResponse {
             let (length, after) = rest.split_first()?;
             let (label, after) = after.split_at_checked(usize::from(*length))?;
             if label.is_empty() {
-                return ADDRESS.contains(after.first_chunk()?).then_some(DnsResponse { name, exists });
+                return ADDRESS
+                    .contains(after.first_chunk()?)
+                    .then_some(DnsResponse { name, exists });
             }
             if !name.is_empty() {
                 name.push(b'.');
@@ -47,18 +49,39 @@ mod tests {
     use super::*;
 
     fn message(flags: [u8; 2], question: &[u8]) -> Vec<u8> {
-        [&[0, 7, flags[0], flags[1], 0, 1, 0, 1, 0, 0, 0, 0], question, &[0, 1, 0, 1]].concat()
+        [
+            &[0, 7, flags[0], flags[1], 0, 1, 0, 1, 0, 0, 0, 0],
+            question,
+            &[0, 1, 0, 1],
+        ]
+        .concat()
     }
 
     #[test]
     fn only_a_response_says_that_a_name_does_not_exist() {
         let question = b"\x07Kafka-1\x08internal\0";
-        let answer = |exists| Some(DnsResponse { name: b"kafka-1.internal".to_vec(), exists });
+        let answer = |exists| {
+            Some(DnsResponse {
+                name: b"kafka-1.internal".to_vec(),
+                exists,
+            })
+        };
         assert_eq!(DnsResponse::parse(&message([0x81, 0x83], question)), answer(false));
         assert_eq!(DnsResponse::parse(&message([0x81, 0x80], question)), answer(true));
-        assert_eq!(DnsResponse::parse(&message([0x01, 0x03], question)), None, "that is a question");
-        assert_eq!(DnsResponse::parse(&message([0x81, 0x83], b"\x01a\0\0\x0c")), None, "it asks for no address");
+        assert_eq!(
+            DnsResponse::parse(&message([0x01, 0x03], question)),
+            None,
+            "that is a question"
+        );
+        assert_eq!(
+            DnsResponse::parse(&message([0x81, 0x83], b"\x01a\0\0\x0c")),
+            None,
+            "it asks for no address"
+        );
         let whole = message([0x81, 0x83], question);
-        assert!((0..HEADER + question.len()).all(|end| DnsResponse::parse(&whole[..end]).is_none()), "it is cut off");
+        assert!(
+            (0..HEADER + question.len()).all(|end| DnsResponse::parse(&whole[..end]).is_none()),
+            "it is cut off"
+        );
     }
 }

@@ -128,9 +128,11 @@ pub(crate) fn detect_foreign_protocol(bytes: &[u8]) -> Option<ForeignProtocol> {
         [20..=23, 3, ..] => Some(ForeignProtocol::Tls),
         [b'H', b'T', b'T', b'P', b'/', ..] => Some(ForeignProtocol::Http),
         [b'<', ..]
-            if PAGES
-                .iter()
-                .any(|page| bytes.get(1..=page.len()).is_some_and(|word| word.eq_ignore_ascii_case(page))) =>
+            if PAGES.iter().any(|page| {
+                bytes
+                    .get(1..=page.len())
+                    .is_some_and(|word| word.eq_ignore_ascii_case(page))
+            }) =>
         {
             Some(ForeignProtocol::Http)
         }
@@ -141,7 +143,10 @@ pub(crate) fn detect_foreign_protocol(bytes: &[u8]) -> Option<ForeignProtocol> {
 impl Framer {
     /// A direction of a connection that is older than the capture.
     pub(crate) fn mid_stream() -> Framer {
-        Framer { state: FramingState::MidStream, ..Framer::default() }
+        Framer {
+            state: FramingState::MidStream,
+            ..Framer::default()
+        }
     }
 
     /// Whether the first bytes of a direction cannot be Kafka.
@@ -153,7 +158,10 @@ impl Framer {
     /// The size of the last PDU if it does not end, and how much of it has come. `sent` is the number of bytes since the first one.
     pub(crate) fn partial_pdu_progress(&self, sent: u32) -> Option<(u32, u32)> {
         let (begin, end) = self.partial_pdu?;
-        Some((end?.wrapping_sub(begin), sent.saturating_sub(begin.wrapping_sub(self.first_seq?))))
+        Some((
+            end?.wrapping_sub(begin),
+            sent.saturating_sub(begin.wrapping_sub(self.first_seq?)),
+        ))
     }
 
     /// Whether the last PDU has ended, and the next one can be found.
@@ -183,9 +191,12 @@ impl Framer {
         self.has_skipped |= self.skips(segment);
         // TCP does not reassemble PDUs from segments that were captured only in part. Such segments continue a PDU and do not
         // start one.
-        let inside = self.partial_pdu.zip(segment.sequence).filter(|((begin, end), (first, _))| {
-            seq_distance(*first, *begin) > 0 && end.is_none_or(|end| seq_distance(end, *first) > 0)
-        });
+        let inside = self
+            .partial_pdu
+            .zip(segment.sequence)
+            .filter(|((begin, end), (first, _))| {
+                seq_distance(*first, *begin) > 0 && end.is_none_or(|end| seq_distance(end, *first) > 0)
+            });
         let left = inside.and_then(|((_, end), (first, _))| Some(end?.wrapping_sub(first)));
         let found = match left {
             _ if self.begins(segment, inside.is_some(), from_client, awaited) => Some(0),
@@ -200,7 +211,9 @@ impl Framer {
         self.state = FramingState::InSync;
         match (found, left) {
             (Some(at), _) => {
-                self.partial_pdu = segment.sequence.and_then(|(first, _)| unfinished_pdu(segment, first, at))
+                self.partial_pdu = segment
+                    .sequence
+                    .and_then(|(first, _)| unfinished_pdu(segment, first, at))
             }
             (None, Some(left)) if left > segment.length => {}
             (None, Some(left)) if left == segment.length => self.partial_pdu = None,
@@ -211,7 +224,9 @@ impl Framer {
 
     /// Whether a segment starts behind the expected byte. Retransmitted and reassembled ones start before it.
     fn skips(&self, segment: &Segment) -> bool {
-        self.next_seq.zip(segment.sequence).is_some_and(|(expected, (first, _))| seq_distance(first, expected) > 0)
+        self.next_seq
+            .zip(segment.sequence)
+            .is_some_and(|(expected, (first, _))| seq_distance(first, expected) > 0)
     }
 
     /// Whether a PDU starts with the segment. `inside` tells whether the last one has not ended before it.
@@ -259,21 +274,34 @@ impl SnapLength {
     /// Whether so much of the last PDU in a segment is still to come that it will be cut. The answer is the same in each pass.
     pub(crate) fn will_truncate(&self, segment: &Segment, frame: u32) -> bool {
         let to_come = || unfinished_pdu(segment, 0, 0)?.1?.checked_sub(segment.length);
-        self.first.is_some_and(|(since, kept)| since <= frame && segment.sequence.is_some() && to_come() > Some(kept))
+        self.first
+            .is_some_and(|(since, kept)| since <= frame && segment.sequence.is_some() && to_come() > Some(kept))
     }
 }
 
 impl<'a> Segment<'a> {
     /// Why its captured bytes are too few for a header.
     pub(crate) fn missing_header(&self) -> PduLength {
-        if self.captured.len() < self.length as usize { PduLength::NotCaptured } else { PduLength::NeedMoreData }
+        if self.captured.len() < self.length as usize {
+            PduLength::NotCaptured
+        } else {
+            PduLength::NeedMoreData
+        }
     }
 
     /// The part of the segment from an offset on, if the byte there was captured or if it is the end.
     pub(crate) fn slice_from(&self, at: u32) -> Option<Segment<'a>> {
-        let captured = self.captured.get(at as usize..).filter(|rest| !rest.is_empty() || at == self.length)?;
+        let captured = self
+            .captured
+            .get(at as usize..)
+            .filter(|rest| !rest.is_empty() || at == self.length)?;
         let sequence = self.sequence.map(|(first, next)| (first.wrapping_add(at), next));
-        Some(Segment { captured, length: self.length - at, sequence, ..*self })
+        Some(Segment {
+            captured,
+            length: self.length - at,
+            sequence,
+            ..*self
+        })
     }
 }
 
@@ -299,7 +327,9 @@ fn unfinished_pdu(segment: &Segment, first: u32, from: u32) -> Option<(u32, Opti
 
 /// How certain it is that a PDU starts with the segment. For the arguments, see [`Framer::advance`].
 fn start(segment: &Segment, from_client: Option<bool>, awaited: impl Fn(i32) -> bool) -> PduStart {
-    let Some(size) = size_prefix(segment.captured) else { return PduStart::Possible };
+    let Some(size) = size_prefix(segment.captured) else {
+        return PduStart::Possible;
+    };
     if has_implausible_size(segment) {
         return PduStart::Impossible;
     }
@@ -352,7 +382,12 @@ mod tests {
 
     /// Passes bytes from the server, while request 7 waits for its response.
     fn server_sends(flow: &mut Framer, captured: &[u8], sequence: Option<(u32, u32)>) -> bool {
-        let segment = Segment { captured, length: captured.len() as u32, sequence, max_size: 100 << 20 };
+        let segment = Segment {
+            captured,
+            length: captured.len() as u32,
+            sequence,
+            max_size: 100 << 20,
+        };
         flow.advance(&segment, Some(false), |id| id == 7) == Some(0)
     }
 
@@ -361,7 +396,11 @@ mod tests {
         let mut flow = Framer::default();
         assert!(!server_sends(&mut flow, &response(6, 18), Some((106, 124))));
         assert!(!server_sends(&mut flow, &response(6, 19), Some((124, 143))));
-        assert!(server_sends(&mut flow, &[&response(7, 24)[..], &[0, 0]].concat(), Some((143, 169))));
+        assert!(server_sends(
+            &mut flow,
+            &[&response(7, 24)[..], &[0, 0]].concat(),
+            Some((143, 169))
+        ));
     }
 
     #[test]
@@ -393,14 +432,27 @@ mod tests {
         let long = [&[0, 0, 0, 96, 0, 0, 0, 9][..], &[0; 56]].concat();
         assert!(server_sends(&mut flow, &long, Some((24, 88))));
         // The whole PDU, reassembled by TCP.
-        assert!(server_sends(&mut flow.clone(), &[&long[..], &[0; 36]].concat(), Some((24, 124))));
+        assert!(server_sends(
+            &mut flow.clone(),
+            &[&long[..], &[0; 36]].concat(),
+            Some((24, 124))
+        ));
         // The correlation id matches, but the size prefix is too small for it.
-        assert!(!server_sends(&mut flow, &[&[0, 0, 0, 0, 0, 0, 0, 7][..], &[0; 8]].concat(), Some((88, 104))));
+        assert!(!server_sends(
+            &mut flow,
+            &[&[0, 0, 0, 0, 0, 0, 0, 7][..], &[0; 8]].concat(),
+            Some((88, 104))
+        ));
         let rest = [&[0; 20][..], &response(3, 24)].concat();
         let mut apart = flow;
         assert!(!server_sends(&mut apart, &rest[..20], Some((104, 124))));
         assert!(server_sends(&mut apart, &response(3, 24), Some((124, 148))));
-        let both = Segment { captured: &rest[..30], length: 30, sequence: Some((104, 134)), max_size: MAX_SIZE };
+        let both = Segment {
+            captured: &rest[..30],
+            length: 30,
+            sequence: Some((104, 134)),
+            max_size: MAX_SIZE,
+        };
         assert_eq!(flow.advance(&both, Some(false), |_| false), Some(20));
         assert!(!server_sends(&mut flow, &rest[30..], Some((134, 148))));
         assert!(server_sends(&mut flow, &response(3, 24), Some((148, 172))));
@@ -409,7 +461,12 @@ mod tests {
     #[test]
     fn messages_without_a_known_api_are_left_alone() {
         let opens_otherwise = |captured: &[u8], from_client| {
-            let segment = Segment { captured, length: captured.len() as u32, sequence: None, max_size: 100 << 20 };
+            let segment = Segment {
+                captured,
+                length: captured.len() as u32,
+                sequence: None,
+                max_size: 100 << 20,
+            };
             Framer::default().starts_with_other_protocol(&segment, from_client)
         };
         // PostgreSQL's SSLRequest, DNS, SMB, framed Thrift, Cassandra, Beckhoff's ADS, DB2, Modbus.
@@ -424,9 +481,15 @@ mod tests {
             &[0, 0, 0, 0, 0, 6, 1, 1],
         ] {
             assert!(opens_otherwise(bytes, true), "{bytes:?}");
-            assert!(!opens_otherwise(bytes, false), "a correlation id may be any number: {bytes:?}");
+            assert!(
+                !opens_otherwise(bytes, false),
+                "a correlation id may be any number: {bytes:?}"
+            );
         }
-        assert!(!opens_otherwise(&[0, 0, 0, 37, 0, 99, 0, 9, 0, 0, 0, 0], true), "an API of a newer Kafka");
+        assert!(
+            !opens_otherwise(&[0, 0, 0, 37, 0, 99, 0, 9, 0, 0, 0, 0], true),
+            "an API of a newer Kafka"
+        );
         assert!(
             !opens_otherwise(&[0, 0, 0, 37, 0, 62, 0xff, 0xff, 0, 0, 0, 0], true),
             "a version that cannot be right"
@@ -436,8 +499,14 @@ mod tests {
 
     #[test]
     fn a_web_page_without_a_header_is_that_of_a_web_server() {
-        let pages =
-            [&b"HTTP/1.1 400"[..], b"<html>\r\n<head>", b"<!DOCTYPE HTML PUBLIC", b"<HTML><BODY>", b"<h", b"<xml>"];
+        let pages = [
+            &b"HTTP/1.1 400"[..],
+            b"<html>\r\n<head>",
+            b"<!DOCTYPE HTML PUBLIC",
+            b"<HTML><BODY>",
+            b"<h",
+            b"<xml>",
+        ];
         assert_eq!(
             pages.map(|page| detect_foreign_protocol(page) == Some(ForeignProtocol::Http)),
             [true, true, true, true, false, false]

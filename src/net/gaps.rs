@@ -36,18 +36,24 @@ impl CaptureGaps {
         (self.has_frames, self.captured_sides[own]) = (true, true);
         self.captured_sides[other] |= frame.sent[other].is_some() || frame.has(seen::SYN) && frame.has(seen::SYN_ACK);
         let has_shaken_hands = frame.has(seen::SYN | seen::SYN_ACK) && frame.has(seen::DATA);
-        self.peer_responds |=
-            has_shaken_hands || frame.last_ack.is_some_and(|now| *self.first_ack.get_or_insert(now) != now);
+        self.peer_responds |= has_shaken_hands
+            || frame
+                .last_ack
+                .is_some_and(|now| *self.first_ack.get_or_insert(now) != now);
         if frame.seq_analysis.is_retransmission {
             self.open_holes[own] = None;
         } else if let Some(sent) = frame.sent[own].filter(|_| frame.seq_analysis.previous_not_captured) {
-            self.open_holes[own] = Some((self.open_holes[own].map_or(1, |(holes, _)| holes.saturating_add(1)), sent));
+            self.open_holes[own] = Some((
+                self.open_holes[own].map_or(1, |(holes, _)| holes.saturating_add(1)),
+                sent,
+            ));
         }
         // What was only late has come now. The number of a reset shows nothing.
         self.has_unseen_acked_data[own] &= self.open_holes[own].is_some() || frame.has(seen::RST);
         self.has_unseen_acked_data[other] |= frame.seq_analysis.acks_unseen;
-        let received =
-            frame.sent[other].zip(frame.unacknowledged[other]).map(|(sent, not_yet)| sent.saturating_sub(not_yet));
+        let received = frame.sent[other]
+            .zip(frame.unacknowledged[other])
+            .map(|(sent, not_yet)| sent.saturating_sub(not_yet));
         if let Some((holes, _)) = self.open_holes[other].take_if(|(_, end)| received >= Some(*end)) {
             self.acknowledged_holes = self.acknowledged_holes.saturating_add(holes);
             self.has_unseen_acked_data[other] = frame.seq_analysis.acks_unseen;
@@ -56,7 +62,8 @@ impl CaptureGaps {
 
     /// The number of places where the capture lacks what has reached its receiver.
     pub(crate) fn missing(&self) -> u32 {
-        self.acknowledged_holes.saturating_add(self.has_unseen_acked_data.into_iter().map(u32::from).sum())
+        self.acknowledged_holes
+            .saturating_add(self.has_unseen_acked_data.into_iter().map(u32::from).sum())
     }
 
     /// A message of a side was read.
@@ -97,12 +104,21 @@ mod tests {
     use crate::bytes::time::Timestamp;
     use crate::net::tcp::SeqAnalysis;
 
-    const SKIPS: SeqAnalysis =
-        SeqAnalysis { previous_not_captured: true, acks_unseen: false, is_retransmission: false };
-    const GOES_BACK: SeqAnalysis =
-        SeqAnalysis { previous_not_captured: false, acks_unseen: false, is_retransmission: true };
-    const FITS: SeqAnalysis =
-        SeqAnalysis { previous_not_captured: false, acks_unseen: false, is_retransmission: false };
+    const SKIPS: SeqAnalysis = SeqAnalysis {
+        previous_not_captured: true,
+        acks_unseen: false,
+        is_retransmission: false,
+    };
+    const GOES_BACK: SeqAnalysis = SeqAnalysis {
+        previous_not_captured: false,
+        acks_unseen: false,
+        is_retransmission: true,
+    };
+    const FITS: SeqAnalysis = SeqAnalysis {
+        previous_not_captured: false,
+        acks_unseen: false,
+        is_retransmission: false,
+    };
 
     /// Frames, each with the number of bytes that A has sent by then, and of those that B has acknowledged.
     fn missing(frames: &[(Side, SeqAnalysis, u32, u32)]) -> u32 {
@@ -111,7 +127,10 @@ mod tests {
             gaps.on_frame(&TcpFrame {
                 stream: 0,
                 completeness: seen::DATA,
-                frame_ref: FrameRef { frame: 1, time: Timestamp(0) },
+                frame_ref: FrameRef {
+                    frame: 1,
+                    time: Timestamp(0),
+                },
                 sender,
                 client: None,
                 addresses: [([10, 0, 0, 1], 9092).into(); 2],
@@ -129,8 +148,11 @@ mod tests {
 
     #[test]
     fn what_is_acknowledged_before_a_hole_shows_is_missing_once_unless_it_still_comes() {
-        const UNSEEN: SeqAnalysis =
-            SeqAnalysis { previous_not_captured: false, acks_unseen: true, is_retransmission: false };
+        const UNSEEN: SeqAnalysis = SeqAnalysis {
+            previous_not_captured: false,
+            acks_unseen: true,
+            is_retransmission: false,
+        };
         let (unseen, skips) = ((Side::B, UNSEEN, 10, 10), (Side::A, SKIPS, 50, 30));
         assert_eq!(missing(&[unseen]), 1);
         assert_eq!(missing(&[unseen, skips]), 1);
@@ -141,12 +163,22 @@ mod tests {
 
     #[test]
     fn a_hole_that_the_receiver_acknowledges_is_missing_from_the_capture() {
-        assert_eq!(missing(&[(Side::A, SKIPS, 30, 10), (Side::A, SKIPS, 50, 10), (Side::B, FITS, 50, 50)]), 2);
+        assert_eq!(
+            missing(&[
+                (Side::A, SKIPS, 30, 10),
+                (Side::A, SKIPS, 50, 10),
+                (Side::B, FITS, 50, 50)
+            ]),
+            2
+        );
     }
 
     #[test]
     fn a_hole_that_is_filled_was_lost_in_the_network() {
         let before = [(Side::A, SKIPS, 30, 10), (Side::B, FITS, 30, 10)];
-        assert_eq!(missing(&[&before[..], &[(Side::A, GOES_BACK, 30, 10), (Side::B, FITS, 30, 30)]].concat()), 0);
+        assert_eq!(
+            missing(&[&before[..], &[(Side::A, GOES_BACK, 30, 10), (Side::B, FITS, 30, 30)]].concat()),
+            0
+        );
     }
 }

@@ -103,8 +103,13 @@ impl PduIndex {
     /// Wireshark's read filter pass their number on to the next frame.
     pub(crate) fn first_of_frame(&self, frame: u32) -> Option<PduId> {
         let frame_of = |first: &PduId| self.get(*first).map_or(u32::MAX, |record| record.frame);
-        let behind = self.cursor.partition_point(&self.first_in_frame, |first| frame_of(first) <= frame);
-        self.first_in_frame.get(behind.checked_sub(1)?).copied().filter(|first| frame_of(first) == frame)
+        let behind = self
+            .cursor
+            .partition_point(&self.first_in_frame, |first| frame_of(first) <= frame);
+        self.first_in_frame
+            .get(behind.checked_sub(1)?)
+            .copied()
+            .filter(|first| frame_of(first) == frame)
     }
 
     /// Records a PDU that could not be dissected, so that the PDUs after it in the same frame get the right ids. It does not
@@ -115,7 +120,13 @@ impl PduIndex {
                 (Direction::Request, PduKind::Message, CorrelationIdPrefix::default());
             self.record(
                 sighting,
-                &PduHeader { direction, correlation_id: None, api: None, kind: nature, id_prefix: id_beginning },
+                &PduHeader {
+                    direction,
+                    correlation_id: None,
+                    api: None,
+                    kind: nature,
+                    id_prefix: id_beginning,
+                },
                 None,
             );
         }
@@ -128,7 +139,15 @@ impl PduIndex {
         heading: &PduHeader,
         request: Option<PduId>,
     ) -> PduId {
-        let (id, PduHeader { direction, kind: nature, api, .. }) = (self.next_id(), *heading);
+        let (
+            id,
+            PduHeader {
+                direction,
+                kind: nature,
+                api,
+                ..
+            },
+        ) = (self.next_id(), *heading);
         let mut record = PduRecord {
             time,
             frame,
@@ -149,7 +168,10 @@ impl PduIndex {
 
     fn get(&self, id: PduId) -> Option<&PduRecord> {
         let record = self.records.get(id.0);
-        debug_assert!(record.is_some() || id >= self.next_id(), "{id:?} is forgotten: add it to `State::cited_pdus`");
+        debug_assert!(
+            record.is_some() || id >= self.next_id(),
+            "{id:?} is forgotten: add it to `State::cited_pdus`"
+        );
         record
     }
 
@@ -176,8 +198,14 @@ impl PduIndex {
 
     /// The number of stray bytes at the start of a segment of this length and frame, whose first PDU would have this id.
     pub(crate) fn stray_bytes(&self, id: PduId, frame: u32, length: u32) -> u32 {
-        let is_stray = self.get(id).is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
-        if is_stray { self.strays.get(&id).map_or(length, |stray| length.min(*stray)) } else { 0 }
+        let is_stray = self
+            .get(id)
+            .is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
+        if is_stray {
+            self.strays.get(&id).map_or(length, |stray| length.min(*stray))
+        } else {
+            0
+        }
     }
 
     /// Records the broker that a request names.
@@ -188,7 +216,10 @@ impl PduIndex {
             self.broker_ids.push(broker);
             self.broker_indexes.insert(broker, place);
         }
-        self.records.get_mut(request.0).into_iter().for_each(|record| record.broker = place);
+        self.records
+            .get_mut(request.0)
+            .into_iter()
+            .for_each(|record| record.broker = place);
     }
 
     /// The broker that a request names. For a response, the one in its request.
@@ -198,13 +229,19 @@ impl PduIndex {
             Direction::Response => self.partner_id(id)?,
         };
         let place = self.get(request)?.broker;
-        let named = self.broker_ids.get(usize::from(place)).map_or(NamedBroker::Other, |id| NamedBroker::Id(*id));
+        let named = self
+            .broker_ids
+            .get(usize::from(place))
+            .map_or(NamedBroker::Other, |id| NamedBroker::Id(*id));
         (place != NO_BROKER).then_some(named)
     }
 
     /// The frame and time at which a PDU was complete.
     pub fn frame_ref(&self, id: PduId) -> Option<FrameRef> {
-        self.get(id).map(|record| FrameRef { frame: record.frame, time: record.time })
+        self.get(id).map(|record| FrameRef {
+            frame: record.frame,
+            time: record.time,
+        })
     }
 
     /// That frame.

@@ -9,9 +9,11 @@ const LONGEST_LINE: usize = 107;
 pub(crate) fn header_length(bytes: &[u8]) -> u32 {
     let length = match bytes.strip_prefix(SIGNATURE) {
         Some(&[_, _, high, low, ..]) => Some(SIGNATURE.len() + 4 + usize::from(u16::from_be_bytes([high, low]))),
-        None if bytes.starts_with(b"PROXY ") => {
-            bytes.iter().take(LONGEST_LINE).position(|byte| *byte == b'\n').map(|end| end + 1)
-        }
+        None if bytes.starts_with(b"PROXY ") => bytes
+            .iter()
+            .take(LONGEST_LINE)
+            .position(|byte| *byte == b'\n')
+            .map(|end| end + 1),
         _ => None,
     };
     length.filter(|length| *length <= bytes.len()).unwrap_or(0) as u32
@@ -29,6 +31,10 @@ mod tests {
             assert_eq!(header_length(&[header, b"\0\0\0\n"].concat()), header.len() as u32);
             assert!((0..header.len()).all(|end| header_length(&header[..end]) == 0));
         }
-        assert_eq!(header_length(&[&b"PROXY "[..], &[b'x'; 101], b"\n"].concat()), 0, "the line is too long");
+        assert_eq!(
+            header_length(&[&b"PROXY "[..], &[b'x'; 101], b"\n"].concat()),
+            0,
+            "the line is too long"
+        );
     }
 }

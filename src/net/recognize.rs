@@ -84,10 +84,18 @@ pub fn request_likelihood(captured: &[u8], length: u32) -> RequestLikelihood {
 /// How likely a client id follows. `rest` starts at its length; `left` is the number of bytes left in the frame.
 pub(crate) fn client_id_likelihood(rest: &[u8], left: usize) -> RequestLikelihood {
     let Some(&[l0, l1]) = rest.first_chunk::<2>() else {
-        return if left < 2 { RequestLikelihood::None } else { RequestLikelihood::Weak };
+        return if left < 2 {
+            RequestLikelihood::None
+        } else {
+            RequestLikelihood::Weak
+        };
     };
     let Ok(len) = usize::try_from(i16::from_be_bytes([l0, l1])) else {
-        return if [l0, l1] == [0xff, 0xff] { RequestLikelihood::Weak } else { RequestLikelihood::None };
+        return if [l0, l1] == [0xff, 0xff] {
+            RequestLikelihood::Weak
+        } else {
+            RequestLikelihood::None
+        };
     };
     if len > MAX_CLIENT_ID || 2 + len > left {
         return RequestLikelihood::None;
@@ -112,7 +120,10 @@ pub fn is_kafka_connection(captured: &[u8], length: u32, max_size: u32, sender: 
     while at < length {
         let is_snapped = captured.len() < length as usize;
         let enough = if is_snapped { HEADER_TO_CLIENT_ID as usize } else { 4 };
-        let Some(rest) = captured.get(at as usize..).filter(|rest| at == 0 || rest.len() >= enough) else {
+        let Some(rest) = captured
+            .get(at as usize..)
+            .filter(|rest| at == 0 || rest.len() >= enough)
+        else {
             // The next PDU has too few bytes here to judge.
             return at > 0;
         };
@@ -157,9 +168,16 @@ fn opening_request(rest: &[u8], left: u32, max_size: u32, sender: SenderRole, ta
     if !is_usual && (sender == SenderRole::Unknown || left < length || likeness != RequestLikelihood::Strong) {
         return None;
     }
-    let header = decode(&REQUEST_HEADER, header::request_version(key, version), &mut reader, tape);
+    let header = decode(
+        &REQUEST_HEADER,
+        header::request_version(key, version),
+        &mut reader,
+        tape,
+    );
     let body_at = reader.pos() as usize;
-    let body = api(key).map(|api| api.request).filter(|request| request.versions.contains(version));
+    let body = api(key)
+        .map(|api| api.request)
+        .filter(|request| request.versions.contains(version));
     let whole = header.is_ok() && body.is_some_and(|body| decode(body, version, &mut reader, tape).is_ok());
     if tape.events().iter().any(is_fault) {
         return None;
@@ -171,7 +189,9 @@ fn opening_request(rest: &[u8], left: u32, max_size: u32, sender: SenderRole, ta
         // brokers send to controllers are flexible.
         _ if sender == SenderRole::Unknown => {
             let is_flexible = body.is_some_and(|body| body.flexible.contains(version));
-            let says_anything = rest.get(body_at..).is_some_and(|body| body.iter().any(|byte| *byte != 0));
+            let says_anything = rest
+                .get(body_at..)
+                .is_some_and(|body| body.iter().any(|byte| *byte != 0));
             // If a snap length hides its end, its size has to be that of the segment.
             let ends = (whole && reader.remaining() == 0) || (cut && left == length);
             ends && likeness == RequestLikelihood::Strong && is_flexible && says_anything
@@ -194,7 +214,8 @@ fn opening_request(rest: &[u8], left: u32, max_size: u32, sender: SenderRole, ta
 
 /// Whether decoding has stopped only because the bytes end.
 fn is_cut_off(tape: &Tape) -> bool {
-    tape.stop().is_some_and(|stop| matches!(stop.reason, StopReason::NotCaptured { .. }))
+    tape.stop()
+        .is_some_and(|stop| matches!(stop.reason, StopReason::NotCaptured { .. }))
 }
 
 /// The first version of Produce that has record batches.
@@ -216,7 +237,9 @@ pub(crate) fn find_produce(captured: &[u8], max_size: u32) -> Option<u32> {
 /// Whether a Produce request begins here, whoever the sender is, and wherever the request ends.
 #[inline]
 fn is_produce(rest: &[u8], max_size: u32, tape: &mut Tape) -> bool {
-    let Some(&[s0, s1, s2, s3, 0, 0, 0, version @ (FIRST_WITH_BATCHES..)]) = rest.first_chunk() else { return false };
+    let Some(&[s0, s1, s2, s3, 0, 0, 0, version @ (FIRST_WITH_BATCHES..)]) = rest.first_chunk() else {
+        return false;
+    };
     let (size, version) = (u32::from_be_bytes([s0, s1, s2, s3]), i16::from(version));
     let length = size.saturating_add(4);
     let beginning = &rest[..rest.len().min(length as usize).min(PRODUCE_BEGINNING)];
@@ -225,7 +248,10 @@ fn is_produce(rest: &[u8], max_size: u32, tape: &mut Tape) -> bool {
 
 /// Whether a Produce request is valid up to its first batch. If the bytes end before the version of that batch, it needs a client id.
 fn leads_to_batch(beginning: &[u8], length: u32, version: i16, tape: &mut Tape) -> bool {
-    let (likeness, mut reader) = (request_likelihood(beginning, length), ByteReader::new(beginning, length));
+    let (likeness, mut reader) = (
+        request_likelihood(beginning, length),
+        ByteReader::new(beginning, length),
+    );
     let header_version = header::request_version(PRODUCE_REQUEST.key, version);
     tape.clear();
     if likeness == RequestLikelihood::None
@@ -251,12 +277,24 @@ fn first_batch(request: &StructView, version: i16) -> Option<usize> {
     const TOPICS: u16 = PRODUCE_REQUEST.ord("TopicData");
     const PARTITIONS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData");
     const INDEX: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index");
-    let index = request.structs(TOPICS).next()?.structs(PARTITIONS).next()?.find(INDEX)?;
+    let index = request
+        .structs(TOPICS)
+        .next()?
+        .structs(PARTITIONS)
+        .next()?
+        .find(INDEX)?;
     let is_plausible = (-1..=1).contains(&request.int(ACKS)?) && request.int(TIMEOUT)? >= 0 && index.int()? >= 0;
     // Records that are cut are not on the tape. They follow the index, behind their length.
     let records = index.range().at as usize + size_of::<i32>();
     let prefix = match PRODUCE_REQUEST.flexible.contains(version) {
-        true => 1 + request.pdu().get(records..)?.iter().take_while(|byte| **byte >= 0x80).count(),
+        true => {
+            1 + request
+                .pdu()
+                .get(records..)?
+                .iter()
+                .take_while(|byte| **byte >= 0x80)
+                .count()
+        }
         false => size_of::<i32>(),
     };
     is_plausible.then_some(records + prefix)
@@ -264,7 +302,8 @@ fn first_batch(request: &StructView, version: i16) -> Option<usize> {
 
 /// Whether the length of the client id is more than 0.
 fn has_client_id(rest: &[u8]) -> bool {
-    rest.get(12..14).is_some_and(|length| length != [0, 0] && length[0] < 0x80)
+    rest.get(12..14)
+        .is_some_and(|length| length != [0, 0] && length[0] < 0x80)
 }
 
 /// A segment of a longer message has at least this many bytes (the MSS that every host must accept, RFC 9293).
@@ -281,7 +320,9 @@ const OPENERS: [i16; 3] = [18, 62, 63];
 /// Whether a segment that ends before the client id is the start of a request. With so few bytes, only the usual first requests
 /// of a broker are accepted.
 fn is_short_opening(rest: &[u8], size: u32) -> bool {
-    let Some(&[k0, k1, v0, v1]) = rest.get(4..).and_then(|rest| rest.first_chunk()) else { return false };
+    let Some(&[k0, k1, v0, v1]) = rest.get(4..).and_then(|rest| rest.first_chunk()) else {
+        return false;
+    };
     let version = i16::from_be_bytes([v0, v1]);
     size <= MAX_CUT_OPENING
         && OPENERS.contains(&i16::from_be_bytes([k0, k1]))
@@ -307,7 +348,11 @@ pub(crate) fn direction(
         (None, Some(server)) => sender != server,
         (None, None) => likeness != RequestLikelihood::None,
     };
-    if is_request { Direction::Request } else { Direction::Response }
+    if is_request {
+        Direction::Request
+    } else {
+        Direction::Response
+    }
 }
 
 #[cfg(test)]
@@ -338,7 +383,12 @@ mod tests {
 
     #[test]
     fn unknown_apis_versions_and_unprintable_clients_are_none() {
-        for pdu in [request(95, 0, b"3"), request(-1, 0, b"3"), request(62, 7, b"3"), request(62, -1, b"3")] {
+        for pdu in [
+            request(95, 0, b"3"),
+            request(-1, 0, b"3"),
+            request(62, 7, b"3"),
+            request(62, -1, b"3"),
+        ] {
             assert_eq!(likeness(&pdu), RequestLikelihood::None);
         }
         assert_eq!(likeness(&request(62, 4, b"\x01\x02")), RequestLikelihood::None);
@@ -353,7 +403,13 @@ mod tests {
     }
 
     fn opens(segment: &[u8]) -> bool {
-        is_kafka_connection(segment, segment.len() as u32, 100 << 20, SenderRole::Client, &mut Tape::new())
+        is_kafka_connection(
+            segment,
+            segment.len() as u32,
+            100 << 20,
+            SenderRole::Client,
+            &mut Tape::new(),
+        )
     }
 
     fn sized(mut pdu: Vec<u8>) -> Vec<u8> {
@@ -371,7 +427,10 @@ mod tests {
         assert!(opens(&[&vote[..], &vote[..2]].concat()));
         let mut long = vote.clone();
         long[2] = 9;
-        assert!(!opens(&long), "a short segment of a longer request of which only the header is known");
+        assert!(
+            !opens(&long),
+            "a short segment of a longer request of which only the header is known"
+        );
         assert!(opens(&[&long[..], &[0; 536]].concat()[..600.min(long.len() + 536)]));
     }
 
@@ -388,15 +447,34 @@ mod tests {
         let other = b"GET / HTTP/1.1\r\n\r\n".to_vec();
         // The start of an unnamed client's Fetch, or zeros of AFP.
         let zeros = [0, 3, 104, 121, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-        for bytes in [&[][..], &vote[..3], &registration, &other, &zeros, &[&vote[..], &[9; 9]].concat()] {
+        for bytes in [
+            &[][..],
+            &vote[..3],
+            &registration,
+            &other,
+            &zeros,
+            &[&vote[..], &[9; 9]].concat(),
+        ] {
             assert!(!opens(bytes), "{bytes:02x?}");
         }
         assert!(
-            is_kafka_connection(&registration_of(300)[..10], 10, 100 << 20, SenderRole::Client, &mut Tape::new()),
+            is_kafka_connection(
+                &registration_of(300)[..10],
+                10,
+                100 << 20,
+                SenderRole::Client,
+                &mut Tape::new()
+            ),
             "a short first segment"
         );
         assert!(
-            !is_kafka_connection(&registration_of(300)[..7], 7, 100 << 20, SenderRole::Client, &mut Tape::new()),
+            !is_kafka_connection(
+                &registration_of(300)[..7],
+                7,
+                100 << 20,
+                SenderRole::Client,
+                &mut Tape::new()
+            ),
             "too short to tell"
         );
         let unnamed = sized(request(0, 9, b""));
@@ -406,10 +484,22 @@ mod tests {
     #[test]
     fn known_directions_take_precedence_over_content_and_ports() {
         use Direction::{Request, Response};
-        assert_eq!(direction(Side::A, Some(Side::B), Some(Side::B), RequestLikelihood::Strong), Response);
-        assert_eq!(direction(Side::A, None, Some(Side::A), RequestLikelihood::Strong), Request);
-        assert_eq!(direction(Side::A, None, Some(Side::A), RequestLikelihood::Weak), Response);
-        assert_eq!(direction(Side::A, None, Some(Side::B), RequestLikelihood::None), Request);
+        assert_eq!(
+            direction(Side::A, Some(Side::B), Some(Side::B), RequestLikelihood::Strong),
+            Response
+        );
+        assert_eq!(
+            direction(Side::A, None, Some(Side::A), RequestLikelihood::Strong),
+            Request
+        );
+        assert_eq!(
+            direction(Side::A, None, Some(Side::A), RequestLikelihood::Weak),
+            Response
+        );
+        assert_eq!(
+            direction(Side::A, None, Some(Side::B), RequestLikelihood::None),
+            Request
+        );
         assert_eq!(direction(Side::A, None, None, RequestLikelihood::None), Response);
         assert_eq!(direction(Side::A, None, None, RequestLikelihood::Weak), Request);
     }

@@ -21,7 +21,8 @@ pub(crate) struct Route {
 impl Route {
     /// Addresses and ports.
     pub(crate) fn socket_addrs(&self) -> Option<[SocketAddr; 2]> {
-        self.hosts.map(|hosts| [0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
+        self.hosts
+            .map(|hosts| [0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
     }
 
     /// The side that has opened the connection, if that is known.

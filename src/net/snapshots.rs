@@ -105,13 +105,25 @@ impl SnapshotReassembler {
     /// Forgets what only later looks at a response need.
     pub(crate) fn forget_responses(&mut self) {
         self.starts.clear();
-        self.kept = self.fetches.values().filter_map(|transfer| transfer.tail.as_ref()).map(Vec::len).sum();
+        self.kept = self
+            .fetches
+            .values()
+            .filter_map(|transfer| transfer.tail.as_ref())
+            .map(Vec::len)
+            .sum();
     }
 
     fn advance(&mut self, chunk: &SnapshotChunk) -> ChunkBeginning {
-        let SnapshotChunk { snapshot: fetch, position, bytes } = *chunk;
+        let SnapshotChunk {
+            snapshot: fetch,
+            position,
+            bytes,
+        } = *chunk;
         let before = self.fetches.remove(&fetch);
-        self.kept -= before.as_ref().and_then(|before| before.tail.as_ref()).map_or(0, Vec::len);
+        self.kept -= before
+            .as_ref()
+            .and_then(|before| before.tail.as_ref())
+            .map_or(0, Vec::len);
         let (start, tail) = match before {
             // The same chunk was sent again: nothing changes. A large batch is not put together again, because the chunk that ends it
             // may be tiny.
@@ -140,7 +152,14 @@ impl SnapshotReassembler {
             self.forget_one();
         }
         let next = position.saturating_add(bytes.len() as i64);
-        self.fetches.insert(fetch, SnapshotTransfer { next, tail, last: (position, bytes.len(), start.clone()) });
+        self.fetches.insert(
+            fetch,
+            SnapshotTransfer {
+                next,
+                tail,
+                last: (position, bytes.len(), start.clone()),
+            },
+        );
         start
     }
 
@@ -201,7 +220,9 @@ pub(crate) fn bytes_to_complete_batch(tail: &[u8], bytes: &[u8]) -> Option<usize
     if of_tail + of_bytes < head.len() {
         return None;
     }
-    let Some(size) = batch_size(&head) else { return Some(bytes.len()) };
+    let Some(size) = batch_size(&head) else {
+        return Some(bytes.len());
+    };
     size.checked_sub(tail.len()).filter(|taken| *taken <= bytes.len())
 }
 

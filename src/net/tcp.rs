@@ -53,7 +53,9 @@ impl SequenceNumbers {
 
     /// Whether the other side has acknowledged more than was captured of this one.
     fn is_behind(&self, other: &SequenceNumbers) -> bool {
-        self.next.zip(other.last_ack).is_some_and(|(next, acknowledged)| seq_distance(acknowledged, next) > 0)
+        self.next
+            .zip(other.last_ack)
+            .is_some_and(|(next, acknowledged)| seq_distance(acknowledged, next) > 0)
     }
 
     fn unacknowledged_by(&self, other: &SequenceNumbers) -> Option<u32> {
@@ -66,14 +68,16 @@ impl SequenceNumbers {
 /// such a segment was sent, with the number of its first byte and the one behind its last.
 pub(crate) fn lost_segment_size(unacknowledged: impl Iterator<Item = (u32, u32)>) -> u32 {
     const MANY: u32 = 3;
-    let first = unacknowledged.map(|segment| (segment, 1)).reduce(|(first, times), (segment, _)| {
-        match seq_distance(segment.0, first.0) {
+    let first = unacknowledged
+        .map(|segment| (segment, 1))
+        .reduce(|(first, times), (segment, _)| match seq_distance(segment.0, first.0) {
             0 => (first, times + 1),
             ..0 => (segment, 1),
             _ => (first, times),
-        }
-    });
-    first.filter(|(_, times)| *times >= MANY).map_or(0, |((begin, end), _)| end.wrapping_sub(begin))
+        });
+    first
+        .filter(|(_, times)| *times >= MANY)
+        .map_or(0, |((begin, end), _)| end.wrapping_sub(begin))
 }
 
 /// How a frame fits the ones that were captured before it.
@@ -158,7 +162,10 @@ impl TcpFrame {
         } = *values;
         // The numbers have to agree, so that all hosts count the same.
         let is_behind = sides[route.sender.other() as usize].is_behind(&sides[route.sender as usize]);
-        let fit = SeqAnalysis { acks_unseen: fit.acks_unseen && is_behind, ..fit };
+        let fit = SeqAnalysis {
+            acks_unseen: fit.acks_unseen && is_behind,
+            ..fit
+        };
         Some(TcpFrame {
             stream,
             completeness: bits,
@@ -214,7 +221,11 @@ pub(crate) struct TcpStreams {
 impl TcpStreams {
     /// Whether a frame may be relevant: it has changed the bits of its connection, or it repeats an unanswered SYN.
     pub(crate) fn is_relevant(&self, stream: u32, bits: u8) -> bool {
-        bits == seen::SYN || self.known.get(stream).is_none_or(|(known, _, is_watched)| *known != bits || *is_watched)
+        bits == seen::SYN
+            || self
+                .known
+                .get(stream)
+                .is_none_or(|(known, _, is_watched)| *known != bits || *is_watched)
     }
 
     /// Whether the client has begun a connection with TLS.
@@ -224,7 +235,10 @@ impl TcpStreams {
 
     /// Says whether each frame of a connection is relevant for now.
     pub(crate) fn watch(&mut self, stream: u32, is_watched: bool) {
-        self.known.get_mut(stream).into_iter().for_each(|known| known.2 = is_watched);
+        self.known
+            .get_mut(stream)
+            .into_iter()
+            .for_each(|known| known.2 = is_watched);
     }
 
     /// Forgets the streams of which no frame will come any more.

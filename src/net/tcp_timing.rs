@@ -104,7 +104,11 @@ impl AddAssign for SegmentStats {
             small_segments: self.small_segments.saturating_add(more.small_segments),
             small_before_ack: self.small_before_ack.saturating_add(more.small_before_ack),
             small_right_after_ack: self.small_right_after_ack.saturating_add(more.small_right_after_ack),
-            max_window: if more.max_window.0 > self.max_window.0 { more.max_window } else { self.max_window },
+            max_window: if more.max_window.0 > self.max_window.0 {
+                more.max_window
+            } else {
+                self.max_window
+            },
         };
     }
 }
@@ -158,11 +162,15 @@ impl TcpTiming {
     pub(crate) fn on_segment(&mut self, tick: &TcpHeader, is_inside: bool) -> Option<TimeDelta> {
         // A keep-alive or a probe of the window has one byte at most.
         if let Some((begin, end)) = tick.seq_range.filter(|(begin, end)| seq_distance(*end, *begin) > 1) {
-            let (lane, delays) =
-                (&mut self.halves[tick.sender as usize], self.round_trips.map(Option::unwrap_or_default));
+            let (lane, delays) = (
+                &mut self.halves[tick.sender as usize],
+                self.round_trips.map(Option::unwrap_or_default),
+            );
             if lane.next.is_some_and(|next| seq_distance(begin, next) < 0) {
                 let since = lane.repeats((begin, end), tick.time);
-                since.into_iter().for_each(|since| self.stall(StallCause::Loss, since, tick.time));
+                since
+                    .into_iter()
+                    .for_each(|since| self.stall(StallCause::Loss, since, tick.time));
             } else {
                 lane.count(
                     end.wrapping_sub(begin),
@@ -187,15 +195,21 @@ impl TcpTiming {
 
     /// Whether a frame has a large segment that leaves right when earlier ones are acknowledged. Its sender has then likely waited for that.
     pub(crate) fn is_released_by_ack(&self, tick: &TcpHeader) -> bool {
-        let (lane, delay) =
-            (&self.halves[tick.sender as usize], self.round_trips[tick.sender as usize].unwrap_or_default());
-        let is_large = tick.seq_range.is_some_and(|(begin, end)| end.wrapping_sub(begin) >= LARGE_SEGMENT);
+        let (lane, delay) = (
+            &self.halves[tick.sender as usize],
+            self.round_trips[tick.sender as usize].unwrap_or_default(),
+        );
+        let is_large = tick
+            .seq_range
+            .is_some_and(|(begin, end)| end.wrapping_sub(begin) >= LARGE_SEGMENT);
         is_large && lane.last_acknowledged > lane.last_data && tick.time - delay - lane.last_acknowledged <= AT_ONCE
     }
 
     fn stall(&mut self, why: StallCause, from: Timestamp, to: Timestamp) {
-        let (from, is_full) =
-            (self.stalls.last().map_or(from, |last| last.to.max(from)), self.stalls.len() == MAX_STALLS);
+        let (from, is_full) = (
+            self.stalls.last().map_or(from, |last| last.to.max(from)),
+            self.stalls.len() == MAX_STALLS,
+        );
         match self.stalls.last_mut() {
             _ if to <= from => {}
             Some(last) if is_full || (last.cause, last.to) == (why, from) => last.to = last.to + (to - from),
@@ -213,8 +227,10 @@ impl TcpTiming {
     /// Adds the time up to now in which a window is still closed to the stalls.
     pub(crate) fn flush_zero_windows(&mut self, now: Timestamp) {
         for sender in [Side::A, Side::B] {
-            if let Some(since) =
-                self.halves[sender as usize].closed_since.as_mut().map(|since| std::mem::replace(since, now))
+            if let Some(since) = self.halves[sender as usize]
+                .closed_since
+                .as_mut()
+                .map(|since| std::mem::replace(since, now))
             {
                 self.stall(StallCause::ZeroWindow(sender.other()), since, now);
             }
@@ -240,18 +256,27 @@ impl HalfStream {
         traffic.segments = traffic.segments.saturating_add(1);
         if is_inside {
             let pause = (now - self.last_data).max(TimeDelta::ZERO);
-            (traffic.continuation_bytes, traffic.transfer_time) =
-                (traffic.continuation_bytes.saturating_add(length.into()), traffic.transfer_time + pause);
-            traffic.ack_wait_time =
-                traffic.ack_wait_time + if pause * 4 >= round_trip { pause } else { TimeDelta::ZERO };
+            (traffic.continuation_bytes, traffic.transfer_time) = (
+                traffic.continuation_bytes.saturating_add(length.into()),
+                traffic.transfer_time + pause,
+            );
+            traffic.ack_wait_time = traffic.ack_wait_time
+                + if pause * 4 >= round_trip {
+                    pause
+                } else {
+                    TimeDelta::ZERO
+                };
         }
         if let Some((_, acknowledged)) = self.last_small.filter(|_| length < LARGE_SEGMENT) {
             let tolerance = AT_ONCE.max(round_trip / 5);
-            let late = acknowledged.map(|at| now - at - delay).filter(|late| *late + tolerance >= TimeDelta::ZERO);
+            let late = acknowledged
+                .map(|at| now - at - delay)
+                .filter(|late| *late + tolerance >= TimeDelta::ZERO);
             traffic.small_segments = traffic.small_segments.saturating_add(1);
             traffic.small_before_ack = traffic.small_before_ack.saturating_add(late.is_none().into());
-            traffic.small_right_after_ack =
-                traffic.small_right_after_ack.saturating_add(late.is_some_and(|late| late <= tolerance).into());
+            traffic.small_right_after_ack = traffic
+                .small_right_after_ack
+                .saturating_add(late.is_some_and(|late| late <= tolerance).into());
         }
         self.begun.get_or_insert(if is_inside { self.last_data } else { now });
         self.last_data = now;
@@ -264,7 +289,9 @@ impl HalfStream {
             return;
         }
         self.next = Some(end);
-        self.last_small = (end.wrapping_sub(begin) < LARGE_SEGMENT).then_some((end, None)).or(self.last_small);
+        self.last_small = (end.wrapping_sub(begin) < LARGE_SEGMENT)
+            .then_some((end, None))
+            .or(self.last_small);
         if seq_distance(begin, next) > 0 {
             self.keep(begin, now, SegmentStatus::Skipped);
         }
@@ -283,8 +310,13 @@ impl HalfStream {
 
     /// A segment starts before the newest bytes. Returns since when they were lost, if they were.
     fn repeats(&mut self, (begin, end): (u32, u32), now: Timestamp) -> Option<Timestamp> {
-        self.acknowledged.is_none_or(|number| seq_distance(begin, number) >= 0).then_some(())?;
-        let (_, seen, fate) = self.in_flight.iter_mut().find(|(end, ..)| seq_distance(*end, begin) > 0)?;
+        self.acknowledged
+            .is_none_or(|number| seq_distance(begin, number) >= 0)
+            .then_some(())?;
+        let (_, seen, fate) = self
+            .in_flight
+            .iter_mut()
+            .find(|(end, ..)| seq_distance(*end, begin) > 0)?;
         let is_probe =
             std::mem::replace(fate, SegmentStatus::Retransmitted) != SegmentStatus::Skipped && Some(end) == self.next;
         let since = (now - *seen > if is_probe { PROBE } else { REORDERED }).then(|| std::mem::replace(seen, now))?;
@@ -295,17 +327,25 @@ impl HalfStream {
     /// Returns how long the acknowledgment of the newest of these segments has taken, and whether the capture lacks any of them.
     fn acknowledge(&mut self, number: u32, now: Timestamp) -> (Option<TimeDelta>, bool) {
         let (mut delay, mut has_hole) = (None, false);
-        self.acknowledged = self.acknowledged.filter(|known| seq_distance(*known, number) > 0).or(Some(number));
-        while let Some((_, seen, fate)) =
-            self.in_flight.front().copied().filter(|(end, ..)| seq_distance(number, *end) >= 0)
+        self.acknowledged = self
+            .acknowledged
+            .filter(|known| seq_distance(*known, number) > 0)
+            .or(Some(number));
+        while let Some((_, seen, fate)) = self
+            .in_flight
+            .front()
+            .copied()
+            .filter(|(end, ..)| seq_distance(number, *end) >= 0)
         {
             self.in_flight.pop_front();
             self.last_acknowledged = now;
             delay = Some(now - seen).filter(|delay| fate == SegmentStatus::Sent && *delay >= TimeDelta::ZERO);
             has_hole |= fate == SegmentStatus::Skipped;
         }
-        if let Some((_, acknowledged @ None)) =
-            self.last_small.as_mut().filter(|(end, _)| seq_distance(number, *end) >= 0)
+        if let Some((_, acknowledged @ None)) = self
+            .last_small
+            .as_mut()
+            .filter(|(end, _)| seq_distance(number, *end) >= 0)
         {
             *acknowledged = Some(now);
         }
@@ -324,7 +364,11 @@ pub(crate) struct RttEstimator {
 
 impl Default for RttEstimator {
     fn default() -> RttEstimator {
-        RttEstimator { of_whole: TimeDelta::MAX, shortest: [TimeDelta::MAX; 3], samples: 0 }
+        RttEstimator {
+            of_whole: TimeDelta::MAX,
+            shortest: [TimeDelta::MAX; 3],
+            samples: 0,
+        }
     }
 }
 
@@ -336,7 +380,11 @@ impl RttEstimator {
 
     /// Adds a sample, and returns the time.
     pub(crate) fn add_sample(&mut self, sample: TimeDelta, is_of_whole: bool) -> TimeDelta {
-        self.of_whole = if is_of_whole { self.of_whole.min(sample) } else { self.of_whole };
+        self.of_whole = if is_of_whole {
+            self.of_whole.min(sample)
+        } else {
+            self.of_whole
+        };
         self.samples = self.samples.saturating_add(1);
         if sample < self.shortest[2] {
             self.shortest[2] = sample;
@@ -356,7 +404,11 @@ mod tests {
         let mut wire = TcpTiming::default();
         let see = |&(ms, begin, end): &(i64, u32, u32)| {
             let (time, data) = (Timestamp::from_millis(ms), (begin != end).then_some((begin, end)));
-            let (sender, acknowledges) = if data.is_some() { (Side::A, None) } else { (Side::B, Some(end)) };
+            let (sender, acknowledges) = if data.is_some() {
+                (Side::A, None)
+            } else {
+                (Side::B, Some(end))
+            };
             wire.on_segment(
                 &TcpHeader {
                     time,
@@ -370,17 +422,30 @@ mod tests {
             )
         };
         let samples = frames.iter().filter_map(see).map(TimeDelta::rounded_millis).collect();
-        (wire.stalls.iter().map(|it| (it.to - it.from).rounded_millis()).collect(), samples, wire.has_missing_bytes)
+        (
+            wire.stalls
+                .iter()
+                .map(|it| (it.to - it.from).rounded_millis())
+                .collect(),
+            samples,
+            wire.has_missing_bytes,
+        )
     }
 
     #[test]
     fn an_acknowledgment_is_timed_from_the_newest_segment() {
-        assert_eq!(play(&[(0, 0, 10), (20, 10, 20), (50, 20, 20)]), (vec![], vec![30], false));
+        assert_eq!(
+            play(&[(0, 0, 10), (20, 10, 20), (50, 20, 20)]),
+            (vec![], vec![30], false)
+        );
     }
 
     #[test]
     fn a_retransmission_is_a_loss_and_no_sample() {
-        assert_eq!(play(&[(0, 0, 10), (200, 0, 10), (201, 10, 10)]), (vec![200], vec![], false));
+        assert_eq!(
+            play(&[(0, 0, 10), (200, 0, 10), (201, 10, 10)]),
+            (vec![200], vec![], false)
+        );
         assert_eq!(play(&[(0, 0, 10), (5, 20, 30), (45, 10, 20), (46, 30, 30)]).0, [40]);
     }
 
@@ -388,7 +453,10 @@ mod tests {
     fn copies_probes_reordering_and_holes_that_stay_are_no_loss() {
         assert_eq!(play(&[(0, 0, 10), (1, 10, 20), (30, 10, 20)]).0, [0; 0]);
         assert_eq!(play(&[(0, 0, 10), (50, 10, 20), (50, 10, 20)]).0, [0; 0]);
-        assert_eq!(play(&[(0, 0, 10), (5, 20, 30), (6, 10, 20), (9, 30, 30)]), (vec![], vec![4], false));
+        assert_eq!(
+            play(&[(0, 0, 10), (5, 20, 30), (6, 10, 20), (9, 30, 30)]),
+            (vec![], vec![4], false)
+        );
         assert_eq!(play(&[(0, 0, 10), (5, 20, 30), (9, 30, 30)]), (vec![], vec![4], true));
     }
 

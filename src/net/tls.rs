@@ -181,8 +181,9 @@ impl TlsReader {
         is_readable: bool,
     ) -> Option<(Side, TlsEvent)> {
         // A segment never has two events: after a handshake, both sides have to send something.
-        let news =
-            TlsRecord::all(segment).filter_map(|record| self.hear(&record, (sender, now), client, is_readable)).last();
+        let news = TlsRecord::all(segment)
+            .filter_map(|record| self.hear(&record, (sender, now), client, is_readable))
+            .last();
         if let TlsState::Active(exchange, _) = &mut self.0 {
             exchange.is_truncated |= segment.captured.len() < segment.length as usize;
         }
@@ -199,10 +200,14 @@ impl TlsReader {
         if matches!(self.0, TlsState::New) {
             self.0 = TlsState::first(record, (sender, now), client);
         }
-        let TlsState::Active(exchange, unfinished) = &mut self.0 else { return None };
+        let TlsState::Active(exchange, unfinished) = &mut self.0 else {
+            return None;
+        };
         let client = exchange.client;
         let Some(handshake) = unfinished else {
-            return follow(exchange, record, (sender, now)).filter(|_| !is_readable).map(|event| (client, event));
+            return follow(exchange, record, (sender, now))
+                .filter(|_| !is_readable)
+                .map(|event| (client, event));
         };
         let event = handshake.hear(sender, record);
         exchange.on_handshake_record(sender, now);
@@ -218,7 +223,11 @@ impl TlsReader {
 
     /// What both sides have sent, unless the handshake has failed or is that of another protocol.
     pub(crate) fn session(&self) -> Option<&TlsSession> {
-        if let TlsState::Active(exchange, _) = &self.0 { Some(exchange) } else { None }
+        if let TlsState::Active(exchange, _) = &self.0 {
+            Some(exchange)
+        } else {
+            None
+        }
     }
 
     /// Whether more records could tell something.
@@ -228,7 +237,9 @@ impl TlsReader {
 
     /// The connection ends. Returns the client, and what becomes clear.
     pub(crate) fn on_close(&mut self) -> Option<(Side, TlsEvent)> {
-        let TlsState::Active(exchange, Some(handshake)) = &mut self.0 else { return None };
+        let TlsState::Active(exchange, Some(handshake)) = &mut self.0 else {
+            return None;
+        };
         let news = handshake.end().map(|event| (exchange.client, event));
         self.0 = TlsState::Done;
         news
@@ -243,7 +254,9 @@ fn follow(exchange: &mut TlsSession, record: &TlsRecord, (sender, now): (Side, T
     }
     (record.kind == kind::DATA).then_some(())?;
     match exchange.on_application_data(sender, record.length, now) {
-        true => (exchange.responses == 1).then_some(TlsEvent::Undecrypted { has_start: exchange.has_client_hello }),
+        true => (exchange.responses == 1).then_some(TlsEvent::Undecrypted {
+            has_start: exchange.has_client_hello,
+        }),
         false => exchange.is_overdue(now).then_some(TlsEvent::RequestRetried),
     }
 }
@@ -262,7 +275,9 @@ impl TlsState {
     /// The state that the first captured record is read in.
     fn first(record: &TlsRecord, (sender, now): (Side, Timestamp), client: Option<Side>) -> TlsState {
         let is_hello = record.kind == kind::HANDSHAKE && record.body.first() == Some(&message::CLIENT_HELLO);
-        let Some(client) = is_hello.then_some(sender).or(client) else { return TlsState::Done };
+        let Some(client) = is_hello.then_some(sender).or(client) else {
+            return TlsState::Done;
+        };
         TlsState::Active(
             Box::new(TlsSession::new(client, is_hello, now)),
             is_hello.then(|| Box::new(TlsHandshake::new(client))),
@@ -346,8 +361,11 @@ impl TlsHandshake {
             }
             ClientCertificate::Nothing if record.is_finished() => Some(TlsEvent::Established),
             ClientCertificate::Nothing => {
-                self.shown =
-                    if record.is_empty_list() { ClientCertificate::EmptyList } else { ClientCertificate::Certificate };
+                self.shown = if record.is_empty_list() {
+                    ClientCertificate::EmptyList
+                } else {
+                    ClientCertificate::Certificate
+                };
                 None
             }
             // The client says goodbye, so nothing has failed.
@@ -381,8 +399,10 @@ impl TlsHandshake {
     fn alerted(&mut self, by_client: bool, record: &TlsRecord) -> Option<TlsEvent> {
         const FATAL: u8 = 2;
         let &[FATAL, alert] = record.body else { return None };
-        let is_of_choice =
-            matches!(alert, alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY);
+        let is_of_choice = matches!(
+            alert,
+            alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY
+        );
         let is_of_certificate = alert::is_of_certificate(alert);
         let cause = match (by_client, self.refused_client()) {
             (true, _) if is_of_certificate => TlsFailureCause::ServerCertificate,
@@ -400,7 +420,12 @@ impl TlsHandshake {
             TlsFailureCause::NoClientCertificate | TlsFailureCause::NoCommonVersionOrCipher => None,
         };
         let certificate = owner.and_then(|owner| self.certificates[owner as usize].take());
-        TlsEvent::Failed(TlsFailure { cause, alert, certificate, host: self.host.take() })
+        TlsEvent::Failed(TlsFailure {
+            cause,
+            alert,
+            certificate,
+            host: self.host.take(),
+        })
     }
 
     /// Reads the handshake messages in a record of this length.
@@ -408,7 +433,10 @@ impl TlsHandshake {
         let continues = &mut self.continues[sender as usize];
         let skipped = (*continues).min(length);
         *continues -= skipped;
-        let (mut rest, mut left) = (HandshakeReader(body.get(skipped..).unwrap_or_default()), length - skipped);
+        let (mut rest, mut left) = (
+            HandshakeReader(body.get(skipped..).unwrap_or_default()),
+            length - skipped,
+        );
         while let (Some(kind), Some(size)) = (rest.number(1), rest.number(3)) {
             left = left.saturating_sub(4);
             let message = rest.take(size.min(rest.0.len())).unwrap_or_default();
@@ -433,7 +461,11 @@ impl TlsHandshake {
             Ok(message::CERTIFICATE) => {
                 let is_empty = message.number(3) == Some(0);
                 if by_client {
-                    self.shown = if is_empty { ClientCertificate::EmptyList } else { ClientCertificate::Certificate };
+                    self.shown = if is_empty {
+                        ClientCertificate::EmptyList
+                    } else {
+                        ClientCertificate::Certificate
+                    };
                 }
                 self.certificates[sender as usize] = message.list(3).and_then(Certificate::parse);
             }
@@ -453,7 +485,11 @@ impl<'a> HandshakeReader<'a> {
     }
 
     fn number(&mut self, bytes: usize) -> Option<usize> {
-        Some(self.take(bytes)?.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
+        Some(
+            self.take(bytes)?
+                .iter()
+                .fold(0, |number, byte| number << 8 | usize::from(*byte)),
+        )
     }
 
     fn list(&mut self, bytes: usize) -> Option<&'a [u8]> {
@@ -489,7 +525,11 @@ impl<'a> HandshakeReader<'a> {
     /// Whether a client names an application protocol (RFC 7301). Kafka has no such name, but Istio has one for whatever it carries.
     fn offers_other_protocol(&mut self) -> Option<bool> {
         const ALPN: usize = 16;
-        Some(!HandshakeReader(self.extension_of_client(ALPN)?.list(2)?).list(1)?.starts_with(b"istio"))
+        Some(
+            !HandshakeReader(self.extension_of_client(ALPN)?.list(2)?)
+                .list(1)?
+                .starts_with(b"istio"),
+        )
     }
 
     /// The name of the server that a client looks for (RFC 6066, 3).
@@ -533,25 +573,44 @@ mod tests {
 
     /// A handshake message in a record of its own.
     fn message(kind: u8, body: &[u8]) -> Vec<u8> {
-        record(kind::HANDSHAKE, &[&[kind], &(body.len() as u32).to_be_bytes()[1..], body].concat())
+        record(
+            kind::HANDSHAKE,
+            &[&[kind], &(body.len() as u32).to_be_bytes()[1..], body].concat(),
+        )
     }
 
     /// A hello with one extension. `choice` is what is between the id of the session and the extensions.
     fn hello(kind: u8, choice: &[u8], (extension, content): (u8, &[u8])) -> Vec<u8> {
         let extension = [&[0, extension, 0, content.len() as u8], content].concat();
-        message(kind, &[&[3; 34][..], &[0], choice, &[0, extension.len() as u8], &extension].concat())
+        message(
+            kind,
+            &[&[3; 34][..], &[0], choice, &[0, extension.len() as u8], &extension].concat(),
+        )
     }
 
     fn client_hello() -> Vec<u8> {
-        hello(message::CLIENT_HELLO, &[0, 2, 0x13, 1, 1, 0], (0, b"\0\x07\0\0\x04host"))
+        hello(
+            message::CLIENT_HELLO,
+            &[0, 2, 0x13, 1, 1, 0],
+            (0, b"\0\x07\0\0\x04host"),
+        )
     }
 
     fn server_hello(is_1_3: bool) -> Vec<u8> {
-        hello(message::SERVER_HELLO, &[0x13, 1, 0], if is_1_3 { (43, &[3, 4]) } else { (23, &[]) })
+        hello(
+            message::SERVER_HELLO,
+            &[0x13, 1, 0],
+            if is_1_3 { (43, &[3, 4]) } else { (23, &[]) },
+        )
     }
 
     fn segment(bytes: &[u8]) -> Segment<'_> {
-        Segment { captured: bytes, length: bytes.len() as u32, sequence: None, max_size: 0 }
+        Segment {
+            captured: bytes,
+            length: bytes.len() as u32,
+            sequence: None,
+            max_size: 0,
+        }
     }
 
     /// What becomes clear after the hellos: with these segments, and at the end of the connection.
@@ -585,10 +644,19 @@ mod tests {
                 certificate: None,
                 host: Some("host".into()),
             };
-            assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]), [TlsEvent::Failed(failure)]);
+            assert_eq!(
+                after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]),
+                [TlsEvent::Failed(failure)]
+            );
         }
-        assert_eq!(causes(true, &[flight.clone(), (CLIENT, fatal(45))]), [Some(TlsFailureCause::ServerCertificate)]);
-        assert_eq!(after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]), [TlsEvent::Established]);
+        assert_eq!(
+            causes(true, &[flight.clone(), (CLIENT, fatal(45))]),
+            [Some(TlsFailureCause::ServerCertificate)]
+        );
+        assert_eq!(
+            after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]),
+            [TlsEvent::Established]
+        );
         assert_eq!(after_hellos(true, &[flight]), [], "a probe that leaves");
     }
 
@@ -600,11 +668,25 @@ mod tests {
         };
         let alert = (SERVER, sealed(35));
         for empty in [25, 41, 61, 93] {
-            assert_eq!(after(empty, std::slice::from_ref(&alert)), [Some(TlsFailureCause::NoClientCertificate)]);
+            assert_eq!(
+                after(empty, std::slice::from_ref(&alert)),
+                [Some(TlsFailureCause::NoClientCertificate)]
+            );
         }
-        assert_eq!(after(900, &[(CLIENT, sealed(86)), alert.clone()]), [Some(TlsFailureCause::ClientCertificate)]);
-        assert_eq!(after(900, &[alert.clone(), (SERVER, sealed(200))]), [None], "a short answer");
-        assert_eq!(after(900, &[(SERVER, sealed(200)), alert.clone()]), [None], "it ends later");
+        assert_eq!(
+            after(900, &[(CLIENT, sealed(86)), alert.clone()]),
+            [Some(TlsFailureCause::ClientCertificate)]
+        );
+        assert_eq!(
+            after(900, &[alert.clone(), (SERVER, sealed(200))]),
+            [None],
+            "a short answer"
+        );
+        assert_eq!(
+            after(900, &[(SERVER, sealed(200)), alert.clone()]),
+            [None],
+            "it ends later"
+        );
         assert_eq!(after(93, &[(CLIENT, sealed(35)), alert]), [None], "the client ends it");
     }
 
@@ -612,15 +694,32 @@ mod tests {
     fn alerts_before_tls_1_3_tell_who_refuses_what() {
         let certificate = |list: &[u8]| message(message::CERTIFICATE, list);
         let (empty, full) = (certificate(&[0, 0, 0]), certificate(&[0, 0, 4, 0, 0, 1, 9]));
-        let finished =
-            |sender| (sender, [record(kind::CHANGE_CIPHER, &[1]), record(kind::HANDSHAKE, &[7; 40])].concat());
+        let finished = |sender| {
+            (
+                sender,
+                [record(kind::CHANGE_CIPHER, &[1]), record(kind::HANDSHAKE, &[7; 40])].concat(),
+            )
+        };
         let refused = |shown: &[u8], alert| causes(false, &[(CLIENT, shown.to_vec()), (SERVER, fatal(alert))]);
         assert_eq!(refused(&empty, 42), [Some(TlsFailureCause::NoClientCertificate)]);
         assert_eq!(refused(&full, 48), [Some(TlsFailureCause::ClientCertificate)]);
-        assert_eq!(causes(false, &[(SERVER, full), (CLIENT, fatal(46))]), [Some(TlsFailureCause::ServerCertificate)]);
-        assert_eq!(causes(false, &[(SERVER, fatal(40))]), [Some(TlsFailureCause::NoCommonVersionOrCipher)]);
-        assert_eq!(after_hellos(false, &[finished(CLIENT), finished(SERVER)]), [TlsEvent::Established]);
-        assert_eq!(after_hellos(false, &[(CLIENT, record(kind::ALERT, &[1, 0]))]), [], "it says goodbye");
+        assert_eq!(
+            causes(false, &[(SERVER, full), (CLIENT, fatal(46))]),
+            [Some(TlsFailureCause::ServerCertificate)]
+        );
+        assert_eq!(
+            causes(false, &[(SERVER, fatal(40))]),
+            [Some(TlsFailureCause::NoCommonVersionOrCipher)]
+        );
+        assert_eq!(
+            after_hellos(false, &[finished(CLIENT), finished(SERVER)]),
+            [TlsEvent::Established]
+        );
+        assert_eq!(
+            after_hellos(false, &[(CLIENT, record(kind::ALERT, &[1, 0]))]),
+            [],
+            "it says goodbye"
+        );
     }
 
     #[test]
@@ -637,15 +736,26 @@ mod tests {
         assert_eq!(last(&[request.clone(), answer.clone()], false), unreadable(false));
         assert_eq!(last(&[request, answer.clone()], true), None);
         assert_eq!(last(&[(CLIENT, bye), answer], false), None);
-        let works = [(SERVER, sealed(1327)), (CLIENT, sealed(53)), (CLIENT, sealed(200)), (SERVER, sealed(300))];
-        assert_eq!(after_hellos(true, &works), [TlsEvent::Established, TlsEvent::Undecrypted { has_start: true }]);
+        let works = [
+            (SERVER, sealed(1327)),
+            (CLIENT, sealed(53)),
+            (CLIENT, sealed(200)),
+            (SERVER, sealed(300)),
+        ];
+        assert_eq!(
+            after_hellos(true, &works),
+            [TlsEvent::Established, TlsEvent::Undecrypted { has_start: true }]
+        );
     }
 
     #[test]
     fn a_message_may_continue_in_the_next_record() {
         let hello = client_hello();
         let (first, rest) = hello[5..].split_at(40);
-        let split = [record(kind::HANDSHAKE, first), record(kind::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat())];
+        let split = [
+            record(kind::HANDSHAKE, first),
+            record(kind::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat()),
+        ];
         let mut handshake = TlsHandshake::new(CLIENT);
         for record in TlsRecord::all(&segment(&split.concat())) {
             assert_eq!(handshake.hear(CLIENT, &record), None);
@@ -661,7 +771,12 @@ mod tests {
                 let mut damaged = whole.clone();
                 damaged[at] = value;
                 let mut reader = TlsReader::default();
-                for (side, end) in [(CLIENT, at + 1), (SERVER, at + 1), (CLIENT, whole.len()), (SERVER, whole.len())] {
+                for (side, end) in [
+                    (CLIENT, at + 1),
+                    (SERVER, at + 1),
+                    (CLIENT, whole.len()),
+                    (SERVER, whole.len()),
+                ] {
                     reader.read(&segment(&damaged[..end]), (side, Timestamp(0)), Some(CLIENT), false);
                 }
                 reader.on_close();

@@ -77,7 +77,10 @@ impl TlsSession {
             has_client_hello: has_start,
             hello_latency: None,
             responses: 0,
-            pending_request: has_start.then_some(PendingTlsRequest { started_at: now, idle_before: TimeDelta::ZERO }),
+            pending_request: has_start.then_some(PendingTlsRequest {
+                started_at: now,
+                idle_before: TimeDelta::ZERO,
+            }),
             last_response: None,
             alert: None,
             has_short_record: false,
@@ -113,12 +116,17 @@ impl TlsSession {
         if sender == self.client {
             self.has_client_data = true;
             self.has_short_record |= self.pending_request.is_none() && length <= MAX_SHORT_RECORD;
-            self.pending_request.get_or_insert(PendingTlsRequest { started_at: now, idle_before: silence });
+            self.pending_request.get_or_insert(PendingTlsRequest {
+                started_at: now,
+                idle_before: silence,
+            });
             return false;
         }
         self.server_records = self.server_records.saturating_add(1);
         let Some(question) = self.pending_request.take() else {
-            self.last_response.iter_mut().for_each(|reply| reply.length = reply.length.saturating_add(length));
+            self.last_response
+                .iter_mut()
+                .for_each(|reply| reply.length = reply.length.saturating_add(length));
             return false;
         };
         let took = now - question.started_at;
@@ -129,8 +137,11 @@ impl TlsSession {
             true => (self.steady.0.saturating_add(1), self.steady.1),
             false => (0, now),
         };
-        self.last_response =
-            Some(TlsResponse { started_at: now, delay: TimeDelta(took.0.saturating_sub(self.min_latency.0)), length });
+        self.last_response = Some(TlsResponse {
+            started_at: now,
+            delay: TimeDelta(took.0.saturating_sub(self.min_latency.0)),
+            length,
+        });
         true
     }
 

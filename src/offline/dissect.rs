@@ -77,7 +77,12 @@ impl StreamDissector {
             analysis.set_client(connection, route.sender);
         }
         let directions = first_bytes.map(|first| (ReorderBuffer::starting_at(first), Reassembler::default()));
-        StreamDissector { connection, route, dissect_as: reads, directions }
+        StreamDissector {
+            connection,
+            route,
+            dissect_as: reads,
+            directions,
+        }
     }
 
     /// Adds a segment with data. `acknowledged` is how far its receiver has got, if the capture shows it.
@@ -106,14 +111,29 @@ impl StreamDissector {
     /// A side sends data, and has all before a sequence number. If the end of a PDU before that is not in the capture, the PDU is read
     /// now, because the data may be its response.
     pub(crate) fn give_up_until(&mut self, number: u32, by: Side, sink: &mut PduSink<impl PduObserver>) {
-        let route = Route { sender: by.other(), ..self.route };
-        let mut splitter = PduSplitter { connection: self.connection, route, dissect_as: &mut self.dissect_as, sink };
-        self.directions[route.sender as usize].1.give_up_until(number, &mut |chunk| splitter.read(chunk));
+        let route = Route {
+            sender: by.other(),
+            ..self.route
+        };
+        let mut splitter = PduSplitter {
+            connection: self.connection,
+            route,
+            dissect_as: &mut self.dissect_as,
+            sink,
+        };
+        self.directions[route.sender as usize]
+            .1
+            .give_up_until(number, &mut |chunk| splitter.read(chunk));
     }
 
     /// Reads all that waits behind holes, requests first.
     pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
-        let client = sink.analysis.state.connection(self.connection).client.unwrap_or(self.route.sender);
+        let client = sink
+            .analysis
+            .state
+            .connection(self.connection)
+            .client
+            .unwrap_or(self.route.sender);
         for sender in [client, client.other()] {
             let (order, mut take) = self.direction(sender, sink);
             order.release_all(&mut take);
@@ -122,18 +142,25 @@ impl StreamDissector {
 
     /// The number of bytes that its buffers take.
     pub(crate) fn memory_usage(&self) -> usize {
-        self.directions.iter().map(|(order, reassembly)| order.memory_usage() + reassembly.memory_usage()).sum()
+        self.directions
+            .iter()
+            .map(|(order, reassembly)| order.memory_usage() + reassembly.memory_usage())
+            .sum()
     }
 
     /// Frees the buffers that are empty.
     pub(crate) fn shrink(&mut self) {
-        self.directions.iter_mut().for_each(|(_, reassembly)| reassembly.shrink());
+        self.directions
+            .iter_mut()
+            .for_each(|(_, reassembly)| reassembly.shrink());
     }
 
     /// Frees all buffers.
     pub(crate) fn evict_buffers(&mut self, sink: &mut PduSink<impl PduObserver>) {
         self.flush(sink);
-        self.directions.iter_mut().for_each(|(_, reassembly)| reassembly.truncate());
+        self.directions
+            .iter_mut()
+            .for_each(|(_, reassembly)| reassembly.truncate());
     }
 
     /// The segments of a side, and what takes them when they are in order.
@@ -144,7 +171,12 @@ impl StreamDissector {
     ) -> (&'a mut ReorderBuffer, impl FnMut(StreamChunk) + use<'a, W>) {
         let (order, reassembly) = &mut self.directions[sender as usize];
         let route = Route { sender, ..self.route };
-        let mut splitter = PduSplitter { connection: self.connection, route, dissect_as: &mut self.dissect_as, sink };
+        let mut splitter = PduSplitter {
+            connection: self.connection,
+            route,
+            dissect_as: &mut self.dissect_as,
+            sink,
+        };
         (order, move |chunk: StreamChunk| {
             let was_shortened = reassembly.add(chunk, &mut |chunk| splitter.read(chunk));
             splitter.sink.analysis.state.coverage.evicted_messages += u64::from(was_shortened);
@@ -154,8 +186,18 @@ impl StreamDissector {
 
 /// A chunk as the analysis takes it.
 pub(crate) fn segment(chunk: StreamChunk<'_>) -> Segment<'_> {
-    let StreamChunk { sequence, captured, length, .. } = chunk;
-    Segment { captured, length, sequence: Some((sequence, chunk.end())), max_size: MAX_SIZE }
+    let StreamChunk {
+        sequence,
+        captured,
+        length,
+        ..
+    } = chunk;
+    Segment {
+        captured,
+        length,
+        sequence: Some((sequence, chunk.end())),
+        max_size: MAX_SIZE,
+    }
 }
 
 impl<W: PduObserver> PduSplitter<'_, W> {
@@ -191,23 +233,35 @@ impl<W: PduObserver> PduSplitter<'_, W> {
             (_, SegmentProtocol::Other) if analysis.starts_kafka(&self.route, &segment, tape) => {
                 analysis.set_client(connection, sender);
                 *self.dissect_as = DissectAs::Kafka;
-                analysis.classify_segment(&IncomingSegment { found_by_port: None, ..arrival })
+                analysis.classify_segment(&IncomingSegment {
+                    found_by_port: None,
+                    ..arrival
+                })
             }
             found => found,
         }
     }
 
     fn read_pdus(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let stray = self.sink.analysis.stray_bytes(self.connection, self.route.sender, &segment(chunk));
+        let stray = self
+            .sink
+            .analysis
+            .stray_bytes(self.connection, self.route.sender, &segment(chunk));
         if stray > 0 {
             self.dissect(chunk, stray, true);
         }
-        let unfinished = units(chunk.skip(stray)?, pdu_length, |pdu, length| self.dissect(pdu, length, false));
+        let unfinished = units(chunk.skip(stray)?, pdu_length, |pdu, length| {
+            self.dissect(pdu, length, false)
+        });
         unfinished.map(|it| it.shifted_by(stray))
     }
 
     fn dissect(&mut self, chunk: StreamChunk, length: u32, stray: bool) {
-        let PduSink { analysis, tape, observer: watcher } = &mut *self.sink;
+        let PduSink {
+            analysis,
+            tape,
+            observer: watcher,
+        } = &mut *self.sink;
         let Route { ports, sender, .. } = self.route;
         let is_server = |side: &Side| *self.dissect_as == DissectAs::KafkaByPort(ports[*side as usize]);
         let pdu = Pdu {
@@ -251,8 +305,18 @@ fn units(
                 whole(rest, length);
                 at += length;
             }
-            PduLength::Known(length) => return Some(PartialPdu { offset: at, length: Some(length) }),
-            PduLength::NeedMoreData => return Some(PartialPdu { offset: at, length: None }),
+            PduLength::Known(length) => {
+                return Some(PartialPdu {
+                    offset: at,
+                    length: Some(length),
+                });
+            }
+            PduLength::NeedMoreData => {
+                return Some(PartialPdu {
+                    offset: at,
+                    length: None,
+                });
+            }
             PduLength::NotCaptured => return None,
         }
     }

@@ -48,9 +48,21 @@ impl<'a> CaptureFile<'a> {
             [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(source)),
             _ => Box::new(source),
         };
-        let nothing = Packet { link: DataLink::NULL, time: Timestamp(0), captured: &[], length: 0 };
+        let nothing = Packet {
+            link: DataLink::NULL,
+            time: Timestamp(0),
+            captured: &[],
+            length: 0,
+        };
         let (buffer, format, current) = (vec![0; CHUNK], FileFormat::Unknown, (nothing, 0..0));
-        let mut file = CaptureFile { source, buffer, unread: 0..0, format, current, has_secrets: false };
+        let mut file = CaptureFile {
+            source,
+            buffer,
+            unread: 0..0,
+            format,
+            current,
+            has_secrets: false,
+        };
         match patiently(|| file.next_part()) {
             Ok(Some(_)) => Ok(file),
             Err(error) if error.raw_os_error().is_some() => Err(error),
@@ -75,7 +87,10 @@ impl<'a> CaptureFile<'a> {
 
     /// The packet that [`advance`](CaptureFile::advance) has found.
     pub(crate) fn packet(&self) -> Packet<'_> {
-        Packet { captured: &self.buffer[self.current.1.clone()], ..self.current.0 }
+        Packet {
+            captured: &self.buffer[self.current.1.clone()],
+            ..self.current.0
+        }
     }
 
     /// Parses the next header or block. Returns whether it is a packet; `None` at the end.
@@ -85,11 +100,25 @@ impl<'a> CaptureFile<'a> {
                 Ok((rest, part)) => {
                     self.unread.start = self.unread.end - rest.len();
                     self.has_secrets |= matches!(part, FileBlock::Secrets);
-                    let FileBlock::Packet(Packet { link, time, captured, length }) = part else {
+                    let FileBlock::Packet(Packet {
+                        link,
+                        time,
+                        captured,
+                        length,
+                    }) = part
+                    else {
                         return Ok(Some(false));
                     };
                     let start = captured.as_ptr().addr() - self.buffer.as_ptr().addr();
-                    self.current = (Packet { link, time, captured: &[], length }, start..start + captured.len());
+                    self.current = (
+                        Packet {
+                            link,
+                            time,
+                            captured: &[],
+                            length,
+                        },
+                        start..start + captured.len(),
+                    );
                     return Ok(Some(true));
                 }
                 Err(PcapError::IncompleteBuffer) => {}
@@ -159,10 +188,16 @@ impl FileFormat {
 /// The crate's checked packet refuses one that a snap length has cut, so the raw one is taken.
 fn pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
     let ((rest, packet), header) = (parser.next_raw_packet(bytes)?, parser.header());
-    let unit = if header.ts_resolution == TsResolution::MicroSecond { 1_000 } else { 1 };
+    let unit = if header.ts_resolution == TsResolution::MicroSecond {
+        1_000
+    } else {
+        1
+    };
     // A pcap file has no marks between packets, so damage shows as an impossible header. Its time must not become the end of the capture.
-    let fraction =
-        packet.ts_frac.checked_mul(unit).filter(|fraction| *fraction <= NANOS_PER_SECOND && packet.orig_len > 0);
+    let fraction = packet
+        .ts_frac
+        .checked_mul(unit)
+        .filter(|fraction| *fraction <= NANOS_PER_SECOND && packet.orig_len > 0);
     let fraction = fraction.ok_or(PcapError::InvalidField("the header of a packet is invalid"))?;
     let packet = Packet {
         // The upper bits say whether frames end with a checksum.

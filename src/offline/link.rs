@@ -59,7 +59,9 @@ pub(crate) fn parse_packet<'a>(packet: &Packet<'a>) -> PacketPayload<'a> {
         _ => return PacketPayload::UnknownLinkType,
     };
     let cut = (packet.length as usize).saturating_sub(bytes.len());
-    layers.and_then(|layers| innermost(layers, cut)).unwrap_or(PacketPayload::Other)
+    layers
+        .and_then(|layers| innermost(layers, cut))
+        .unwrap_or(PacketPayload::Other)
 }
 
 /// The layers behind a header of this length, which has their `EtherType` at this offset.
@@ -87,9 +89,12 @@ fn innermost(mut layers: LaxSlicedPacket<'_>, cut: usize) -> Option<PacketPayloa
                 _ => return None,
             },
             _ => {
-                let payload =
-                    net.ip_payload_ref().filter(|it| matches!(it.ip_number, IpNumber::IPV4 | IpNumber::IPV6))?;
-                LaxSlicedPacket::from_ip(payload.payload).ok().filter(|_| !payload.fragmented)?
+                let payload = net
+                    .ip_payload_ref()
+                    .filter(|it| matches!(it.ip_number, IpNumber::IPV4 | IpNumber::IPV6))?;
+                LaxSlicedPacket::from_ip(payload.payload)
+                    .ok()
+                    .filter(|_| !payload.fragmented)?
             }
         };
     }
@@ -113,16 +118,26 @@ fn segment<'a>(net: &LaxNetSlice, tcp: TcpSlice<'a>, cut: usize) -> Option<TcpSe
         }
         LaxNetSlice::Ipv6(ip) => {
             let said = usize::from(ip.header().payload_length()).saturating_sub(ip.extensions().slice().len());
-            (ip.header().source_addr().into(), ip.header().destination_addr().into(), said)
+            (
+                ip.header().source_addr().into(),
+                ip.header().destination_addr().into(),
+                said,
+            )
         }
         LaxNetSlice::Arp(_) => return None,
     };
     // The IP header has no length if the network card cuts the segment up. A mirror cuts packets without a word in the file.
-    let length = if said == 0 { tcp.slice().len().saturating_add(cut) } else { said };
+    let length = if said == 0 {
+        tcp.slice().len().saturating_add(cut)
+    } else {
+        said
+    };
     Some(TcpSegment {
         source: SocketAddr::new(source, tcp.source_port()),
         destination: SocketAddr::new(destination, tcp.destination_port()),
-        length: u32::try_from(length.checked_sub(tcp.header_len())?).ok().filter(|length| *length < 1 << 24)?,
+        length: u32::try_from(length.checked_sub(tcp.header_len())?)
+            .ok()
+            .filter(|length| *length < 1 << 24)?,
         tcp,
     })
 }

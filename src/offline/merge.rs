@@ -61,7 +61,9 @@ struct CountingReader<R>(R, Rc<Cell<u64>>);
 
 impl<R: Read> Read for CountingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.read(buffer).inspect(|count| self.1.set(self.1.get() + *count as u64))
+        self.0
+            .read(buffer)
+            .inspect(|count| self.1.set(self.1.get() + *count as u64))
     }
 }
 
@@ -71,12 +73,19 @@ impl<'a> MergedCaptures<'a> {
     /// # Errors
     /// One is not, or cannot be read. The text names it.
     pub(crate) fn new(inputs: Vec<CaptureSource<'a>>) -> io::Result<MergedCaptures<'a>> {
-        let (mut merge, is_alone) = (MergedCaptures { size: Some(0), ..MergedCaptures::default() }, inputs.len() == 1);
+        let (mut merge, is_alone) = (
+            MergedCaptures {
+                size: Some(0),
+                ..MergedCaptures::default()
+            },
+            inputs.len() == 1,
+        );
         for input in inputs {
             let size = match &input {
-                CaptureSource::Path(path) => {
-                    fs::metadata(path).ok().filter(fs::Metadata::is_file).map(|file| file.len())
-                }
+                CaptureSource::Path(path) => fs::metadata(path)
+                    .ok()
+                    .filter(fs::Metadata::is_file)
+                    .map(|file| file.len()),
                 CaptureSource::Stream(..) => None,
             };
             merge.size = merge.size.zip(size).map(|(sum, size)| sum + size);
@@ -84,12 +93,18 @@ impl<'a> MergedCaptures<'a> {
                 // The newest file of a ring buffer that still runs may have nothing yet.
                 CaptureSource::Path(path) if size == Some(0) && !is_alone => {
                     let (name, error) = (path.display().to_string(), io::Error::other("it is empty"));
-                    merge.damaged_files.push(DamagedFile { name, packets: 0, error });
+                    merge.damaged_files.push(DamagedFile {
+                        name,
+                        packets: 0,
+                        error,
+                    });
                 }
                 CaptureSource::Path(path) if size.is_some() && !is_alone => {
                     let OpenCapture { mut file, .. } = open(CaptureSource::Path(path.clone()), Rc::default())?;
                     let has_packet = file.advance().unwrap_or(false);
-                    merge.later.push((if has_packet { file.packet().time } else { Timestamp::MIN }, path));
+                    merge
+                        .later
+                        .push((if has_packet { file.packet().time } else { Timestamp::MIN }, path));
                 }
                 input => merge.open.push(open(input, Rc::clone(&merge.read))?),
             }
@@ -104,7 +119,10 @@ impl<'a> MergedCaptures<'a> {
         loop {
             self.advance_all()?;
             let next = self.open.iter().map(|it| it.file.packet().time).zip(0..).min();
-            let is_due = self.later.last().is_some_and(|(first, _)| next.is_none_or(|(time, _)| *first < time));
+            let is_due = self
+                .later
+                .last()
+                .is_some_and(|(first, _)| next.is_none_or(|(time, _)| *first < time));
             let Some((_, path)) = is_due.then(|| self.later.pop()).flatten() else {
                 let Some((_, place)) = next else { return Some(false) };
                 (self.current, self.open[place].is_ready) = (place, false);
@@ -113,9 +131,11 @@ impl<'a> MergedCaptures<'a> {
             match open(CaptureSource::Path(path.clone()), Rc::clone(&self.read)) {
                 Ok(file) => self.open.push(file),
                 // A ring buffer that still runs deletes its oldest file.
-                Err(error) => {
-                    self.damaged_files.push(DamagedFile { name: path.display().to_string(), packets: 0, error })
-                }
+                Err(error) => self.damaged_files.push(DamagedFile {
+                    name: path.display().to_string(),
+                    packets: 0,
+                    error,
+                }),
             }
         }
     }
@@ -131,7 +151,8 @@ impl<'a> MergedCaptures<'a> {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return None,
                 _ => {
                     let OpenCapture { name, packets, .. } = self.open.remove(place);
-                    self.damaged_files.extend(result.err().map(|error| DamagedFile { name, packets, error }));
+                    self.damaged_files
+                        .extend(result.err().map(|error| DamagedFile { name, packets, error }));
                 }
             }
         }
@@ -146,7 +167,11 @@ impl<'a> MergedCaptures<'a> {
     /// Gives up the rest of all files.
     pub(crate) fn abort(&mut self, why: &'static str) {
         self.later.clear();
-        let damage = |OpenCapture { name, packets, .. }| DamagedFile { name, packets, error: io::Error::other(why) };
+        let damage = |OpenCapture { name, packets, .. }| DamagedFile {
+            name,
+            packets,
+            error: io::Error::other(why),
+        };
         self.damaged_files.extend(self.open.drain(..).map(damage));
     }
 
@@ -165,7 +190,12 @@ fn open(input: CaptureSource<'_>, read: Rc<Cell<u64>>) -> io::Result<OpenCapture
         CaptureSource::Stream(name, source) => (name, CaptureFile::open(CountingReader(source, read))),
     };
     match file {
-        Ok(file) => Ok(OpenCapture { name, file, packets: 0, is_ready: false }),
+        Ok(file) => Ok(OpenCapture {
+            name,
+            file,
+            packets: 0,
+            is_ready: false,
+        }),
         Err(error) => Err(io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))),
     }
 }

@@ -46,13 +46,19 @@ impl PcapNgSection {
     pub(super) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
         let head = bytes.get(..12).ok_or(PcapError::IncompleteBuffer)?;
         if head.starts_with(&MAGIC) {
-            *self = PcapNgSection { is_big_endian: head[8..] == BYTE_ORDER.to_be_bytes(), interfaces: Vec::new() };
+            *self = PcapNgSection {
+                is_big_endian: head[8..] == BYTE_ORDER.to_be_bytes(),
+                interfaces: Vec::new(),
+            };
         }
         let length = self.word(head, 1).filter(|length| *length >= 12 && length % 4 == 0);
         let length = length.ok_or(PcapError::InvalidField("a block has an impossible length"))? as usize;
         let (block, rest) = bytes.split_at_checked(length).ok_or(PcapError::IncompleteBuffer)?;
         let (body, trailer) = block[8..].split_at(length - 12);
-        let part = self.word(head, 0).filter(|_| *trailer == head[4..8]).and_then(|kind| self.part(kind, body));
+        let part = self
+            .word(head, 0)
+            .filter(|_| *trailer == head[4..8])
+            .and_then(|kind| self.part(kind, body));
         Ok((rest, part.ok_or(PcapError::InvalidField("a block is invalid"))?))
     }
 
@@ -68,9 +74,18 @@ impl PcapNgSection {
             PACKET_BLOCK => self.packet(self.half(body, 0)?.into(), body),
             SIMPLE_PACKET_BLOCK => {
                 let (Interface { link, snap_length, .. }, length) = (*self.interfaces.first()?, self.word(body, 0)?);
-                let captured = if snap_length == 0 { length } else { length.min(snap_length) };
+                let captured = if snap_length == 0 {
+                    length
+                } else {
+                    length.min(snap_length)
+                };
                 let captured = body.get(4..)?.get(..captured as usize)?;
-                Some(FileBlock::Packet(Packet { link, time: Timestamp(0), captured, length }))
+                Some(FileBlock::Packet(Packet {
+                    link,
+                    time: Timestamp(0),
+                    captured,
+                    length,
+                }))
             }
             SECRETS_BLOCK if self.word(body, 0)? == TLS_KEY_LOG => Some(FileBlock::Secrets),
             _ => Some(FileBlock::Other),
@@ -79,8 +94,15 @@ impl PcapNgSection {
 
     fn interface(&self, body: &[u8]) -> Option<Interface> {
         let (link, snap_length) = (u32::from(self.half(body, 0)?).into(), self.word(body, 1)?);
-        let (mut interface, mut options) =
-            (Interface { link, snap_length, ticks_per_second: 1_000_000, offset: 0 }, &body[8..]);
+        let (mut interface, mut options) = (
+            Interface {
+                link,
+                snap_length,
+                ticks_per_second: 1_000_000,
+                offset: 0,
+            },
+            &body[8..],
+        );
         while let Some((code @ 1.., length)) = self.half(options, 0).zip(self.half(options, 1).map(usize::from)) {
             match (code, options[4..].get(..length)?) {
                 // A negative power of 10, or of 2 if the highest bit is set.
@@ -97,12 +119,22 @@ impl PcapNgSection {
     }
 
     fn packet<'b>(&self, interface: u32, body: &'b [u8]) -> Option<FileBlock<'b>> {
-        let Interface { link, ticks_per_second, offset, .. } = *self.interfaces.get(interface as usize)?;
+        let Interface {
+            link,
+            ticks_per_second,
+            offset,
+            ..
+        } = *self.interfaces.get(interface as usize)?;
         let ticks = u128::from(self.word(body, 1)?) << 32 | u128::from(self.word(body, 2)?);
         let time = i64::try_from(ticks * u128::from(NANOS_PER_SECOND) / u128::from(ticks_per_second)).ok()?;
         let time = Timestamp(time.checked_add(offset.checked_mul(NANOS_PER_SECOND.into())?)?);
         let captured = body.get(20..)?.get(..self.word(body, 3)? as usize)?;
-        Some(FileBlock::Packet(Packet { link, time, captured, length: self.word(body, 4)? }))
+        Some(FileBlock::Packet(Packet {
+            link,
+            time,
+            captured,
+            length: self.word(body, 4)?,
+        }))
     }
 
     fn word(&self, bytes: &[u8], place: usize) -> Option<u32> {

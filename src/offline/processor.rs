@@ -35,14 +35,32 @@ pub struct FrameProcessor<W> {
 impl<W: PduObserver> FrameProcessor<W> {
     /// A host that has read nothing.
     pub(crate) fn new(analysis: Analysis, watcher: W) -> FrameProcessor<W> {
-        let sink = PduSink { analysis, tape: Tape::new(), observer: watcher };
-        FrameProcessor { sink, streams: StreamTable::default(), span: None, work: 0, unknown_links: None }
+        let sink = PduSink {
+            analysis,
+            tape: Tape::new(),
+            observer: watcher,
+        };
+        FrameProcessor {
+            sink,
+            streams: StreamTable::default(),
+            span: None,
+            work: 0,
+            unknown_links: None,
+        }
     }
 
     /// Reads the next frame.
     pub(crate) fn read(&mut self, packet: &Packet) {
-        let (start, frame) = self.span.map_or((packet.time, 1), |(start, last)| (start, last.frame + 1));
-        let (at, before) = (FrameRef { frame, time: packet.time }, self.kept());
+        let (start, frame) = self
+            .span
+            .map_or((packet.time, 1), |(start, last)| (start, last.frame + 1));
+        let (at, before) = (
+            FrameRef {
+                frame,
+                time: packet.time,
+            },
+            self.kept(),
+        );
         self.span = Some((start, at));
         match parse_packet(packet) {
             PacketPayload::Tcp(segment) => self.streams.read(&segment, at, &mut self.sink),
@@ -80,6 +98,8 @@ impl<W: PduObserver> FrameProcessor<W> {
     /// No more frames will come.
     pub(crate) fn finish(&mut self) {
         self.streams.flush(&mut self.sink);
-        self.span.into_iter().for_each(|(start, last)| self.sink.analysis.on_frame(last, start));
+        self.span
+            .into_iter()
+            .for_each(|(start, last)| self.sink.analysis.on_frame(last, start));
     }
 }

@@ -75,7 +75,8 @@ impl<'a> Reader<'a> {
 
     /// Adds a capture from another source. Its name is for error messages.
     pub fn stream(mut self, name: &str, capture: impl Read + 'a) -> Self {
-        self.inputs.push(CaptureSource::Stream(name.to_owned(), Box::new(capture)));
+        self.inputs
+            .push(CaptureSource::Stream(name.to_owned(), Box::new(capture)));
         self
     }
 
@@ -185,24 +186,32 @@ impl<W: PduObserver> Pipeline<'_, W> {
 
     /// What could not be read of the files.
     fn not_read(&self) -> impl Iterator<Item = NotRead> {
-        let damaged = self.captures.damaged_files.iter().map(|DamagedFile { name, packets, error }| NotRead {
-            reason: NotReadReason::FileDamaged,
-            text: build_text(|out| {
-                out.write_name(NameKind::File, |text| text.push_str(name));
-                out.text += &match packets {
-                    0 => " is cut or damaged before its first packet: ".to_owned(),
-                    _ => format!(" is cut or damaged behind its packet {packets}: "),
-                };
-                // It may repeat the name.
-                out.write_name(NameKind::ServerMessage, |text| text.push_str(&error.to_string()));
-            }),
-            remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full".into(),
-            count: 1,
-        });
+        let damaged = self
+            .captures
+            .damaged_files
+            .iter()
+            .map(|DamagedFile { name, packets, error }| NotRead {
+                reason: NotReadReason::FileDamaged,
+                text: build_text(|out| {
+                    out.write_name(NameKind::File, |text| text.push_str(name));
+                    out.text += &match packets {
+                        0 => " is cut or damaged before its first packet: ".to_owned(),
+                        _ => format!(" is cut or damaged behind its packet {packets}: "),
+                    };
+                    // It may repeat the name.
+                    out.write_name(NameKind::ServerMessage, |text| text.push_str(&error.to_string()));
+                }),
+                remedy: "Stop the capture with Ctrl+C before you copy its file, and check that the disk is not full"
+                    .into(),
+                count: 1,
+            });
         let unknown = self.processor.unknown_links.map(|(link, count)| NotRead {
             reason: NotReadReason::Undecoded,
-            text: format!("{count} of the frames have a link type that only Wireshark reads ({})", u32::from(link))
-                .into(),
+            text: format!(
+                "{count} of the frames have a link type that only Wireshark reads ({})",
+                u32::from(link)
+            )
+            .into(),
             remedy: "Use the plugin: tshark -q -r FILE -z kraft,story".into(),
             count,
         });
@@ -236,7 +245,9 @@ impl IncrementalReader<'_> {
     /// The troubles that have begun or ended since the last call. It takes about as long as a report.
     pub fn problem_updates(&mut self) -> Vec<ProblemUpdate> {
         let mut all = self.tracker.updates(&self.pipeline.processor.sink.analysis);
-        self.mask.iter_mut().for_each(|mask| all.iter_mut().for_each(|news| mask.mask_entry(&mut news.problem)));
+        self.mask
+            .iter_mut()
+            .for_each(|mask| all.iter_mut().for_each(|news| mask.mask_entry(&mut news.problem)));
         all
     }
 
@@ -256,7 +267,9 @@ impl PduObserver for Tap {
     const NEEDS_HISTORY: bool = false;
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        TappedPdu::new(summary, pdu, tape, &analysis.state).iter().for_each(|seen| self.add_pdu(seen, analysis));
+        TappedPdu::new(summary, pdu, tape, &analysis.state)
+            .iter()
+            .for_each(|seen| self.add_pdu(seen, analysis));
     }
 }
 
@@ -292,18 +305,25 @@ mod tests {
     #[test]
     fn a_report_is_the_same_if_the_past_is_forgotten_after_each_frame() {
         let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
-        let files =
-            ["ok", "bad", "cases"].iter().flat_map(|folder| captures.join(folder).read_dir().expect("it is there"));
+        let files = ["ok", "bad", "cases"]
+            .iter()
+            .flat_map(|folder| captures.join(folder).read_dir().expect("it is there"));
         let files = files.map(|entry| entry.expect("it can be listed").path());
-        let files: Vec<_> =
-            files.filter(|path| path.extension().is_some_and(|it| it == "pcap" || it == "pcapng")).collect();
+        let files: Vec<_> = files
+            .filter(|path| path.extension().is_some_and(|it| it == "pcap" || it == "pcapng"))
+            .collect();
         assert!(files.len() > 100);
         for path in files {
             let mut reading = Reader::new().file(&path).start().expect("it is a capture");
             while reading.step() != ReadStep::End {
                 reading.pipeline.processor.evict_old_state();
             }
-            assert_eq!(reading.report(), report(&path).expect("it is a capture"), "{}", path.display());
+            assert_eq!(
+                reading.report(),
+                report(&path).expect("it is a capture"),
+                "{}",
+                path.display()
+            );
         }
     }
 }

@@ -20,7 +20,10 @@ pub(crate) struct PartialPdu {
 impl PartialPdu {
     /// The same in a segment that has more bytes at its start.
     pub(crate) fn shifted_by(self, count: u32) -> PartialPdu {
-        PartialPdu { offset: self.offset + count, ..self }
+        PartialPdu {
+            offset: self.offset + count,
+            ..self
+        }
     }
 }
 
@@ -43,11 +46,19 @@ impl Reassembler {
         self.give_up_until(chunk.sequence, read);
         self.last = Some(chunk.frame_ref);
         let mut was_shortened = false;
-        let rest = match self.open.map(|(begin, length)| (begin, chunk.sequence.wrapping_sub(begin), length)) {
+        let rest = match self
+            .open
+            .map(|(begin, length)| (begin, chunk.sequence.wrapping_sub(begin), length))
+        {
             Some((begin, at, None)) if at as usize == self.bytes.len() => {
                 let joined = [&self.bytes, chunk.captured].concat();
                 self.begin(
-                    StreamChunk { sequence: begin, captured: &joined, length: at + chunk.length, ..chunk },
+                    StreamChunk {
+                        sequence: begin,
+                        captured: &joined,
+                        length: at + chunk.length,
+                        ..chunk
+                    },
                     read,
                 );
                 None
@@ -57,7 +68,12 @@ impl Reassembler {
                 if chunk.length < length - at {
                     return false;
                 }
-                read(StreamChunk { sequence: begin, captured: &self.bytes, length, ..chunk });
+                read(StreamChunk {
+                    sequence: begin,
+                    captured: &self.bytes,
+                    length,
+                    ..chunk
+                });
                 (self.open, was_shortened) = (None, self.is_shortened);
                 chunk.skip(length - at)
             }
@@ -69,9 +85,16 @@ impl Reassembler {
 
     /// No more bytes before a sequence number will come. If what is unfinished ends before it, it is read as far as it was captured.
     pub(crate) fn give_up_until(&mut self, number: u32, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
-        let (Some((sequence, Some(length))), Some(sighting)) = (self.open, self.last) else { return };
+        let (Some((sequence, Some(length))), Some(sighting)) = (self.open, self.last) else {
+            return;
+        };
         if seq_distance(number, sequence.wrapping_add(length)) >= 0 {
-            read(StreamChunk { sequence, captured: &self.bytes, length, frame_ref: sighting });
+            read(StreamChunk {
+                sequence,
+                captured: &self.bytes,
+                length,
+                frame_ref: sighting,
+            });
             self.open = None;
         }
     }
@@ -129,20 +152,37 @@ mod tests {
         let mut read = |chunk: StreamChunk| {
             let mut at = 0;
             while let Some(rest) = chunk.skip(at) {
-                let length = rest.captured.get(..2).and_then(|digits| digits.escape_ascii().to_string().parse().ok());
+                let length = rest
+                    .captured
+                    .get(..2)
+                    .and_then(|digits| digits.escape_ascii().to_string().parse().ok());
                 let Some(whole) = length.filter(|length| *length <= rest.length) else {
                     return Some(PartialPdu { offset: at, length });
                 };
-                words.push(rest.captured[..rest.captured.len().min(whole as usize)].escape_ascii().to_string());
+                words.push(
+                    rest.captured[..rest.captured.len().min(whole as usize)]
+                        .escape_ascii()
+                        .to_string(),
+                );
                 at += whole;
             }
             None
         };
         for (sequence, text) in segments {
-            let (captured, sighting) =
-                (text.trim_end_matches('.').as_bytes(), FrameRef { frame: 1, time: Timestamp(0) });
+            let (captured, sighting) = (
+                text.trim_end_matches('.').as_bytes(),
+                FrameRef {
+                    frame: 1,
+                    time: Timestamp(0),
+                },
+            );
             reassembly.add(
-                StreamChunk { sequence: *sequence, captured, length: text.len() as u32, frame_ref: sighting },
+                StreamChunk {
+                    sequence: *sequence,
+                    captured,
+                    length: text.len() as u32,
+                    frame_ref: sighting,
+                },
                 &mut read,
             );
         }
@@ -153,7 +193,11 @@ mod tests {
     fn segments_may_end_anywhere() {
         let all = "05abc03d07efghi";
         for (one, other) in (1..all.len()).flat_map(|one| (one + 1..all.len()).map(move |other| (one, other))) {
-            let segments = [(0, &all[..one]), (one as u32, &all[one..other]), (other as u32, &all[other..])];
+            let segments = [
+                (0, &all[..one]),
+                (one as u32, &all[one..other]),
+                (other as u32, &all[other..]),
+            ];
             assert_eq!(words(&segments), ["05abc", "03d", "07efghi"]);
         }
     }
@@ -167,10 +211,26 @@ mod tests {
 
     #[test]
     fn a_size_prefix_reserves_no_memory() {
-        let (mut reassembly, sighting) = (Reassembler::default(), FrameRef { frame: 1, time: Timestamp(0) });
+        let (mut reassembly, sighting) = (
+            Reassembler::default(),
+            FrameRef {
+                frame: 1,
+                time: Timestamp(0),
+            },
+        );
         for sequence in [0, 100] {
-            let chunk = StreamChunk { sequence, captured: &[0; 100], length: 100, frame_ref: sighting };
-            reassembly.add(chunk, &mut |_| Some(PartialPdu { offset: 0, length: Some(100 << 20) }));
+            let chunk = StreamChunk {
+                sequence,
+                captured: &[0; 100],
+                length: 100,
+                frame_ref: sighting,
+            };
+            reassembly.add(chunk, &mut |_| {
+                Some(PartialPdu {
+                    offset: 0,
+                    length: Some(100 << 20),
+                })
+            });
         }
         assert!((200..=400).contains(&reassembly.memory_usage()));
     }

@@ -35,7 +35,12 @@ impl<'a> StreamChunk<'a> {
     pub(crate) fn skip(self, count: u32) -> Option<StreamChunk<'a>> {
         let length = self.length.checked_sub(count).filter(|length| *length > 0)?;
         let captured = self.captured.get(count as usize..).unwrap_or_default();
-        Some(StreamChunk { sequence: self.sequence.wrapping_add(count), captured, length, ..self })
+        Some(StreamChunk {
+            sequence: self.sequence.wrapping_add(count),
+            captured,
+            length,
+            ..self
+        })
     }
 
     /// The sequence number behind its last byte.
@@ -50,13 +55,31 @@ pub(crate) struct OwnedChunk(StreamChunk<'static>, Box<[u8]>);
 
 impl OwnedChunk {
     /// Copies a chunk.
-    pub(crate) fn new(StreamChunk { sequence, captured, length, frame_ref: sighting }: StreamChunk) -> OwnedChunk {
-        OwnedChunk(StreamChunk { sequence, captured: &[], length, frame_ref: sighting }, captured.into())
+    pub(crate) fn new(
+        StreamChunk {
+            sequence,
+            captured,
+            length,
+            frame_ref: sighting,
+        }: StreamChunk,
+    ) -> OwnedChunk {
+        OwnedChunk(
+            StreamChunk {
+                sequence,
+                captured: &[],
+                length,
+                frame_ref: sighting,
+            },
+            captured.into(),
+        )
     }
 
     /// The chunk.
     pub(crate) fn chunk(&self) -> StreamChunk<'_> {
-        StreamChunk { captured: &self.1, ..self.0 }
+        StreamChunk {
+            captured: &self.1,
+            ..self.0
+        }
     }
 }
 
@@ -76,7 +99,10 @@ pub(crate) struct ReorderBuffer {
 impl ReorderBuffer {
     /// A direction that begins with this sequence number, or else with its first segment.
     pub(crate) fn starting_at(next: Option<u32>) -> ReorderBuffer {
-        ReorderBuffer { next, ..ReorderBuffer::default() }
+        ReorderBuffer {
+            next,
+            ..ReorderBuffer::default()
+        }
     }
 
     /// Adds a segment, and passes on what can be read now. `acknowledged` is how far the receiver has got, if the capture shows it.
@@ -89,8 +115,9 @@ impl ReorderBuffer {
         if distance <= 0 {
             self.pass(chunk, take);
         } else {
-            let place =
-                self.early.partition_point(|OwnedChunk(early, _)| seq_distance(early.sequence, chunk.sequence) <= 0);
+            let place = self
+                .early
+                .partition_point(|OwnedChunk(early, _)| seq_distance(early.sequence, chunk.sequence) <= 0);
             self.early.insert(place, OwnedChunk::new(chunk));
             self.held += chunk.captured.len();
         }
@@ -126,7 +153,9 @@ impl ReorderBuffer {
         while let Some(OwnedChunk(first, _)) = self.early.front() {
             let is_next = self.next.is_some_and(|next| seq_distance(first.sequence, next) <= 0);
             let is_due = is_next || self.early.len() > MAX_EARLY || self.held > MAX_HELD || gives_up(first);
-            let Some(kept) = is_due.then(|| self.early.pop_front()).flatten() else { break };
+            let Some(kept) = is_due.then(|| self.early.pop_front()).flatten() else {
+                break;
+            };
             self.held -= kept.1.len();
             self.pass(kept.chunk(), take);
         }
@@ -136,9 +165,15 @@ impl ReorderBuffer {
     fn pass(&mut self, chunk: StreamChunk, take: &mut impl FnMut(StreamChunk)) {
         let old = self.next.map_or(0, |next| seq_distance(next, chunk.sequence).max(0));
         if let Some(new) = chunk.skip(old as u32) {
-            let sighting = self.latest.filter(|latest| latest.frame > new.frame_ref.frame).unwrap_or(new.frame_ref);
+            let sighting = self
+                .latest
+                .filter(|latest| latest.frame > new.frame_ref.frame)
+                .unwrap_or(new.frame_ref);
             (self.next, self.latest) = (Some(new.end()), Some(sighting));
-            take(StreamChunk { frame_ref: sighting, ..new });
+            take(StreamChunk {
+                frame_ref: sighting,
+                ..new
+            });
         }
     }
 }
@@ -154,7 +189,10 @@ mod tests {
         let (shifted, mut all) = (|number: u32| number.wrapping_sub(3), Vec::new());
         let mut order = ReorderBuffer::starting_at(Some(shifted(0)));
         for (frame, (begin, text, acknowledged)) in (1..).zip(segments) {
-            let sighting = FrameRef { frame, time: Timestamp::from_secs(frame.into()) };
+            let sighting = FrameRef {
+                frame,
+                time: Timestamp::from_secs(frame.into()),
+            };
             let chunk = StreamChunk {
                 sequence: shifted(*begin),
                 captured: text.as_bytes(),
@@ -176,7 +214,10 @@ mod tests {
     #[test]
     fn segments_wait_for_one_that_the_network_has_lost() {
         let zero = Some(0);
-        assert_eq!(read(&[(4, "ef", zero), (2, "cd", zero), (2, "cd", zero), (0, "ab", zero)]), "ab4 cd4 ef4");
+        assert_eq!(
+            read(&[(4, "ef", zero), (2, "cd", zero), (2, "cd", zero), (0, "ab", zero)]),
+            "ab4 cd4 ef4"
+        );
     }
 
     #[test]
@@ -186,7 +227,13 @@ mod tests {
 
     #[test]
     fn without_acknowledgments_a_hole_is_given_up_after_a_while() {
-        let segments = [(1, "b", None), (2, "c", None), (3, "d", None), (4, "e", None), (5, "f", None)];
+        let segments = [
+            (1, "b", None),
+            (2, "c", None),
+            (3, "d", None),
+            (4, "e", None),
+            (5, "f", None),
+        ];
         assert_eq!((&*read(&segments[..4]), &*read(&segments)), ("", "b1 c2 d3 e4 f5"));
     }
 

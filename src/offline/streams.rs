@@ -90,10 +90,27 @@ impl StreamTable {
             true => (Side::B, (to, from), [segment.destination, segment.source]),
             false => (Side::A, (from, to), [segment.source, segment.destination]),
         };
-        let key = StreamKey { hosts: (a.1, b.1), ports: (a.0, b.0), replaced: None };
-        if segment.tcp.syn() && self.all.get(&key).is_some_and(|it| it.counters.is_reopened_by(segment, sender)) {
+        let key = StreamKey {
+            hosts: (a.1, b.1),
+            ports: (a.0, b.0),
+            replaced: None,
+        };
+        if segment.tcp.syn()
+            && self
+                .all
+                .get(&key)
+                .is_some_and(|it| it.counters.is_reopened_by(segment, sender))
+        {
             let old = self.all.remove(&key);
-            self.all.extend(old.map(|old| (StreamKey { replaced: Some(old.number), ..key }, old)));
+            self.all.extend(old.map(|old| {
+                (
+                    StreamKey {
+                        replaced: Some(old.number),
+                        ..key
+                    },
+                    old,
+                )
+            }));
         }
         let stream = self.all.entry(key).or_insert_with(|| {
             self.next += 1;
@@ -107,7 +124,16 @@ impl StreamTable {
         });
         let (hosts, ports) = (Some(ends.map(|end| end.ip())), ends.map(|end| end.port()));
         stream.last = sighting;
-        stream.read(segment, Route { hosts, ports, sender, server_port: None }, sink);
+        stream.read(
+            segment,
+            Route {
+                hosts,
+                ports,
+                sender,
+                server_port: None,
+            },
+            sink,
+        );
     }
 
     /// Reads all that still waits behind holes.
@@ -123,19 +149,31 @@ impl StreamTable {
         }
         if !W::NEEDS_HISTORY {
             let numbers: HashSet<u32> = self.all.values().map(|stream| stream.number).collect();
-            let connections: HashSet<_> =
-                self.all.values().filter_map(|it| Some(it.feed.as_ref()?.connection)).collect();
-            sink.analysis.evict_history(|number| numbers.contains(&number), |id| connections.contains(&id));
+            let connections: HashSet<_> = self
+                .all
+                .values()
+                .filter_map(|it| Some(it.feed.as_ref()?.connection))
+                .collect();
+            sink.analysis
+                .evict_history(|number| numbers.contains(&number), |id| connections.contains(&id));
         }
     }
 
     /// Forgets the idlest connections in each room that is too full.
     fn make_room(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
-        let all: Vec<_> = self.all.values().map(|it| (it.worth(now, &sink.analysis), it.last.frame)).collect();
+        let all: Vec<_> = self
+            .all
+            .values()
+            .map(|it| (it.worth(now, &sink.analysis), it.last.frame))
+            .collect();
         // Each connection has another last frame.
         let mut leaving = HashSet::default();
         for (worth, most, is_loss) in ROOMS {
-            let mut room: Vec<u32> = all.iter().filter(|(of, _)| *of == worth).map(|(_, frame)| *frame).collect();
+            let mut room: Vec<u32> = all
+                .iter()
+                .filter(|(of, _)| *of == worth)
+                .map(|(_, frame)| *frame)
+                .collect();
             if let Some(surplus) = room.len().checked_sub(most) {
                 leaving.extend(room.select_nth_unstable(surplus).0.iter().copied());
                 sink.analysis.state.coverage.evicted_connections += if is_loss { surplus as u64 } else { 0 };
@@ -143,14 +181,22 @@ impl StreamTable {
         }
         self.all.retain(|_, stream| {
             let leaves = leaving.contains(&stream.last.frame);
-            stream.feed.iter_mut().filter(|_| leaves).for_each(|feed| feed.flush(sink));
+            stream
+                .feed
+                .iter_mut()
+                .filter(|_| leaves)
+                .for_each(|feed| feed.flush(sink));
             !leaves
         });
     }
 
     /// The newest connections keep their buffers, as far as there is room.
     fn free_buffers(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
-        let early = self.all.values().flat_map(|stream| &stream.early).map(|(_, kept)| kept.chunk().captured.len());
+        let early = self
+            .all
+            .values()
+            .flat_map(|stream| &stream.early)
+            .map(|(_, kept)| kept.chunk().captured.len());
         if early.sum::<usize>() > MAX_SPARE {
             self.all.values_mut().for_each(|stream| stream.early = Vec::new());
         }
@@ -169,7 +215,10 @@ impl StreamTable {
 
     /// The connections that have buffers, with their last segments, the newest first.
     fn feeds(&mut self) -> Vec<(FrameRef, &mut StreamDissector)> {
-        let all = self.all.values_mut().filter_map(|stream| Some((stream.last, stream.feed.as_deref_mut()?)));
+        let all = self
+            .all
+            .values_mut()
+            .filter_map(|stream| Some((stream.last, stream.feed.as_deref_mut()?)));
         let mut all: Vec<_> = all.filter(|(_, feed)| feed.memory_usage() > 0).collect();
         all.sort_unstable_by_key(|(last, _)| Reverse(last.frame));
         all
@@ -185,7 +234,10 @@ impl TrackedStream {
     fn read(&mut self, segment: &TcpSegment, route: Route, sink: &mut PduSink<impl PduObserver>) {
         let (tcp, sighting) = (&segment.tcp, self.last);
         let remarks = self.counters.on_segment(segment, route.sender);
-        let route = Route { server_port: self.counters.server_port, ..route };
+        let route = Route {
+            server_port: self.counters.server_port,
+            ..route
+        };
         // What a reset carries is no part of the stream.
         let (sequence, length) = (tcp.sequence_number().wrapping_add(tcp.syn().into()), segment.length);
         let data = (length > 0 && !tcp.rst()).then(|| StreamChunk {
@@ -198,7 +250,10 @@ impl TrackedStream {
             self.feed = self.find(chunk, route, sink).map(Box::new);
         }
         if let Some(feed) = &self.feed {
-            sink.analysis.on_tcp_header(feed.connection, &self.counters.header(segment, route.sender, sighting.time));
+            sink.analysis.on_tcp_header(
+                feed.connection,
+                &self.counters.header(segment, route.sender, sighting.time),
+            );
         }
         match &mut self.feed {
             Some(feed) if tcp.rst() => feed.flush(sink),
@@ -218,16 +273,27 @@ impl TrackedStream {
         {
             let is_tls = detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls);
             let (fit, sides) = (remarks.seq_analysis, self.counters.sequences());
-            let values =
-                TcpValues { route, frame_ref: sighting, stream, completeness: bits, is_tls, seq_analysis: fit, sides };
+            let values = TcpValues {
+                route,
+                frame_ref: sighting,
+                stream,
+                completeness: bits,
+                is_tls,
+                seq_analysis: fit,
+                sides,
+            };
             let frame = TcpFrame::new(&values, &analysis.state.ports);
-            frame.iter().for_each(|frame| analysis.on_tcp_frame(frame, self.feed.as_ref().map(|feed| feed.connection)));
+            frame
+                .iter()
+                .for_each(|frame| analysis.on_tcp_frame(frame, self.feed.as_ref().map(|feed| feed.connection)));
         }
     }
 
     fn read_data(&mut self, chunk: StreamChunk, route: Route, sink: &mut PduSink<impl PduObserver>) {
         let acknowledged = |side: Side| self.counters.sides[side.other() as usize].last_ack;
-        let Some(feed) = &mut self.feed else { return self.pass_over(chunk, route.sender) };
+        let Some(feed) = &mut self.feed else {
+            return self.pass_over(chunk, route.sender);
+        };
         for (sender, early) in std::mem::take(&mut self.early) {
             feed.add(early.chunk(), sender, acknowledged(sender), sink);
         }
@@ -236,7 +302,11 @@ impl TrackedStream {
 
     /// A segment is not read. If it has overtaken the first one, that one may still show that the connection is Kafka's.
     fn pass_over(&mut self, chunk: StreamChunk, sender: Side) {
-        if self.counters.first_byte(sender).is_some_and(|first| first != chunk.sequence) && self.early.len() < MAX_EARLY
+        if self
+            .counters
+            .first_byte(sender)
+            .is_some_and(|first| first != chunk.sequence)
+            && self.early.len() < MAX_EARLY
         {
             self.early.push((sender, OwnedChunk::new(chunk)));
         } else {
@@ -252,13 +322,24 @@ impl TrackedStream {
         route: Route,
         PduSink { analysis, tape, .. }: &mut PduSink<impl PduObserver>,
     ) -> Option<StreamDissector> {
-        let port =
-            route.server_port.into_iter().chain(route.ports).find(|port| analysis.state.ports.is_server_port(*port));
+        let port = route
+            .server_port
+            .into_iter()
+            .chain(route.ports)
+            .find(|port| analysis.state.ports.is_server_port(*port));
         let first_bytes = [Side::A, Side::B].map(|side| self.counters.first_byte(side));
         if let Some(port) = port {
-            return Some(StreamDissector::new(route, DissectAs::KafkaByPort(port), first_bytes, analysis));
+            return Some(StreamDissector::new(
+                route,
+                DissectAs::KafkaByPort(port),
+                first_bytes,
+                analysis,
+            ));
         }
-        if route.ports.iter().any(|port| analysis.state.ports.is_tls_only_port(*port))
+        if route
+            .ports
+            .iter()
+            .any(|port| analysis.state.ports.is_tls_only_port(*port))
             && starts_with_record(chunk.captured)
         {
             return Some(StreamDissector::new(route, DissectAs::Tls, first_bytes, analysis));

@@ -43,12 +43,19 @@ pub(crate) struct SegmentAnalysis {
 impl TcpTracker {
     /// Whether a segment opens another connection between the same ports.
     pub(crate) fn is_reopened_by(&self, TcpSegment { tcp, .. }: &TcpSegment, sender: Side) -> bool {
-        tcp.syn() && !tcp.ack() && self.sides[sender as usize].base.is_some_and(|base| base != tcp.sequence_number())
+        tcp.syn()
+            && !tcp.ack()
+            && self.sides[sender as usize]
+                .base
+                .is_some_and(|base| base != tcp.sequence_number())
     }
 
     /// The sequence number of the first byte of a side, if it can be read from there on.
     pub(crate) fn first_byte(&self, side: Side) -> Option<u32> {
-        self.sides[side as usize].base.filter(|_| self.is_at_start[side as usize]).map(|base| base.wrapping_add(1))
+        self.sides[side as usize]
+            .base
+            .filter(|_| self.is_at_start[side as usize])
+            .map(|base| base.wrapping_add(1))
     }
 
     /// Counts a segment.
@@ -59,11 +66,17 @@ impl TcpTracker {
         self.note_flags(segment, own);
         let side = &mut self.sides[own];
         side.base.get_or_insert(begin.wrapping_sub(1));
-        let distance = side.next.filter(|_| !tcp.rst()).map_or(0, |next| seq_distance(begin, next));
+        let distance = side
+            .next
+            .filter(|_| !tcp.rst())
+            .map_or(0, |next| seq_distance(begin, next));
         // A keep-alive repeats the last byte.
         let goes_back = distance < 0 && end != begin && !(distance == -1 && segment.length == 1);
-        let mut fit =
-            SeqAnalysis { previous_not_captured: distance > 0, acks_unseen: false, is_retransmission: goes_back };
+        let mut fit = SeqAnalysis {
+            previous_not_captured: distance > 0,
+            acks_unseen: false,
+            is_retransmission: goes_back,
+        };
         side.next = side.next.filter(|next| seq_distance(end, *next) <= 0).or(Some(end));
         if end != begin && !tcp.syn() {
             keep((begin, end), &mut self.unacknowledged[own]);
@@ -71,7 +84,9 @@ impl TcpTracker {
         if tcp.ack() {
             let number = *side.last_ack.insert(tcp.acknowledgment_number());
             self.sides[other].base.get_or_insert(number.wrapping_sub(1));
-            fit.acks_unseen = self.sides[other].next.is_some_and(|next| seq_distance(number, next) > 0);
+            fit.acks_unseen = self.sides[other]
+                .next
+                .is_some_and(|next| seq_distance(number, next) > 0);
             acknowledge(number, &mut self.unacknowledged[other]);
         }
         let mut newest = self.unacknowledged[own].iter().rev().map(|(begin, _)| begin);
@@ -81,7 +96,16 @@ impl TcpTracker {
         }
     }
 
-    fn note_flags(&mut self, TcpSegment { source, destination, tcp, length }: &TcpSegment, own: usize) {
+    fn note_flags(
+        &mut self,
+        TcpSegment {
+            source,
+            destination,
+            tcp,
+            length,
+        }: &TcpSegment,
+        own: usize,
+    ) {
         let is_first = self.sides.iter().all(|side| side.next.is_none());
         self.completeness |= match (tcp.syn(), tcp.ack()) {
             (true, false) if is_first => seen::SYN,
@@ -93,8 +117,13 @@ impl TcpTracker {
         self.completeness |= if tcp.fin() && tcp.ack() { seen::FIN } else { 0 } | if tcp.rst() { seen::RST } else { 0 };
         if tcp.syn() {
             let mut options = tcp.options_iterator().map_while(Result::ok);
-            let bits =
-                options.find_map(|it| if let TcpOptionElement::WindowScale(bits) = it { Some(bits) } else { None });
+            let bits = options.find_map(|it| {
+                if let TcpOptionElement::WindowScale(bits) = it {
+                    Some(bits)
+                } else {
+                    None
+                }
+            });
             self.scales[own] = bits.map_or(WindowScale::Off, WindowScale::Shift);
             self.server_port = Some(if tcp.ack() { source.port() } else { destination.port() });
             (self.sides[own].base, self.is_at_start[own]) = (Some(tcp.sequence_number()), true);
@@ -150,6 +179,8 @@ fn keep(segment: (u32, u32), list: &mut VecDeque<(u32, u32)>) {
 fn acknowledge(number: u32, list: &mut VecDeque<(u32, u32)>) {
     if list.front().is_some_and(|(begin, _)| seq_distance(number, *begin) > 0) {
         list.retain(|(_, end)| seq_distance(*end, number) > 0);
-        list.iter_mut().filter(|(begin, _)| seq_distance(number, *begin) > 0).for_each(|(begin, _)| *begin = number);
+        list.iter_mut()
+            .filter(|(begin, _)| seq_distance(number, *begin) > 0)
+            .for_each(|(begin, _)| *begin = number);
     }
 }

@@ -11,20 +11,47 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
     use Change::*;
     Some(match change {
         RegistrationRequested(process) => {
-            let BrokerProcess { broker: id, listener, incarnation, cluster, .. } = *state.processes.get(process)?;
+            let BrokerProcess {
+                broker: id,
+                listener,
+                incarnation,
+                cluster,
+                ..
+            } = *state.processes.get(process)?;
             let host = listener.is_known().then(|| say!(", host {listener}", listener));
             let process = incarnation.map(|id| say!(", process {process}", process = Argument::Process(id)));
             let cluster = cluster.map(|cluster| say!(", cluster {cluster}", cluster));
-            say!("Broker {id} requested registration{host}{process}{cluster}", id, host, process, cluster)
+            say!(
+                "Broker {id} requested registration{host}{process}{cluster}",
+                id,
+                host,
+                process,
+                cluster
+            )
         }
         RegistrationAccepted(process) => {
-            let BrokerProcess { broker: id, accepted, .. } = *state.processes.get(process)?;
-            say!("Broker {id} was accepted with epoch {epoch}", id, epoch = accepted.map_or(-1, |(_, epoch)| epoch))
+            let BrokerProcess {
+                broker: id, accepted, ..
+            } = *state.processes.get(process)?;
+            say!(
+                "Broker {id} was accepted with epoch {epoch}",
+                id,
+                epoch = accepted.map_or(-1, |(_, epoch)| epoch)
+            )
         }
         RegistrationRejected { process, error } => {
-            let BrokerProcess { broker: id, incarnation, .. } = *state.processes.get(process)?;
+            let BrokerProcess {
+                broker: id,
+                incarnation,
+                ..
+            } = *state.processes.get(process)?;
             let process = incarnation.map(|id| say!(" (process {process})", process = Argument::Process(id)));
-            say!("Broker {id}{process} was refused: {error}", id, process, error = Argument::Error(error))
+            say!(
+                "Broker {id}{process} was refused: {error}",
+                id,
+                process,
+                error = Argument::Error(error)
+            )
         }
         Broker(id, change) => say!("Broker {id} {does}", id, does = of_broker(change)),
         Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
@@ -38,7 +65,11 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
             kind = kind(round),
             epoch = round.epoch
         ),
-        VoteCast { vote: round @ ElectionRound { candidate, epoch, .. }, voter, granted } => {
+        VoteCast {
+            vote: round @ ElectionRound { candidate, epoch, .. },
+            voter,
+            granted,
+        } => {
             let (voter, does) = (
                 voter.map_or(say!("A node"), |voter| say!("Node {voter}", voter)),
                 if granted { "granted" } else { "refused" },
@@ -58,11 +89,23 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
         }
         LeaderResigned { .. } => return None,
         VoterChangeRequested { node, change } => {
-            say!("Request to {change}", change = of_voters(node, change, ["add", "remove", "update"]))
+            say!(
+                "Request to {change}",
+                change = of_voters(node, change, ["add", "remove", "update"])
+            )
         }
-        VotersChanged { node, change: VoterChange::Add } => say!("Node {node} was added to the voters", node),
-        VotersChanged { node, change: VoterChange::Remove } => say!("Node {node} was removed from the voters", node),
-        VotersChanged { node, change: VoterChange::Update } => say!("The voter entry of node {node} was updated", node),
+        VotersChanged {
+            node,
+            change: VoterChange::Add,
+        } => say!("Node {node} was added to the voters", node),
+        VotersChanged {
+            node,
+            change: VoterChange::Remove,
+        } => say!("Node {node} was removed from the voters", node),
+        VotersChanged {
+            node,
+            change: VoterChange::Update,
+        } => say!("The voter entry of node {node} was updated", node),
         VoterChangeRejected { node, change, error } => {
             say!(
                 "{change} failed: {error}",
@@ -71,7 +114,11 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
             )
         }
         SnapshotRequested { node, end } => {
-            say!("Node {node} requested the metadata snapshot that ends at offset {end}", node, end)
+            say!(
+                "Node {node} requested the metadata snapshot that ends at offset {end}",
+                node,
+                end
+            )
         }
         DuplicateFetchStarted { node } => say!("A second process with node.id {node} reads the metadata log", node),
         FetchStarted { node, offset } => say!("Node {node} reads the metadata log from offset {offset}", node, offset),
@@ -99,7 +146,10 @@ fn of_broker(change: BrokerChange) -> Sentence {
         Fenced => say!("was fenced"),
         Unfenced => say!("is running (unfenced)"),
         FirstHeartbeat { epoch } => {
-            say!("sends heartbeats with epoch {epoch}; its registration was not captured", epoch)
+            say!(
+                "sends heartbeats with epoch {epoch}; its registration was not captured",
+                epoch
+            )
         }
         ShutdownRequested => say!("requested a controlled shutdown"),
         ShutdownGranted => say!("was allowed to shut down"),

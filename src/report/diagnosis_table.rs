@@ -22,25 +22,61 @@ pub fn sections(report: Report) -> Vec<TableSection> {
     let row = |(time, frame): (Timestamp, u32), count: u64, last: u32, text: RedactableText, filter: String| {
         let numbers = [frame.into(), count as i64, last.into()].map(Cell::Number);
         let texts = [text, filter.into()].map(Cell::from);
-        [Cell::Seconds((time - start).as_secs_f64())].into_iter().chain(numbers).chain(texts).collect()
+        [Cell::Seconds((time - start).as_secs_f64())]
+            .into_iter()
+            .chain(numbers)
+            .chain(texts)
+            .collect()
     };
     let of_entry = |entry: Entry| {
         let text = with_remedy(with_severity_prefix(entry.severity, &entry.text), &entry.remedy);
-        row((entry.first_time, entry.first_frame), entry.count, entry.last_frame, text, entry.filter)
+        row(
+            (entry.first_time, entry.first_frame),
+            entry.count,
+            entry.last_frame,
+            text,
+            entry.filter,
+        )
     };
     let plain = |text: RedactableText, count| row((start, 0), count, 0, text, String::new());
     let head = head(&report).map(|head| plain(head.into(), 0));
-    let not_read = report.not_read.into_iter().map(|it| plain(with_remedy(it.text, &it.remedy.into()), it.count));
-    let events = report
-        .events
+    let not_read = report
+        .not_read
         .into_iter()
-        .map(|it| row((it.time, it.frame), it.count.into(), it.last_frame, it.text, String::new()));
-    let section = |name, title, rows| TableSection { name, title, columns: COLUMNS.into(), rows, omitted_rows: 0 };
+        .map(|it| plain(with_remedy(it.text, &it.remedy.into()), it.count));
+    let events = report.events.into_iter().map(|it| {
+        row(
+            (it.time, it.frame),
+            it.count.into(),
+            it.last_frame,
+            it.text,
+            String::new(),
+        )
+    });
+    let section = |name, title, rows| TableSection {
+        name,
+        title,
+        columns: COLUMNS.into(),
+        rows,
+        omitted_rows: 0,
+    };
     vec![
-        section("troubles", "Trouble", report.troubles.into_iter().map(of_entry).chain(head).collect()),
-        section("earlier", "Trouble that is over", report.earlier.into_iter().map(of_entry).collect()),
+        section(
+            "troubles",
+            "Trouble",
+            report.troubles.into_iter().map(of_entry).chain(head).collect(),
+        ),
+        section(
+            "earlier",
+            "Trouble that is over",
+            report.earlier.into_iter().map(of_entry).collect(),
+        ),
         section("not_read", "What could not be read", not_read.collect()),
-        section("notes", "What else may matter", report.notes.into_iter().map(of_entry).collect()),
+        section(
+            "notes",
+            "What else may matter",
+            report.notes.into_iter().map(of_entry).collect(),
+        ),
         section("events", "What happened", events.collect()),
     ]
 }
@@ -59,6 +95,15 @@ fn head(report: &Report) -> Option<String> {
     if report.verdict == Verdict::NoKafka {
         return Some(answer.to_owned());
     }
-    let length = format!("{:.0} s", (end.unwrap_or_default() - start.unwrap_or_default()).as_secs_f64());
-    Some(format!("{answer}: {}", participants(&report.capture).chain([length]).collect::<Vec<_>>().join(", ")))
+    let length = format!(
+        "{:.0} s",
+        (end.unwrap_or_default() - start.unwrap_or_default()).as_secs_f64()
+    );
+    Some(format!(
+        "{answer}: {}",
+        participants(&report.capture)
+            .chain([length])
+            .collect::<Vec<_>>()
+            .join(", ")
+    ))
 }

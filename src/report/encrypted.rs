@@ -11,23 +11,38 @@ const WITHOUT_GAPS: &str = "If packets are only out of order, tshark -o tcp.reas
 
 /// The connections that nobody could decrypt, and those that were only decrypted up to a gap: reason, text, remedy and count.
 pub(super) fn of(state: &State) -> impl Iterator<Item = (NotReadReason, Sentence, &'static str, u64)> {
-    let both = state.coverage.encrypted.into_iter().chain(state.capture_defects().unanswered);
-    let encrypted = both.reduce(|(count, first), (more, _)| (count + more, first)).map(|(count, server)| {
-        let text = match count {
-            1 => say!("A connection to {server} is encrypted", server),
-            _ => say!("{count} connections are encrypted, the first one to {server}", count = count as i64, server),
-        };
-        (NotReadReason::Encrypted, text, WITH_KEYS, count)
-    });
-    let mut stopped = state.connections().filter(|it| it.has_stopped_decrypting()).filter_map(|it| it.server());
+    let both = state
+        .coverage
+        .encrypted
+        .into_iter()
+        .chain(state.capture_defects().unanswered);
+    let encrypted = both
+        .reduce(|(count, first), (more, _)| (count + more, first))
+        .map(|(count, server)| {
+            let text = match count {
+                1 => say!("A connection to {server} is encrypted", server),
+                _ => say!(
+                    "{count} connections are encrypted, the first one to {server}",
+                    count = count as i64,
+                    server
+                ),
+            };
+            (NotReadReason::Encrypted, text, WITH_KEYS, count)
+        });
+    let mut stopped = state
+        .connections()
+        .filter(|it| it.has_stopped_decrypting())
+        .filter_map(|it| it.server());
     let stopped = stopped.next().map(|server| {
         let count = 1 + stopped.count();
         let which = match count {
             1 => say!("a connection to {server}", server),
             _ => say!("{count} connections, the first one to {server}", count, server),
         };
-        let text =
-            say!("Decryption stopped at a gap in {which}. What one side or both sent behind it was not read", which);
+        let text = say!(
+            "Decryption stopped at a gap in {which}. What one side or both sent behind it was not read",
+            which
+        );
         (NotReadReason::DecryptionStopped, text, WITHOUT_GAPS, count as u64)
     });
     encrypted.into_iter().chain(stopped)

@@ -89,10 +89,17 @@ pub(crate) struct ExplainedProblem<'a> {
 impl Entry {
     /// The entry for troubles with the same cause. The first one has the words. If other entries share its rule, the filter names frames.
     pub(crate) fn from_problems(all: &[ExplainedProblem], shares_rule: bool, names: &NameTable) -> Option<Entry> {
-        let ExplainedProblem { problem: trouble, explanation: said, found_at_end: is_of_end } = *all.first()?;
+        let ExplainedProblem {
+            problem: trouble,
+            explanation: said,
+            found_at_end: is_of_end,
+        } = *all.first()?;
         let mut parties = HashSet::default();
-        let who: Vec<Who> =
-            all.iter().flat_map(|it| it.problem.who()).filter(|who| parties.insert(who.party())).collect();
+        let who: Vec<Who> = all
+            .iter()
+            .flat_map(|it| it.problem.who())
+            .filter(|who| parties.insert(who.party()))
+            .collect();
         let (mut text, mut remedy) = (RedactableText::default(), RedactableText::default());
         if who.len() == 1 {
             write_label(trouble.subject.who, said, &mut text);
@@ -103,8 +110,12 @@ impl Entry {
         said.remedy.write(names, &mut remedy);
         // A request and its refusal may have the same cause. It has happened once.
         let of_rule = || all.iter().filter(|it| it.explanation.rule == said.rule);
-        let first = of_rule().map(|it| it.problem.occurrences.first).min_by_key(|at| at.frame)?;
-        let last = of_rule().map(|it| it.problem.occurrences.last).max_by_key(|at| at.frame)?;
+        let first = of_rule()
+            .map(|it| it.problem.occurrences.first)
+            .min_by_key(|at| at.frame)?;
+        let last = of_rule()
+            .map(|it| it.problem.occurrences.last)
+            .max_by_key(|at| at.frame)?;
         let mut frames: Vec<u32> = of_rule()
             .take(MOST_FRAMES)
             .map(|it| it.explanation.at.frame)
@@ -113,8 +124,11 @@ impl Entry {
         frames.sort_unstable();
         frames.dedup();
         // The first failures of connections are counted, but not worth a word yet.
-        let or_first =
-            if frames.contains(&first.frame) { String::new() } else { format!(" or frame.number == {}", first.frame) };
+        let or_first = if frames.contains(&first.frame) {
+            String::new()
+        } else {
+            format!(" or frame.number == {}", first.frame)
+        };
         let frames = frames.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
         let values = said.remedy.values().into_iter().chain(said.cause.values());
         let values: BTreeMap<_, _> = values.filter(|(name, _)| !name.is_empty()).collect();
@@ -124,8 +138,14 @@ impl Entry {
             certainty: said.certainty(),
             text: text.compact(),
             remedy: remedy.compact(),
-            who: who.iter().map(|who| build_text(|out| write_who(*who, names, out))).collect(),
-            values: values.into_iter().map(|(name, value)| (name.to_owned(), cell(value, names))).collect(),
+            who: who
+                .iter()
+                .map(|who| build_text(|out| write_who(*who, names, out)))
+                .collect(),
+            values: values
+                .into_iter()
+                .map(|(name, value)| (name.to_owned(), cell(value, names)))
+                .collect(),
             count: of_rule().map(|it| u64::from(it.problem.occurrences.count)).sum(),
             first_frame: first.frame,
             last_frame: last.frame,
@@ -133,7 +153,10 @@ impl Entry {
             last_time: last.time,
             filter: match (is_of_end, shares_rule) {
                 (true, _) => format!("frame.number in {{{frames}}}"),
-                (false, true) => format!("kraft.expert.{} and frame.number in {{{frames}}}{or_first}", said.rule.name),
+                (false, true) => format!(
+                    "kraft.expert.{} and frame.number in {{{frames}}}{or_first}",
+                    said.rule.name
+                ),
                 (false, false) => format!("kraft.expert.{}{or_first}", said.rule.name),
             },
             proof: Vec::new(),
@@ -196,8 +219,12 @@ fn write_parties(all: &[Who], names: &NameTable, out: &mut RedactableText) {
 /// Writes which topics or partitions a cause hits beside the one that it names.
 fn write_targets(all: &[ExplainedProblem], names: &NameTable, out: &mut RedactableText) {
     let mut known = HashSet::default();
-    let others: Vec<TopicPartition> =
-        all.iter().filter_map(|it| it.explanation.cause.target()).filter(|it| known.insert(*it)).skip(1).collect();
+    let others: Vec<TopicPartition> = all
+        .iter()
+        .filter_map(|it| it.explanation.cause.target())
+        .filter(|it| known.insert(*it))
+        .skip(1)
+        .collect();
     if !others.is_empty() {
         say!("The same goes for ").write_next(names, out);
         write_some(&others, out, |target, out| Argument::Target(*target).write(names, out));
@@ -227,7 +254,9 @@ pub fn strip_prefixes(text: &str) -> &str {
 
 fn without_label(text: &str) -> &str {
     let is_label = |label: &str| matches!(label.split_once(' '), Some(("Broker" | "broker" | "Node" | "node", id)) if id.parse::<i32>().is_ok());
-    text.split_once(": ").filter(|(label, _)| is_label(label)).map_or(text, |(_, rest)| rest)
+    text.split_once(": ")
+        .filter(|(label, _)| is_label(label))
+        .map_or(text, |(_, rest)| rest)
 }
 
 /// Puts `Warning: ` or `Error: ` before a text. A label goes on in lower case: `Warning, broker 3: `.
@@ -238,7 +267,10 @@ pub(crate) fn with_severity_prefix(severity: Severity, text: &RedactableText) ->
         Severity::Error => "Error",
     };
     let is_labelled = without_label(text).len() < text.len();
-    let mut out = RedactableText { text: format!("{word}{} ", if is_labelled { ',' } else { ':' }), names: Vec::new() };
+    let mut out = RedactableText {
+        text: format!("{word}{} ", if is_labelled { ',' } else { ':' }),
+        names: Vec::new(),
+    };
     let start = out.text.len();
     out.push(text);
     if is_labelled {

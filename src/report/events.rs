@@ -107,14 +107,26 @@ impl EventLog {
             }
         }
         let repeated = journal.repeated_in(pdu).filter_map(|id| {
-            let said = journal.problem(id)?.explanations.iter().rfind(|said| said.at.frame <= at.frame)?;
+            let said = journal
+                .problem(id)?
+                .explanations
+                .iter()
+                .rfind(|said| said.at.frame <= at.frame)?;
             Some(ExplanationRef(id, said.rule))
         });
-        let shown = findings.iter().filter(|finding| Some(*finding) != reason).map(ExplanationRef::from);
-        shown.chain(repeated).for_each(|said| self.tell_finding(said, at, journal));
+        let shown = findings
+            .iter()
+            .filter(|finding| Some(*finding) != reason)
+            .map(ExplanationRef::from);
+        shown
+            .chain(repeated)
+            .for_each(|said| self.tell_finding(said, at, journal));
         let mut targets = HashSet::default();
         for id in journal.ended_in(pdu) {
-            if journal.problem(id).is_some_and(|trouble| targets.insert(trouble.subject.target)) {
+            if journal
+                .problem(id)
+                .is_some_and(|trouble| targets.insert(trouble.subject.target))
+            {
                 self.tell(None, EventSource::Served(id), at);
             }
         }
@@ -127,8 +139,18 @@ impl EventLog {
             of_connections.tell_connection(finding.into(), &mut last_lines, &analysis.journal);
         }
         let event = |PendingEvent { told, streak }: &PendingEvent| {
-            let Streak { first: FrameRef { frame, time }, last, count } = *streak;
-            Some(Event { time, frame, count, last_frame: last.frame, text: write(*told, analysis)?.compact() })
+            let Streak {
+                first: FrameRef { frame, time },
+                last,
+                count,
+            } = *streak;
+            Some(Event {
+                time,
+                frame,
+                count,
+                last_frame: last.frame,
+                text: write(*told, analysis)?.compact(),
+            })
         };
         let mut lines: Vec<&PendingEvent> = self.lines.in_order().chain(of_connections.lines.in_order()).collect();
         lines.sort_by_key(|line| line.streak.first.frame);
@@ -139,8 +161,17 @@ impl EventLog {
 
     fn tell(&mut self, key: Option<EventKey>, told: EventSource, at: FrameRef) -> &mut PendingEvent {
         self.singles += 1;
-        let new = || PendingEvent { told, streak: Streak { first: at, last: at, count: 0 } };
-        let line = self.lines.get_or_insert_with(key.unwrap_or(EventKey::Single(self.singles)), new);
+        let new = || PendingEvent {
+            told,
+            streak: Streak {
+                first: at,
+                last: at,
+                count: 0,
+            },
+        };
+        let line = self
+            .lines
+            .get_or_insert_with(key.unwrap_or(EventKey::Single(self.singles)), new);
         (line.streak.count, line.streak.last) = (line.streak.count.saturating_add(1), at);
         line
     }
@@ -148,10 +179,15 @@ impl EventLog {
     fn tell_finding(&mut self, found @ ExplanationRef(_, rule): ExplanationRef, at: FrameRef, journal: &Journal) {
         // A retry is counted with the registration.
         let is_event = !matches!(rule.tier, Tier::Detail) && rule.evidence != Evidence::RetryOf;
-        let Some((trouble, said)) = found.find(journal).filter(|_| is_event) else { return };
+        let Some((trouble, said)) = found.find(journal).filter(|_| is_event) else {
+            return;
+        };
         // Each metadata record is different, so its findings are always told.
-        let line =
-            self.tell((!rule.is_about_log).then(|| key(said, trouble.subject.who)), EventSource::Finding(found), at);
+        let line = self.tell(
+            (!rule.is_about_log).then(|| key(said, trouble.subject.who)),
+            EventSource::Finding(found),
+            at,
+        );
         if matches!(line.told, EventSource::Finding(first) if first.find(journal).is_none()) {
             line.told = EventSource::Finding(found);
         }
@@ -165,9 +201,15 @@ impl EventLog {
         last_lines: &mut HashMap<(&'static str, EventKey), EventKey>,
         journal: &Journal,
     ) {
-        let Some((trouble, said)) = found.find(journal) else { return };
+        let Some((trouble, said)) = found.find(journal) else {
+            return;
+        };
         let is_last = trouble.explanation().is_some_and(|last| last.rule == said.rule);
-        let (count, last) = if is_last { (trouble.occurrences.count, trouble.occurrences.last) } else { (1, said.at) };
+        let (count, last) = if is_last {
+            (trouble.occurrences.count, trouble.occurrences.last)
+        } else {
+            (1, said.at)
+        };
         let key = (said.rule.name, key(said, trouble.subject.who));
         let before = last_lines.get(&key).and_then(|line| self.lines.get_mut(line));
         if let Some(PendingEvent { streak, .. }) =
@@ -176,7 +218,11 @@ impl EventLog {
             streak.count = streak.count.saturating_add(count);
             streak.last = std::cmp::max_by_key(streak.last, last, |at| at.frame);
         } else {
-            self.tell(None, EventSource::Finding(found), said.at).streak = Streak { first: said.at, last, count };
+            self.tell(None, EventSource::Finding(found), said.at).streak = Streak {
+                first: said.at,
+                last,
+                count,
+            };
             last_lines.insert(key, EventKey::Single(self.singles));
         }
     }
@@ -189,20 +235,33 @@ impl EventLog {
         seen: &TappedPdu,
         journal: &Journal,
     ) {
-        let line = self.tell(Some(EventKey::Change(number)), EventSource::Change(change, found), seen.frame_ref);
-        let (EventSource::Change(_, Some(first)), Some(found)) = (&mut line.told, found) else { return };
+        let line = self.tell(
+            Some(EventKey::Change(number)),
+            EventSource::Change(change, found),
+            seen.frame_ref,
+        );
+        let (EventSource::Change(_, Some(first)), Some(found)) = (&mut line.told, found) else {
+            return;
+        };
         let Some((_, reason)) = found.find(journal) else { return };
-        let told = first.find(journal).map(|(_, told)| told).filter(|told| told.certainty() <= reason.certainty());
+        let told = first
+            .find(journal)
+            .map(|(_, told)| told)
+            .filter(|told| told.certainty() <= reason.certainty());
         if told.is_none() {
             *first = found;
         }
         let is_same = told.is_none_or(|told| told.cause_key() == reason.cause_key());
-        let Some(request) = seen.request.filter(|_| is_same) else { return };
+        let Some(request) = seen.request.filter(|_| is_same) else {
+            return;
+        };
         let of_request = journal.findings_of(request);
         // A controller stops at the first fault. Further ones are troubles of their own.
         let first = of_request.iter().find(|finding| finding.rule.leads_to == Some(error));
         for finding in of_request {
-            let Some((trouble, said)) = ExplanationRef::from(finding).find(journal) else { continue };
+            let Some((trouble, said)) = ExplanationRef::from(finding).find(journal) else {
+                continue;
+            };
             let line = self.lines.get_mut(&key(said, trouble.subject.who));
             if let Some(line) = line.filter(|_| Some(finding) == first || said.cause_key() == reason.cause_key()) {
                 line.told = EventSource::Hidden;
@@ -218,12 +277,17 @@ fn is_found(change: Change, findings: &[Finding], journal: &Journal) -> bool {
         return false;
     };
     let who = |finding: &Finding| journal.problem(finding.problem)?.subject.who.id();
-    findings.iter().any(|finding| finding.rule.is_about_log && who(finding) == Some(id))
+    findings
+        .iter()
+        .any(|finding| finding.rule.is_about_log && who(finding) == Some(id))
 }
 
 fn key(said: &Explanation, who: Who) -> EventKey {
     let party = (!matches!(who, Who::Client(_)) || said.cause.names_party()).then(|| who.party());
-    EventKey::Finding(FixedState::default().hash_one((&said.cause, said.cause.target(), &said.remedy)), party)
+    EventKey::Finding(
+        FixedState::default().hash_one((&said.cause, said.cause.target(), &said.remedy)),
+        party,
+    )
 }
 
 fn write(told: EventSource, Analysis { state, journal, .. }: &Analysis) -> Option<RedactableText> {
@@ -232,7 +296,9 @@ fn write(told: EventSource, Analysis { state, journal, .. }: &Analysis) -> Optio
         EventSource::Change(change, reason) => {
             changes::sentence(change, state)?.write(names, &mut out);
             if let Some((_, said)) = reason.and_then(|reason| reason.find(journal)) {
-                [&said.cause, &said.remedy].iter().for_each(|it| it.write_next(names, &mut out));
+                [&said.cause, &said.remedy]
+                    .iter()
+                    .for_each(|it| it.write_next(names, &mut out));
             }
         }
         EventSource::Finding(found) => {
@@ -249,7 +315,11 @@ fn write(told: EventSource, Analysis { state, journal, .. }: &Analysis) -> Optio
 
 /// `shop can use topic orders, 3 s after it was refused`.
 fn served(trouble: &Problem) -> Option<Sentence> {
-    let Subject { who: Who::Client(client), target: Some(TopicPartition { topic, partition }), .. } = trouble.subject
+    let Subject {
+        who: Who::Client(client),
+        target: Some(TopicPartition { topic, partition }),
+        ..
+    } = trouble.subject
     else {
         return None;
     };
@@ -258,5 +328,10 @@ fn served(trouble: &Problem) -> Option<Sentence> {
         None => say!("topic {topic}", topic),
     };
     let after = trouble.resolved_at?.0.time - trouble.occurrences.first.time;
-    Some(say!("{client} can use {what}, {after} after it was refused", client, what, after))
+    Some(say!(
+        "{client} can use {what}, {after} after it was refused",
+        client,
+        what,
+        after
+    ))
 }

@@ -67,7 +67,16 @@ impl EvidenceLog {
         if self.0.len() == MOST {
             self.thin_out(journal);
         }
-        let TappedPdu { id, frame_ref: at, connection, client, server, api, traffic: ref cargo, .. } = *seen;
+        let TappedPdu {
+            id,
+            frame_ref: at,
+            connection,
+            client,
+            server,
+            api,
+            traffic: ref cargo,
+            ..
+        } = *seen;
         // The metadata log has only an id, and records that are copied prove little.
         let load = cargo
             .topics
@@ -84,7 +93,12 @@ impl EvidenceLog {
             error: cargo.error,
             has_records: load.is_some(),
         };
-        let change = state.changes.caused_by(id).map(|(_, change)| change).next().filter(|_| !is_request);
+        let change = state
+            .changes
+            .caused_by(id)
+            .map(|(_, change)| change)
+            .next()
+            .filter(|_| !is_request);
         self.0.push(MessageDigest {
             id,
             call: seen.request_id(),
@@ -109,15 +123,26 @@ impl EvidenceLog {
                     .chain(ended)
                     .map(|at| at.frame),
             );
-            evidence.extend(if let Some(Basis::Message(_, earlier)) = said.basis { earlier } else { None });
+            evidence.extend(if let Some(Basis::Message(_, earlier)) = said.basis {
+                earlier
+            } else {
+                None
+            });
         }
         let (earlier, recent) = self.0.split_at(MOST - RECENT);
         let (mut last_kinds, mut first_kinds) = (HashSet::default(), HashSet::default());
-        let named = earlier.iter().filter(|it| frames.contains(&it.at.frame) || evidence.contains(&it.id));
+        let named = earlier
+            .iter()
+            .filter(|it| frames.contains(&it.at.frame) || evidence.contains(&it.id));
         let last = earlier.iter().rev().filter(|it| last_kinds.insert(it.kind));
         let first = earlier.iter().filter(|it| first_kinds.insert(it.kind));
         let mut calls = HashSet::default();
-        named.chain(last).chain(first).filter(|it| calls.insert(it.call)).take(EARLIER_CALLS).for_each(drop);
+        named
+            .chain(last)
+            .chain(first)
+            .filter(|it| calls.insert(it.call))
+            .take(EARLIER_CALLS)
+            .for_each(drop);
         let newest = recent[0].id;
         self.0.retain(|it| it.id >= newest || calls.contains(&it.call));
     }
@@ -125,12 +150,18 @@ impl EvidenceLog {
     /// The messages and events that show a trouble, in the order of the capture.
     pub(crate) fn evidence_for(
         &self,
-        ExplainedProblem { problem: trouble, explanation: said, .. }: &ExplainedProblem,
+        ExplainedProblem {
+            problem: trouble,
+            explanation: said,
+            ..
+        }: &ExplainedProblem,
         state: &State,
     ) -> Vec<EvidenceItem> {
         let subject = trouble.subject;
-        let mut shown =
-            vec![trouble.resolved_at.and_then(|(_, pdu)| self.of(pdu?)), self.records_for(subject, said.at)];
+        let mut shown = vec![
+            trouble.resolved_at.and_then(|(_, pdu)| self.of(pdu?)),
+            self.records_for(subject, said.at),
+        ];
         let mut events = Vec::new();
         match said.basis {
             Some(Basis::Message(pdu, evidence)) => {
@@ -158,7 +189,9 @@ impl EvidenceLog {
 
     /// Those up to a frame, the last one first.
     fn up_to(&self, at: FrameRef) -> impl Iterator<Item = &MessageDigest> + Clone {
-        self.0[..self.0.partition_point(|it| it.at.frame <= at.frame)].iter().rev()
+        self.0[..self.0.partition_point(|it| it.at.frame <= at.frame)]
+            .iter()
+            .rev()
     }
 
     /// The message in a frame. Of several, it is one with the same API as `like`.
@@ -170,7 +203,8 @@ impl EvidenceLog {
     /// The last records that a client has written to the topic of a trouble, or read from it.
     fn records_for(&self, Subject { who, target, .. }: Subject, at: FrameRef) -> Option<&MessageDigest> {
         let (client, topic) = (who.client()?, target?.topic);
-        self.up_to(at).find(|it| it.kind.client == client && it.load.is_some_and(|(of, _)| of == topic))
+        self.up_to(at)
+            .find(|it| it.kind.client == client && it.load.is_some_and(|(of, _)| of == topic))
     }
 
     /// What has led to an event: the last message on its connection, or the one that may have told the client the address.
@@ -178,18 +212,28 @@ impl EvidenceLog {
         if let Some(connection) = sign.connection {
             return self.up_to(at).find(|it| it.connection == connection);
         }
-        let (host, _) =
-            subject.who.client().map(|it| it.host).zip(state.advertised.find(subject.server, &state.names))?;
+        let (host, _) = subject
+            .who
+            .client()
+            .map(|it| it.host)
+            .zip(state.advertised.find(subject.server, &state.names))?;
         let is_metadata =
             |kind: MessageClass| !kind.is_request && kind.api.is_some_and(|(key, _)| key == METADATA_REQUEST.key);
-        self.up_to(at).find(|it| it.kind.client.host == host && is_metadata(it.kind))
+        self.up_to(at)
+            .find(|it| it.kind.client.host == host && is_metadata(it.kind))
     }
 }
 
 impl MessageDigest {
     /// `Fetch v17 response: 64 records of orders`.
     fn exhibit(&self, state: &State) -> EvidenceItem {
-        let MessageClass { server, api, is_request, error, .. } = self.kind;
+        let MessageClass {
+            server,
+            api,
+            is_request,
+            error,
+            ..
+        } = self.kind;
         let mut text = RedactableText::default();
         let _ = match api.map(|(key, version)| (schema::api(key), key, version)) {
             Some((Some(api), _, version)) => write!(text.text, "{} v{version}", api.name),
@@ -200,7 +244,12 @@ impl MessageDigest {
         let details = [
             self.group.map(|group| say!(", group {group}", group)),
             self.load.map(|(topic, count)| {
-                say!(": {count} record{s} of {topic}", count, s = if count == 1 { "" } else { "s" }, topic)
+                say!(
+                    ": {count} record{s} of {topic}",
+                    count,
+                    s = if count == 1 { "" } else { "s" },
+                    topic
+                )
             }),
             error.map(|code| say!(": {error}", error = Argument::Error(code.into()))),
             self.change
@@ -208,10 +257,24 @@ impl MessageDigest {
                 .and_then(|it| changes::sentence(it, state))
                 .map(|it| say!(": {it}", it)),
         ];
-        details.into_iter().flatten().for_each(|detail| detail.write(&state.names, &mut text));
-        let (client, server) = (self.client(state), build_text(|out| state.names.write_endpoint(server, out)));
+        details
+            .into_iter()
+            .flatten()
+            .for_each(|detail| detail.write(&state.names, &mut text));
+        let (client, server) = (
+            self.client(state),
+            build_text(|out| state.names.write_endpoint(server, out)),
+        );
         let FrameRef { frame, time } = self.at;
-        EvidenceItem { time, frame, client, server, is_of_client: Some(is_request), is_error: error.is_some(), text }
+        EvidenceItem {
+            time,
+            frame,
+            client,
+            server,
+            is_of_client: Some(is_request),
+            is_error: error.is_some(),
+            text,
+        }
     }
 
     /// `broker 1 at kafka-1:9092`, `node 3001`, or `shop (10.0.0.7)`.
@@ -248,10 +311,14 @@ fn event(
     at: FrameRef,
     state: &State,
 ) -> EvidenceItem {
-    let client =
-        before.map_or_else(|| build_text(|out| write_who(subject.who, &state.names, out)), |it| it.client(state));
-    let (server, text) =
-        (build_text(|out| state.names.write_endpoint(subject.server, out)), sign.text.to_owned().into());
+    let client = before.map_or_else(
+        || build_text(|out| write_who(subject.who, &state.names, out)),
+        |it| it.client(state),
+    );
+    let (server, text) = (
+        build_text(|out| state.names.write_endpoint(subject.server, out)),
+        sign.text.to_owned().into(),
+    );
     EvidenceItem {
         time: at.time,
         frame: at.frame,

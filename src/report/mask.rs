@@ -10,8 +10,12 @@ use crate::bytes::name::{NameKind, RedactableText};
 /// What stands for the words of a server. They may contain any name.
 const LEFT_OUT: &str = "(left out)";
 /// The topics of Kafka itself.
-const OWN_TOPICS: [&str; 4] =
-    ["__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata"];
+const OWN_TOPICS: [&str; 4] = [
+    "__consumer_offsets",
+    "__transaction_state",
+    "__share_group_state",
+    "__cluster_metadata",
+];
 /// The mechanisms, assignors, features, listeners and libraries that are the same at all sites. Any other one may tell the site.
 const COMMON_TERMS: &str = "PLAIN SCRAM-SHA-256 SCRAM-SHA-512 GSSAPI OAUTHBEARER AWS_MSK_IAM \
     range roundrobin sticky cooperative-sticky stream uniform \
@@ -51,7 +55,9 @@ impl NameMasker {
         not_read.iter_mut().for_each(|it| self.prose(&mut it.text));
         events.iter_mut().for_each(|it| self.prose(&mut it.text));
         for exhibit in entries.into_iter().flat_map(|entry| &mut entry.proof) {
-            [&mut exhibit.client, &mut exhibit.server, &mut exhibit.text].into_iter().for_each(|it| self.prose(it));
+            [&mut exhibit.client, &mut exhibit.server, &mut exhibit.text]
+                .into_iter()
+                .for_each(|it| self.prose(it));
         }
         timeline.lanes.iter_mut().for_each(|lane| self.prose(&mut lane.name));
         timeline.lags.iter_mut().for_each(|it| self.prose(&mut it.group));
@@ -60,7 +66,10 @@ impl NameMasker {
 
     /// Masks an entry, but not its proof.
     pub(crate) fn mask_entry(&mut self, entry: &mut Entry) {
-        [&mut entry.text, &mut entry.remedy].into_iter().chain(&mut entry.who).for_each(|it| self.prose(it));
+        [&mut entry.text, &mut entry.remedy]
+            .into_iter()
+            .chain(&mut entry.who)
+            .for_each(|it| self.prose(it));
         self.cells(&mut entry.values);
         if !entry.filter.starts_with(OF_FRAMES) {
             entry.filter = match (entry.first_frame, entry.last_frame) {
@@ -124,9 +133,18 @@ mod tests {
 
     #[test]
     fn a_term_stays_only_if_all_sites_have_it() {
-        let terms = ["apache-kafka-java 4.1.0", "range, sticky", "range, acme", "librdkafka 10.0.0.7", "range, acme"];
+        let terms = [
+            "apache-kafka-java 4.1.0",
+            "range, sticky",
+            "range, acme",
+            "librdkafka 10.0.0.7",
+            "range, acme",
+        ];
         let mut mask = NameMasker::default();
         let masked = terms.map(|term| mask.name(term, NameKind::Keyword));
-        assert_eq!(masked, ["apache-kafka-java 4.1.0", "range, sticky", "name-1", "name-2", "name-1"]);
+        assert_eq!(
+            masked,
+            ["apache-kafka-java 4.1.0", "range, sticky", "name-1", "name-2", "name-1"]
+        );
     }
 }

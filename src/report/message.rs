@@ -63,7 +63,13 @@ impl Message {
     /// The message that [`Analysis::dissect`] has just read. It has the records that were [wanted](Pdu::records).
     #[doc(hidden)]
     pub fn from_pdu(summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) -> Message {
-        let mut collector = FieldCollector { summary, pdu, tape, analysis, fields: Vec::new() };
+        let mut collector = FieldCollector {
+            summary,
+            pdu,
+            tape,
+            analysis,
+            fields: Vec::new(),
+        };
         collector.bytes();
         collector.subjects();
         collector.conversation();
@@ -74,7 +80,15 @@ impl Message {
         let ends = analysis.state.connection(pdu.connection).endpoints;
         let [source, destination] = [pdu.sender, pdu.sender.other()].map(|side| address(ends[side as usize], analysis));
         let Summary { direction, api, .. } = *summary;
-        Message { frame_ref: pdu.frame, source, destination, direction, api, info, fields: collector.fields }
+        Message {
+            frame_ref: pdu.frame,
+            source,
+            destination,
+            direction,
+            api,
+            info,
+            fields: collector.fields,
+        }
     }
 
     /// The number of the frame that completes it. The first frame is 1.
@@ -121,7 +135,10 @@ impl Message {
 
     #[track_caller]
     fn is_of(&self, name: &str) -> bool {
-        assert!(APIS.iter().any(|api| api.name == name), "Kafka has no API {name:?}. docs/fields.md lists all APIs");
+        assert!(
+            APIS.iter().any(|api| api.name == name),
+            "Kafka has no API {name:?}. docs/fields.md lists all APIs"
+        );
         self.api() == Some(name)
     }
 
@@ -165,7 +182,9 @@ impl Message {
             check(name);
         }
         let rest = first.map_or(&[][..], |first| &self.fields[first..]);
-        rest.iter().filter(move |(of, _)| *of == rest[0].0).map(|(_, value)| value)
+        rest.iter()
+            .filter(move |(of, _)| *of == rest[0].0)
+            .map(|(_, value)| value)
     }
 
     /// All fields with their filter names, in the order of the bytes. Generated fields about the whole message are the last ones.
@@ -179,7 +198,9 @@ impl Index<&str> for Message {
 
     #[track_caller]
     fn index(&self, name: &str) -> &Value {
-        let Some(value) = self.field(name) else { panic!("{name} is null or missing in {self}") };
+        let Some(value) = self.field(name) else {
+            panic!("{name} is null or missing in {self}")
+        };
         value
     }
 }
@@ -187,9 +208,17 @@ impl Index<&str> for Message {
 impl Display for Message {
     /// One line with frame, addresses and [`info`](Message::info). With `{:#}`, a line for each field follows.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "frame {}, {} > {}: {}", self.frame(), self.source, self.destination, self.info)?;
+        write!(
+            f,
+            "frame {}, {} > {}: {}",
+            self.frame(),
+            self.source,
+            self.destination,
+            self.info
+        )?;
         if f.alternate() {
-            self.fields().try_for_each(|(name, value)| write!(f, "\n    {name}: {value}"))?;
+            self.fields()
+                .try_for_each(|(name, value)| write!(f, "\n    {name}: {value}"))?;
         }
         Ok(())
     }
@@ -215,13 +244,19 @@ const GENERATED: [&str; 13] = {
     ]
 };
 /// Those that are not.
-const LATER: [&str; 3] = [generated::RESPONSE_IN, generated::OCCURRENCES, generated::LAST_OCCURRENCE];
+const LATER: [&str; 3] = [
+    generated::RESPONSE_IN,
+    generated::OCCURRENCES,
+    generated::LAST_OCCURRENCE,
+];
 
 /// Panics if no message can have a filter name.
 #[track_caller]
 fn check(name: &str) {
     let expert = name.strip_prefix(generated::EXPERT);
-    let mut of_messages = rules::message_rules().map(|rule| &rule.info).chain(&fault::FAULT_EXPERT_INFOS);
+    let mut of_messages = rules::message_rules()
+        .map(|rule| &rule.info)
+        .chain(&fault::FAULT_EXPERT_INFOS);
     let is_known = match expert {
         Some(expert) => of_messages.any(|rule| rule.name == expert),
         None => GENERATED.contains(&name) || FILTER_NAMES.contains(&name),
@@ -229,9 +264,15 @@ fn check(name: &str) {
     if is_known {
         return;
     }
-    assert!(!LATER.contains(&name), "No message has {name}, because it needs later frames");
+    assert!(
+        !LATER.contains(&name),
+        "No message has {name}, because it needs later frames"
+    );
     let is_of_connections = rules::rules().any(|rule| Some(rule.name) == expert);
-    assert!(!is_of_connections, "No message has {name}, because it is about a connection. Look for it in the report");
+    assert!(
+        !is_of_connections,
+        "No message has {name}, because it is about a connection. Look for it in the report"
+    );
     panic!("{name:?} is no filter name of a message. docs/fields.md and docs/findings.md list all names");
 }
 
@@ -264,7 +305,8 @@ impl FieldCollector<'_> {
     }
 
     fn add_expert(&mut self, rule: &ExpertInfo, text: String) {
-        self.fields.push(([generated::EXPERT, rule.name].concat().into(), Value::Finding(text)));
+        self.fields
+            .push(([generated::EXPERT, rule.name].concat().into(), Value::Finding(text)));
     }
 
     /// Adds what is in the bytes, and the faults in them.
@@ -274,7 +316,14 @@ impl FieldCollector<'_> {
         let events = self.tape.events();
         for (i, event) in events.iter().enumerate() {
             match *event {
-                TapeEvent::Open { field, at, len, prefix, count, .. } => {
+                TapeEvent::Open {
+                    field,
+                    at,
+                    len,
+                    prefix,
+                    count,
+                    ..
+                } => {
                     outside.push(bytes);
                     self.add_as(field, |field| match field.kind {
                         FieldType::Struct(_) => Value::Struct,
@@ -286,7 +335,10 @@ impl FieldCollector<'_> {
                 TapeEvent::Leaf { field, at, len, value } => {
                     self.leaf(field, value, payload(bytes, at, len, value.prefix()));
                     if field == HIGH_WATERMARK {
-                        let lag = self.summary.id.and_then(|response| self.analysis.state.lags.get(response, at));
+                        let lag = self
+                            .summary
+                            .id
+                            .and_then(|response| self.analysis.state.lags.get(response, at));
                         self.add(generated::LAG, lag.map(int));
                     }
                 }
@@ -341,7 +393,9 @@ impl FieldCollector<'_> {
             let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject_of(field)?))) else {
                 continue;
             };
-            let Some(name) = subject.filter_name().filter(|name| field.filter_name() != Some(name)) else { continue };
+            let Some(name) = subject.filter_name().filter(|name| field.filter_name() != Some(name)) else {
+                continue;
+            };
             match value {
                 tape::FieldValue::Int(number) if subject != FieldSubject::Error || errors.insert(number) => {
                     self.add(name, named(number, field.names));
@@ -366,27 +420,48 @@ impl FieldCollector<'_> {
         }
         let request = summary.partner.filter(|_| summary.direction == Direction::Response);
         self.add(generated::RESPONSE_TO, request.map(|request| int(request.frame)));
-        self.add(generated::TIME, summary.response_time.map(|time| Value::Float(time.as_secs_f64())));
-        self.add(generated::TIME_MS, summary.response_time.map(|time| int(time.rounded_millis())));
+        self.add(
+            generated::TIME,
+            summary.response_time.map(|time| Value::Float(time.as_secs_f64())),
+        );
+        self.add(
+            generated::TIME_MS,
+            summary.response_time.map(|time| int(time.rounded_millis())),
+        );
         let inside = analysis.timing_of(summary).and_then(|timing| timing.queue_and_service);
-        self.add(generated::QUEUE_TIME, inside.map(|(queue, _)| Value::Float(queue.as_secs_f64())));
-        self.add(generated::SERVICE_TIME, inside.map(|(_, service)| Value::Float(service.as_secs_f64())));
+        self.add(
+            generated::QUEUE_TIME,
+            inside.map(|(queue, _)| Value::Float(queue.as_secs_f64())),
+        );
+        self.add(
+            generated::SERVICE_TIME,
+            inside.map(|(_, service)| Value::Float(service.as_secs_f64())),
+        );
     }
 
     fn finding(&mut self, finding: &Finding) {
         let mut text = String::new();
         self.analysis.write_finding(finding, &mut text);
         self.add_expert(finding.rule, text);
-        self.add(finding.rule.evidence.filter_name(), self.analysis.evidence_frame(finding).map(int));
+        self.add(
+            finding.rule.evidence.filter_name(),
+            self.analysis.evidence_frame(finding).map(int),
+        );
     }
 }
 
 fn int(number: impl Into<i64>) -> Value {
-    Value::Int { number: number.into(), name: None }
+    Value::Int {
+        number: number.into(),
+        name: None,
+    }
 }
 
 fn named(number: i64, names: ValueNames) -> Value {
-    Value::Int { number, name: names.name_of(number) }
+    Value::Int {
+        number,
+        name: names.name_of(number),
+    }
 }
 
 fn lossy(bytes: &[u8]) -> Value {

@@ -144,15 +144,23 @@ impl Report {
         let ([troubles, earlier, notes], timeline) = judged(analysis, selection, pictures);
         let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
         let tables: BTreeMap<&str, TableSection> = sections.map(|section| (section.name, section)).collect();
-        let of_report =
-            [("lines of the story", left_out), ("rows of tables", tables.values().map(|it| it.omitted_rows).sum())];
+        let of_report = [
+            ("lines of the story", left_out),
+            ("rows of tables", tables.values().map(|it| it.omitted_rows).sum()),
+        ];
         let verdict = match (troubles.is_empty(), selection.messages) {
             (false, _) => Verdict::Trouble,
             (true, 0) => Verdict::NoKafka,
             (true, _) => Verdict::Healthy,
         };
-        let (version, capture) = (env!("CARGO_PKG_VERSION").to_owned(), CaptureSummary::of(&analysis.state, selection));
-        let tables = tables.into_iter().map(|(name, section)| (name.to_owned(), section.into_rows())).collect();
+        let (version, capture) = (
+            env!("CARGO_PKG_VERSION").to_owned(),
+            CaptureSummary::of(&analysis.state, selection),
+        );
+        let tables = tables
+            .into_iter()
+            .map(|(name, section)| (name.to_owned(), section.into_rows()))
+            .collect();
         let mut report = Report {
             format: FORMAT,
             version,
@@ -167,7 +175,9 @@ impl Report {
             tables,
             timeline,
         };
-        not_read(analysis, of_report).into_iter().for_each(|entry| report.add_not_read(entry));
+        not_read(analysis, of_report)
+            .into_iter()
+            .for_each(|entry| report.add_not_read(entry));
         report
     }
 
@@ -209,10 +219,17 @@ fn judged(
     let concluded = verdict::concluded(analysis, selection);
     let causes = verdict::causes(analysis, selection, &concluded);
     let mut entries = verdict::entries(&causes, &analysis.state);
-    let Some(DetailCollectors { evidence: outlines, timeline: chronicle }) = pictures else {
+    let Some(DetailCollectors {
+        evidence: outlines,
+        timeline: chronicle,
+    }) = pictures
+    else {
         return (entries, Timeline::default());
     };
-    let shown = entries.iter_mut().zip(&causes).flat_map(|(all, of)| all.iter_mut().zip(of).take(MAX_ENTRIES_SHOWN));
+    let shown = entries
+        .iter_mut()
+        .zip(&causes)
+        .flat_map(|(all, of)| all.iter_mut().zip(of).take(MAX_ENTRIES_SHOWN));
     shown.for_each(|(entry, cause)| entry.proof = outlines.evidence_for(&cause[0], &analysis.state));
     (entries, chronicle.build(&causes, &analysis.state))
 }
@@ -227,7 +244,11 @@ impl CaptureSummary {
             messages: selection.messages,
             records_written: selection.records_produced,
             records_read: selection.records_consumed,
-            controllers: state.quorums.clusters().map(|(_, quorum)| quorum.voters().0.len()).sum(),
+            controllers: state
+                .quorums
+                .clusters()
+                .map(|(_, quorum)| quorum.voters().0.len())
+                .sum(),
             brokers: state.processes.count_brokers(),
             clients: state.clients.all.len(),
             groups: state.groups.len(),
@@ -244,8 +265,11 @@ fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static st
     };
     let forgotten = state.evictions().into_iter().chain(journal.evicted()).chain(of_report);
     let limits = forgotten.filter(|(_, count)| *count > 0).map(|(what, count)| {
-        let text =
-            say!("The capture has more {what} than can be kept: {count} had no room", what, count = count as i64);
+        let text = say!(
+            "The capture has more {what} than can be kept: {count} had no room",
+            what,
+            count = count as i64
+        );
         entry(
             NotReadReason::Limit,
             text,

@@ -49,7 +49,11 @@ pub enum Cell {
 
 impl From<RedactableText> for Cell {
     fn from(prose: RedactableText) -> Cell {
-        if prose.text.is_empty() { Cell::Unknown } else { Cell::Text(Box::new(prose)) }
+        if prose.text.is_empty() {
+            Cell::Unknown
+        } else {
+            Cell::Text(Box::new(prose))
+        }
     }
 }
 
@@ -98,37 +102,58 @@ enum CellSource<R> {
 
 /// A column with text.
 pub(crate) const fn text<R>(name: &'static str, of: fn(&R, &Analysis, &mut RedactableText)) -> Column<R> {
-    Column { name, content: CellSource::Text(of) }
+    Column {
+        name,
+        content: CellSource::Text(of),
+    }
 }
 
 /// A column with ids or small numbers.
 pub(crate) const fn number<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i32>) -> Column<R> {
-    Column { name, content: CellSource::Number(of) }
+    Column {
+        name,
+        content: CellSource::Number(of),
+    }
 }
 
 /// A column with counts of frames or messages.
 pub(crate) const fn count<R>(name: &'static str, of: fn(&R) -> u32) -> Column<R> {
-    Column { name, content: CellSource::Count(of) }
+    Column {
+        name,
+        content: CellSource::Count(of),
+    }
 }
 
 /// A column with counts of bytes or records, or with offsets.
 pub(crate) const fn total<R>(name: &'static str, of: fn(&R, &Analysis) -> Option<i64>) -> Column<R> {
-    Column { name, content: CellSource::Total(of) }
+    Column {
+        name,
+        content: CellSource::Total(of),
+    }
 }
 
 /// A column with spans of time.
 pub(crate) const fn seconds<R>(name: &'static str, of: fn(&R) -> TimeDelta) -> Column<R> {
-    Column { name, content: CellSource::Seconds(of) }
+    Column {
+        name,
+        content: CellSource::Seconds(of),
+    }
 }
 
 /// The same for spans that may be unknown.
 pub(crate) const fn optional_seconds<R>(name: &'static str, of: fn(&R) -> Option<TimeDelta>) -> Column<R> {
-    Column { name, content: CellSource::Measured(of) }
+    Column {
+        name,
+        content: CellSource::Measured(of),
+    }
 }
 
 /// A column with moments, in seconds since the first frame.
 pub(crate) const fn timestamp<R>(name: &'static str, of: fn(&R) -> Timestamp) -> Column<R> {
-    Column { name, content: CellSource::Moment(of) }
+    Column {
+        name,
+        content: CellSource::Moment(of),
+    }
 }
 
 impl<R> Column<R> {
@@ -176,7 +201,10 @@ pub(crate) struct Rows<K: Eq + Hash, R, const MOST: usize = MAX_ROWS> {
 
 impl<K: Eq + Hash, R, const MOST: usize> Default for Rows<K, R, MOST> {
     fn default() -> Self {
-        Rows { rows: BoundedMap::default(), added: 0 }
+        Rows {
+            rows: BoundedMap::default(),
+            added: 0,
+        }
     }
 }
 
@@ -266,7 +294,13 @@ impl TableSection {
     /// Its rows, as the report has them.
     pub(crate) fn into_rows(self) -> Vec<Cells> {
         let keys = self.keys();
-        self.rows.into_iter().map(|cells| Cells { keys: Arc::clone(&keys), cells }).collect()
+        self.rows
+            .into_iter()
+            .map(|cells| Cells {
+                keys: Arc::clone(&keys),
+                cells,
+            })
+            .collect()
     }
 }
 
@@ -300,7 +334,8 @@ impl Index<&str> for Cells {
 
     /// Panics if there is no such key.
     fn index(&self, key: &str) -> &Cell {
-        self.get(key).unwrap_or_else(|| panic!("There is no key {key}, only {}", self.keys.join(", ")))
+        self.get(key)
+            .unwrap_or_else(|| panic!("There is no key {key}, only {}", self.keys.join(", ")))
     }
 }
 
@@ -314,7 +349,10 @@ impl FromIterator<(String, Cell)> for Cells {
     fn from_iter<I: IntoIterator<Item = (String, Cell)>>(all: I) -> Cells {
         let (keys, mut cells): (Vec<String>, Vec<Cell>) = all.into_iter().unzip();
         cells.shrink_to_fit();
-        Cells { keys: keys.into(), cells }
+        Cells {
+            keys: keys.into(),
+            cells,
+        }
     }
 }
 
@@ -326,7 +364,12 @@ impl Serialize for Cells {
 
 /// Writes `0.123 s, frame 12`.
 pub(crate) fn write_time_and_frame(at: FrameRef, analysis: &Analysis, out: &mut RedactableText) {
-    let _ = write!(out.text, "{:.3} s, frame {}", (at.time - analysis.state.coverage.start).as_secs_f64(), at.frame);
+    let _ = write!(
+        out.text,
+        "{:.3} s, frame {}",
+        (at.time - analysis.state.coverage.start).as_secs_f64(),
+        at.frame
+    );
 }
 
 /// Writes the display filter for a name: `kraft.group_id == "billing"`. A name that is long or has special characters has none.
@@ -336,7 +379,9 @@ pub(crate) fn write_filter(field: &str, name: Name, analysis: &Analysis, out: &m
     let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\' | b'|');
     if name.is_known() && bytes.len() <= LONGEST && bytes.iter().all(is_plain) {
         let _ = write!(out.text, "{field} == \"");
-        out.write_name(name.kind(), |text| text.extend(bytes.iter().map(|byte| char::from(*byte))));
+        out.write_name(name.kind(), |text| {
+            text.extend(bytes.iter().map(|byte| char::from(*byte)))
+        });
         out.text.push('"');
     }
 }

@@ -61,9 +61,17 @@ impl TappedPdu {
     pub fn new(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<TappedPdu> {
         let (id, connection) = (summary.id?, state.connection(pdu.connection));
         let cargo = summary.body.map(|message| {
-            MessageTraffic::read(message, &StructView::new(tape.body(), pdu.captured, message.id), &state.names)
+            MessageTraffic::read(
+                message,
+                &StructView::new(tape.body(), pdu.captured, message.id),
+                &state.names,
+            )
         });
-        let side = if summary.direction == Direction::Request { pdu.sender } else { pdu.sender.other() };
+        let side = if summary.direction == Direction::Request {
+            pdu.sender
+        } else {
+            pdu.sender.other()
+        };
         let client = connection.client_key(side, summary.request.unwrap_or(id));
         Some(TappedPdu {
             id,
@@ -75,9 +83,13 @@ impl TappedPdu {
             server: connection.endpoints[side.other() as usize],
             is_replica: connection.fetch_config.replica_id.is_some() || connection.requesters.at(id).is_some(),
             frame_ref: pdu.frame,
-            timing: summary
-                .response_time
-                .and_then(|time| state.latency.timings.get(id).map(|timing| (time + timing.sending, timing))),
+            timing: summary.response_time.and_then(|time| {
+                state
+                    .latency
+                    .timings
+                    .get(id)
+                    .map(|timing| (time + timing.sending, timing))
+            }),
             bytes: pdu.length,
             is_stray: summary.kind == PduKind::Stray,
             traffic: cargo.unwrap_or_default(),
@@ -91,7 +103,8 @@ impl TappedPdu {
 
     /// The time of the call that this response ends, without the wait that its request has asked for.
     pub(crate) fn latency(&self) -> Option<TimeDelta> {
-        self.timing.map(|(whole, timing)| (whole - timing.long_poll).max(TimeDelta::ZERO))
+        self.timing
+            .map(|(whole, timing)| (whole - timing.long_poll).max(TimeDelta::ZERO))
     }
 
     /// Whether it belongs to the Fetch request of a broker or a node.
@@ -106,7 +119,11 @@ impl TappedPdu {
 
     /// The node that sends the request, and the one that answers it.
     pub(crate) fn nodes(&self, state: &State) -> [Option<QuorumNodeId>; 2] {
-        let client = if let Some(Requester::Node(node)) = self.requester(state) { Some(node) } else { None };
+        let client = if let Some(Requester::Node(node)) = self.requester(state) {
+            Some(node)
+        } else {
+            None
+        };
         [client, state.connection(self.connection).nodes.at(self.id)]
     }
 
@@ -126,14 +143,23 @@ impl TappedPdu {
 
     /// The process that a change in this PDU is about: its own, or another one that the metadata log names.
     pub(crate) fn changed_process(&self, change: Change, state: &State) -> Option<ProcessId> {
-        change.logged_broker().map_or_else(|| self.process(state), |broker| self.process_of(broker, state))
+        change
+            .logged_broker()
+            .map_or_else(|| self.process(state), |broker| self.process_of(broker, state))
     }
 
     /// The group that it is about. What else than records a member asks for is not about its group.
     pub(crate) fn group(&self, state: &State) -> Option<Name> {
         let is_about = |(key, _)| key == FETCH_REQUEST.key || is_member_api(key);
-        let of_client = || self.api.filter(|api| is_about(*api)).and_then(|_| state.clients.get(self.client)?.group());
-        self.traffic.group.or_else(of_client).filter(|group| state.groups.get(group).is_some())
+        let of_client = || {
+            self.api
+                .filter(|api| is_about(*api))
+                .and_then(|_| state.clients.get(self.client)?.group())
+        };
+        self.traffic
+            .group
+            .or_else(of_client)
+            .filter(|group| state.groups.get(group).is_some())
     }
 
     /// Whether this is a request of an API.
@@ -153,14 +179,19 @@ impl RecentProduces {
     /// By how much a request or a response changes the number of records that were written to a topic.
     pub(crate) fn produced_delta(&mut self, seen: &TappedPdu, load: &TopicTraffic) -> i64 {
         let Some(request) = seen.request else {
-            self.0
-                .extend(load.partitions.iter().map(|(partition, records)| (seen.id, load.topic, *partition, *records)));
+            self.0.extend(
+                load.partitions
+                    .iter()
+                    .map(|(partition, records)| (seen.id, load.topic, *partition, *records)),
+            );
             self.0.drain(..self.0.len().saturating_sub(RecentProduces::MOST));
             return load.records.into();
         };
         let refused: HashSet<i32> = load.failed_partitions.iter().copied().collect();
-        let of_request =
-            self.0.range(self.0.partition_point(|(id, ..)| *id < request)..).take_while(|(id, ..)| *id == request);
+        let of_request = self
+            .0
+            .range(self.0.partition_point(|(id, ..)| *id < request)..)
+            .take_while(|(id, ..)| *id == request);
         let lost = of_request.filter(|(_, topic, partition, _)| *topic == load.topic && refused.contains(partition));
         -lost.map(|(.., records)| i64::from(*records)).sum::<i64>()
     }
@@ -187,7 +218,10 @@ pub(crate) struct Selection {
 impl Selection {
     /// Everything passes, in a single pass.
     pub(crate) fn all() -> Selection {
-        Selection { is_all: true, ..Selection::default() }
+        Selection {
+            is_all: true,
+            ..Selection::default()
+        }
     }
 
     /// Adds a PDU. Returns whether it is new.
@@ -204,8 +238,9 @@ impl Selection {
         for load in &seen.traffic.topics {
             match load.usage {
                 TopicUse::Produce => {
-                    self.records_produced =
-                        self.records_produced.saturating_add_signed(self.sent.produced_delta(seen, load))
+                    self.records_produced = self
+                        .records_produced
+                        .saturating_add_signed(self.sent.produced_delta(seen, load))
                 }
                 TopicUse::Consume if seen.is_replica => {}
                 TopicUse::Consume => self.records_consumed += u64::from(load.records),
@@ -221,7 +256,11 @@ impl Selection {
 
     /// Whether a PDU has passed.
     pub(crate) fn contains(&self, pdu: PduId) -> bool {
-        self.is_all || self.pdus.get(pdu.0 as usize / 64).is_some_and(|word| word >> (pdu.0 % 64) & 1 == 1)
+        self.is_all
+            || self
+                .pdus
+                .get(pdu.0 as usize / 64)
+                .is_some_and(|word| word >> (pdu.0 % 64) & 1 == 1)
     }
 
     /// The findings about connections in the frames that have passed.
@@ -238,9 +277,15 @@ impl Selection {
         if self.is_all {
             return all.map(|(_, trouble)| trouble).collect();
         }
-        let in_pdus = journal.occurrences().filter(|(pdu, _)| self.contains(*pdu)).map(|(_, trouble)| trouble);
-        let ids: HashSet<ProblemId> =
-            in_pdus.chain(self.connection_findings(journal).map(|finding| finding.problem)).collect();
-        all.filter(|(id, _)| ids.contains(id)).map(|(_, trouble)| trouble).collect()
+        let in_pdus = journal
+            .occurrences()
+            .filter(|(pdu, _)| self.contains(*pdu))
+            .map(|(_, trouble)| trouble);
+        let ids: HashSet<ProblemId> = in_pdus
+            .chain(self.connection_findings(journal).map(|finding| finding.problem))
+            .collect();
+        all.filter(|(id, _)| ids.contains(id))
+            .map(|(_, trouble)| trouble)
+            .collect()
     }
 }

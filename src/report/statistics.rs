@@ -80,13 +80,21 @@ impl RowLabel {
     /// A version of an API. Unknown versions are counted together.
     fn version(key: i16, version: i16) -> RowLabel {
         let known = schema::api(key).is_some_and(|api| api.versions().contains(version));
-        if known { RowLabel::Version(version) } else { Text("unknown version") }
+        if known {
+            RowLabel::Version(version)
+        } else {
+            Text("unknown version")
+        }
     }
 
     /// An error code. Implausible ones are counted together.
     fn error(code: i16) -> RowLabel {
         let plausible = code == -1 || u8::try_from(code).is_ok();
-        if plausible { RowLabel::Error(code) } else { Text("unknown error") }
+        if plausible {
+            RowLabel::Error(code)
+        } else {
+            Text("unknown error")
+        }
     }
 
     fn broker(named: NamedBroker) -> RowLabel {
@@ -174,7 +182,15 @@ impl PduStats {
         tape: &Tape,
         analysis: &Analysis,
     ) -> PduStats {
-        let Summary { id, direction, kind: nature, api, request, partner, .. } = *summary;
+        let Summary {
+            id,
+            direction,
+            kind: nature,
+            api,
+            request,
+            partner,
+            ..
+        } = *summary;
         let response = summary.body.filter(|_| direction == Direction::Response);
         let view = |message: &MessageSpec| StructView::new(tape.body(), captured, message.id);
         let error = response.and_then(|message| view(message).int(schema::error_code_ord(message)?)?.try_into().ok());
@@ -192,9 +208,16 @@ impl PduStats {
             answers: request.zip(partner.map(|partner| partner.time - timing.sending)),
             time: summary.response_time.map(|time| time + timing.sending),
             waited: timing.long_poll,
-            is_one_way: summary.body.is_some_and(|message| expects_no_response(message, || view(message))),
+            is_one_way: summary
+                .body
+                .is_some_and(|message| expects_no_response(message, || view(message))),
             error,
-            errors: distinct_errors(response.map(|message| (message, view(message))).into_iter().chain(inner)),
+            errors: distinct_errors(
+                response
+                    .map(|message| (message, view(message)))
+                    .into_iter()
+                    .chain(inner),
+            ),
             is_fenced: is_fenced.unwrap_or(false),
             faults: faults(tape),
         }
@@ -237,7 +260,9 @@ impl PduStats {
         };
         let api = RowLabel::api(key);
         raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Requests")], 4);
-        let Some(broker) = self.broker.map(RowLabel::broker) else { return };
+        let Some(broker) = self.broker.map(RowLabel::broker) else {
+            return;
+        };
         raise(&[BROKERS, broker, api], 3);
         self.findings(analysis, &mut |rule, times| {
             for (_, label) in OF_BROKERS.into_iter().filter(|(name, _)| *name == rule.name) {
@@ -250,12 +275,17 @@ impl PduStats {
         let Some((key, version)) = self.api else {
             return raise(&[MESSAGES, Text("Responses without request")], 2);
         };
-        let (api, refused) = (RowLabel::api(key), self.error.filter(|code| *code != 0).map(RowLabel::error));
+        let (api, refused) = (
+            RowLabel::api(key),
+            self.error.filter(|code| *code != 0).map(RowLabel::error),
+        );
         raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Responses")], 4);
         for code in self.errors.into_iter().filter(|code| *code != 0) {
             raise(&[ERRORS, RowLabel::error(code), api], 3);
         }
-        let Some(broker) = self.broker.map(RowLabel::broker) else { return };
+        let Some(broker) = self.broker.map(RowLabel::broker) else {
+            return;
+        };
         match refused {
             // A timeout of the controller does not count as a refusal.
             Some(error) if self.error == Some(REQUEST_TIMED_OUT) => {
@@ -272,7 +302,10 @@ impl PduStats {
 
     /// Calls `each` for each rule with findings, and their number.
     fn findings(&self, analysis: &Analysis, each: &mut dyn FnMut(&ExpertInfo, u16)) {
-        let faults = fault::FAULT_EXPERT_INFOS.iter().zip(self.faults).filter(|(_, times)| *times > 0);
+        let faults = fault::FAULT_EXPERT_INFOS
+            .iter()
+            .zip(self.faults)
+            .filter(|(_, times)| *times > 0);
         faults.for_each(|(rule, times)| each(rule, times));
         let found = self.id.map(|id| analysis.journal.findings_of(id)).unwrap_or_default();
         found.iter().for_each(|finding| each(finding.rule, 1));
@@ -302,7 +335,10 @@ impl RowPath {
     fn new(path: &[RowLabel]) -> RowPath {
         let mut labels = [Text(""); RowPath::DEPTH];
         labels[..path.len()].copy_from_slice(path);
-        RowPath { labels, depth: path.len() }
+        RowPath {
+            labels,
+            depth: path.len(),
+        }
     }
 
     fn path(&self) -> &[RowLabel] {
@@ -332,7 +368,10 @@ struct CountedRequest {
 impl CountedRequest {
     /// The same data for a request and its response.
     fn of(tally: &PduStats) -> Option<CountedRequest> {
-        Some(CountedRequest { key: tally.api?.0, broker: tally.broker })
+        Some(CountedRequest {
+            key: tally.api?.0,
+            broker: tally.broker,
+        })
     }
 
     /// The rows that count unanswered requests like this one.
@@ -342,8 +381,12 @@ impl CountedRequest {
             false => (UNANSWERED, Text("Without response")),
         };
         let api = RowLabel::api(self.key);
-        let broker = self.broker.map(|broker| RowPath::new(&[BROKERS, RowLabel::broker(broker), api, of_broker]));
-        [Some(RowPath::new(&[root])), Some(RowPath::new(&[root, api])), broker].into_iter().flatten()
+        let broker = self
+            .broker
+            .map(|broker| RowPath::new(&[BROKERS, RowLabel::broker(broker), api, of_broker]));
+        [Some(RowPath::new(&[root])), Some(RowPath::new(&[root, api])), broker]
+            .into_iter()
+            .flatten()
     }
 }
 
@@ -351,7 +394,9 @@ impl UnansweredRequests {
     /// Counts a request. Calls `show` for each changed row with its new value.
     pub(crate) fn on_request(&mut self, tally: &PduStats, analysis: &Analysis, show: &mut dyn FnMut(&[RowLabel], u32)) {
         let is_request = tally.direction == Direction::Request && tally.nature == PduKind::Message && !tally.is_one_way;
-        let Some((id, asked)) = tally.id.filter(|_| is_request).zip(CountedRequest::of(tally)) else { return };
+        let Some((id, asked)) = tally.id.filter(|_| is_request).zip(CountedRequest::of(tally)) else {
+            return;
+        };
         let is_one_sided = analysis.state.connection(tally.connection).is_one_sided();
         if !is_one_sided {
             self.hear(tally.connection, show);
@@ -370,7 +415,9 @@ impl UnansweredRequests {
 
     /// Processes any response, even if it is not counted itself. Calls `show` as [`ask`](Unanswered::ask) does.
     pub(crate) fn on_response(&mut self, tally: &PduStats, show: &mut dyn FnMut(&[RowLabel], u32)) {
-        let Some(((request, _), asked)) = tally.answers.zip(CountedRequest::of(tally)) else { return };
+        let Some(((request, _), asked)) = tally.answers.zip(CountedRequest::of(tally)) else {
+            return;
+        };
         self.hear(tally.connection, show);
         if self.requests.remove(&request) {
             self.show(asked, false, -1, show);
@@ -433,7 +480,10 @@ mod tests {
             let pdu = Pdu {
                 captured: &bytes,
                 length: bytes.len() as u32,
-                frame: FrameRef { frame: self.frame, time: Timestamp(i64::from(self.frame) * 1000) },
+                frame: FrameRef {
+                    frame: self.frame,
+                    time: Timestamp(i64::from(self.frame) * 1000),
+                },
                 connection: self.connection,
                 sender,
                 server: Some(Side::B),
@@ -454,22 +504,35 @@ mod tests {
         }
 
         fn beaten(&mut self, id: u8, error: u8, is_fenced: bool) -> PduStats {
-            self.say(Side::B, &[&[0, 0, 0, id, 0], &[0; 4], &[0, error], &[0, is_fenced.into(), 0], &[0]])
+            self.say(
+                Side::B,
+                &[&[0, 0, 0, id, 0], &[0; 4], &[0, error], &[0, is_fenced.into(), 0], &[0]],
+            )
         }
 
         fn count(&mut self, tally: &PduStats) {
-            let TestConnection { analysis, tree, unanswered, .. } = self;
+            let TestConnection {
+                analysis,
+                tree,
+                unanswered,
+                ..
+            } = self;
             tally.count(analysis, &mut |path, raised| {
                 for depth in path.len() - raised..path.len() {
                     *tree.entry(written(&path[..=depth])).or_default() += 1;
                 }
             });
-            unanswered.on_request(tally, analysis, &mut |path, count| _ = tree.insert(written(path), count));
+            unanswered.on_request(tally, analysis, &mut |path, count| {
+                _ = tree.insert(written(path), count)
+            });
         }
 
         /// The rows of a root, including itself.
         fn rows(&self, root: RowLabel) -> Vec<String> {
-            let rows = self.tree.iter().filter(|(path, _)| path.split('/').next() == Some(&root.to_string()));
+            let rows = self
+                .tree
+                .iter()
+                .filter(|(path, _)| path.split('/').next() == Some(&root.to_string()));
             rows.map(|(path, count)| format!("{path} {count}")).collect()
         }
     }
@@ -481,7 +544,12 @@ mod tests {
     #[test]
     fn a_request_and_its_answer_count_by_api_and_by_broker() {
         let mut talk = TestConnection::new();
-        let said = [talk.heartbeat(1, 3), talk.beaten(1, 0, true), talk.heartbeat(2, 3), talk.beaten(2, 77, false)];
+        let said = [
+            talk.heartbeat(1, 3),
+            talk.beaten(1, 0, true),
+            talk.heartbeat(2, 3),
+            talk.beaten(2, 77, false),
+        ];
         said.iter().for_each(|tally| talk.count(tally));
         assert_eq!(said[1].response_to(), Some((63, Timestamp(1000))));
         assert_eq!(
@@ -496,7 +564,11 @@ mod tests {
         );
         assert_eq!(
             talk.rows(ERRORS),
-            ["Errors 1", "Errors/STALE_BROKER_EPOCH (77) 1", "Errors/STALE_BROKER_EPOCH (77)/BrokerHeartbeat 1"]
+            [
+                "Errors 1",
+                "Errors/STALE_BROKER_EPOCH (77) 1",
+                "Errors/STALE_BROKER_EPOCH (77)/BrokerHeartbeat 1"
+            ]
         );
         assert_eq!(
             talk.rows(BROKERS),
@@ -511,7 +583,10 @@ mod tests {
                 "Brokers/Broker 3/BrokerHeartbeat/Without response 0",
             ]
         );
-        assert!(talk.rows(FINDINGS).contains(&"Findings/Error/Broker epoch is unknown to the controller 1".to_owned()));
+        assert!(
+            talk.rows(FINDINGS)
+                .contains(&"Findings/Error/Broker epoch is unknown to the controller 1".to_owned())
+        );
     }
 
     #[test]
@@ -525,7 +600,11 @@ mod tests {
         talk.count(&told);
         assert_eq!(
             talk.rows(ERRORS),
-            ["Errors 1", "Errors/NOT_CONTROLLER (41) 1", "Errors/NOT_CONTROLLER (41)/DeleteTopics 1"]
+            [
+                "Errors 1",
+                "Errors/NOT_CONTROLLER (41) 1",
+                "Errors/NOT_CONTROLLER (41)/DeleteTopics 1"
+            ]
         );
     }
 
@@ -538,7 +617,10 @@ mod tests {
         let wanted = talk.say(Side::A, &[&produce(1, [0xff, 0xff])]);
         let unwanted = talk.say(Side::A, &[&produce(2, [0, 0])]);
         [wanted, unwanted].iter().for_each(|tally| talk.count(tally));
-        assert_eq!(talk.rows(UNANSWERED), ["Requests without response 1", "Requests without response/Produce 1"]);
+        assert_eq!(
+            talk.rows(UNANSWERED),
+            ["Requests without response 1", "Requests without response/Produce 1"]
+        );
         assert_eq!(
             [1, 2].map(|id| talk.analysis.state.connection(talk.connection).exchanges.contains(id)),
             [true, false]
@@ -549,15 +631,29 @@ mod tests {
     fn a_long_poll_is_told_apart_from_the_time_of_the_server() {
         let mut talk = TestConnection::new();
         // Fetch v0 that lets the server wait for a millisecond, which is a thousand frames here. The answer takes one.
-        talk.say(Side::A, &[&[0, 1, 0, 0, 0, 0, 0, 1, 0, 1, b'c'], &[0xff; 4], &[0, 0, 0, 1], &[0; 8]]);
+        talk.say(
+            Side::A,
+            &[
+                &[0, 1, 0, 0, 0, 0, 0, 1, 0, 1, b'c'],
+                &[0xff; 4],
+                &[0, 0, 0, 1],
+                &[0; 8],
+            ],
+        );
         let answer = talk.say(Side::B, &[&[0, 0, 0, 1], &[0; 4]]);
         assert_eq!([answer.response_time().0, answer.long_poll_time().0], [1000, 1000]);
         let heartbeat = [talk.heartbeat(2, 3), talk.beaten(2, 0, false)][1];
         assert_eq!([heartbeat.response_time().0, heartbeat.long_poll_time().0], [1000, 0]);
     }
 
-    const NO_BEAT_WAITS: [&str; 2] = ["Requests without response 0", "Requests without response/BrokerHeartbeat 0"];
-    const A_BEAT_WAITS: [&str; 2] = ["Requests without response 1", "Requests without response/BrokerHeartbeat 1"];
+    const NO_BEAT_WAITS: [&str; 2] = [
+        "Requests without response 0",
+        "Requests without response/BrokerHeartbeat 0",
+    ];
+    const A_BEAT_WAITS: [&str; 2] = [
+        "Requests without response 1",
+        "Requests without response/BrokerHeartbeat 1",
+    ];
 
     #[test]
     fn a_filtered_response_still_answers_its_request() {
@@ -580,12 +676,18 @@ mod tests {
         talk.count(&asked);
         let one_sided =
             |count| ["", "/BrokerHeartbeat"].map(|api| format!("Requests, server side not captured{api} {count}"));
-        assert_eq!((talk.rows(UNANSWERED), talk.rows(ONE_SIDED)), (vec![], one_sided(1).to_vec()));
+        assert_eq!(
+            (talk.rows(UNANSWERED), talk.rows(ONE_SIDED)),
+            (vec![], one_sided(1).to_vec())
+        );
         talk.analysis.state.connection_mut(talk.connection).gaps.captured_sides[Side::B as usize] = true;
         let asked = talk.heartbeat(2, 3);
         talk.count(&asked);
         let two_wait = A_BEAT_WAITS.map(|row| row.replace(" 1", " 2"));
-        assert_eq!((talk.rows(UNANSWERED), talk.rows(ONE_SIDED)), (two_wait.to_vec(), one_sided(0).to_vec()));
+        assert_eq!(
+            (talk.rows(UNANSWERED), talk.rows(ONE_SIDED)),
+            (two_wait.to_vec(), one_sided(0).to_vec())
+        );
     }
 
     #[test]
@@ -612,7 +714,10 @@ mod tests {
         let mut talk = TestConnection::new();
         let stray = talk.beaten(9, 0, false);
         talk.count(&stray);
-        assert_eq!(talk.rows(MESSAGES), ["Messages 1", "Messages/Responses without request 1"]);
+        assert_eq!(
+            talk.rows(MESSAGES),
+            ["Messages 1", "Messages/Responses without request 1"]
+        );
     }
 
     #[test]
@@ -621,15 +726,25 @@ mod tests {
         let apis: HashSet<RowLabel> = all().map(RowLabel::api).collect();
         let versions: HashSet<RowLabel> = all().map(|version| RowLabel::version(62, version)).collect();
         let errors: HashSet<RowLabel> = all().map(RowLabel::error).collect();
-        assert_eq!((apis.len(), versions.len(), errors.len()), (schema::APIS.len() + 1, 5 + 1, 257 + 1));
+        assert_eq!(
+            (apis.len(), versions.len(), errors.len()),
+            (schema::APIS.len() + 1, 5 + 1, 257 + 1)
+        );
     }
 
     #[test]
     fn no_row_has_the_name_of_a_root() {
-        let rules = crate::rules::rules().map(|rule| &rule.info).chain(&fault::FAULT_EXPERT_INFOS);
-        let names: HashSet<String> =
-            rules.map(|rule| rule.name.to_owned()).chain(schema::APIS.iter().map(|api| api.name.to_owned())).collect();
+        let rules = crate::rules::rules()
+            .map(|rule| &rule.info)
+            .chain(&fault::FAULT_EXPERT_INFOS);
+        let names: HashSet<String> = rules
+            .map(|rule| rule.name.to_owned())
+            .chain(schema::APIS.iter().map(|api| api.name.to_owned()))
+            .collect();
         assert!(ROOTS.iter().all(|root| !names.contains(&root.to_string())));
-        assert!(OF_BROKERS.iter().all(|(name, _)| names.contains(*name)), "a rule of this name is missing");
+        assert!(
+            OF_BROKERS.iter().all(|(name, _)| names.contains(*name)),
+            "a rule of this name is missing"
+        );
     }
 }

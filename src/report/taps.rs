@@ -32,30 +32,52 @@ pub struct Tap {
 impl Tap {
     /// The listener with this number, before it has counted anything.
     pub fn new(number: usize) -> Tap {
-        let tables = TABLES.iter().enumerate().filter(|(of, _)| *of == number || number >= JSON_TAP);
+        let tables = TABLES
+            .iter()
+            .enumerate()
+            .filter(|(of, _)| *of == number || number >= JSON_TAP);
         let history = (number >= REPORT_TAP).then(EventLog::default);
-        let (tables, pictures) =
-            (tables.map(|(_, new)| new()).collect(), (number >= JSON_TAP).then(DetailCollectors::default));
-        Tap { selection: Selection::default(), events: history, tables, details: pictures }
+        let (tables, pictures) = (
+            tables.map(|(_, new)| new()).collect(),
+            (number >= JSON_TAP).then(DetailCollectors::default),
+        );
+        Tap {
+            selection: Selection::default(),
+            events: history,
+            tables,
+            details: pictures,
+        }
     }
 
     /// The whole report, for a host that has no filter and passes each PDU once.
     pub fn unfiltered() -> Tap {
-        Tap { selection: Selection::all(), ..Tap::new(JSON_TAP) }
+        Tap {
+            selection: Selection::all(),
+            ..Tap::new(JSON_TAP)
+        }
     }
 
     /// Its name in `-z kraft,NAME` and its title, if it is a table or the story.
     pub fn names(&self) -> (&'static str, &'static str) {
-        self.tables.first().map_or(("story", "Kafka KRaft Story"), |table| table.names())
+        self.tables
+            .first()
+            .map_or(("story", "Kafka KRaft Story"), |table| table.names())
     }
 
     /// Counts a PDU, unless it has.
     pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
         if self.selection.add(seen) {
-            self.events.iter_mut().for_each(|history| history.add_pdu(seen, analysis));
-            self.tables.iter_mut().filter(|_| !seen.is_stray).for_each(|table| table.add_pdu(seen, analysis));
-            if let Some(DetailCollectors { evidence: outlines, timeline: chronicle }) =
-                self.details.as_mut().filter(|_| !seen.is_stray)
+            self.events
+                .iter_mut()
+                .for_each(|history| history.add_pdu(seen, analysis));
+            self.tables
+                .iter_mut()
+                .filter(|_| !seen.is_stray)
+                .for_each(|table| table.add_pdu(seen, analysis));
+            if let Some(DetailCollectors {
+                evidence: outlines,
+                timeline: chronicle,
+            }) = self.details.as_mut().filter(|_| !seen.is_stray)
             {
                 outlines.add_pdu(seen, analysis);
                 chronicle.add_pdu(seen, &self.selection, &analysis.state);
@@ -71,14 +93,26 @@ impl Tap {
     /// The report of what it has counted, with its tables.
     pub fn report(&mut self, analysis: &Analysis) -> Report {
         let events = self.events.get_or_insert_default().events(analysis, &self.selection);
-        Report::new(analysis, &self.selection, events, &mut self.tables, self.details.as_ref())
+        Report::new(
+            analysis,
+            &self.selection,
+            events,
+            &mut self.tables,
+            self.details.as_ref(),
+        )
     }
 
     /// The same for the last time. The report can then use the memory of the history.
     #[cfg(feature = "plugin")]
     pub(crate) fn into_report(mut self, analysis: &Analysis) -> Report {
         let events = self.events.unwrap_or_default().events(analysis, &self.selection);
-        Report::new(analysis, &self.selection, events, &mut self.tables, self.details.as_ref())
+        Report::new(
+            analysis,
+            &self.selection,
+            events,
+            &mut self.tables,
+            self.details.as_ref(),
+        )
     }
 
     /// What it shows, if it is a table or the story.
@@ -117,7 +151,10 @@ impl Taps {
     /// The current packet passes the filter of a listener.
     pub fn on_filter_match(&mut self, number: usize, frame: u32, analysis: &Analysis) {
         let listener = self.open[number].get_or_insert_with(|| Tap::new(number));
-        self.pdus.iter().filter(|seen| seen.frame_ref.frame == frame).for_each(|seen| listener.add_pdu(seen, analysis));
+        self.pdus
+            .iter()
+            .filter(|seen| seen.frame_ref.frame == frame)
+            .for_each(|seen| listener.add_pdu(seen, analysis));
         if !analysis.journal.findings_in(frame).is_empty() {
             listener.add_frame(frame);
         }

@@ -42,19 +42,34 @@ impl ProblemTracker {
         // What is over comes first, because the same cause may have begun again.
         let mut news = self.tell_over(over, &lasting, state);
         for all in by_cause(open, &mut HashSet::default()) {
-            let Some(trouble) = Entry::from_problems(&all, true, &state.names) else { continue };
-            if self.open.insert(all[0].explanation.cause_key(), trouble.clone()).is_none() {
-                news.push(ProblemUpdate { problem: trouble, resolved_at: None });
+            let Some(trouble) = Entry::from_problems(&all, true, &state.names) else {
+                continue;
+            };
+            if self
+                .open
+                .insert(all[0].explanation.cause_key(), trouble.clone())
+                .is_none()
+            {
+                news.push(ProblemUpdate {
+                    problem: trouble,
+                    resolved_at: None,
+                });
             }
         }
         // What a rule for the end has found is simply not found any more.
         self.open.retain(|cause, trouble| {
             let lasts = lasting.contains_key(cause);
-            news.extend((!lasts).then(|| ProblemUpdate { problem: trouble.clone(), resolved_at: Some(state.now) }));
+            news.extend((!lasts).then(|| ProblemUpdate {
+                problem: trouble.clone(),
+                resolved_at: Some(state.now),
+            }));
             lasts
         });
         self.frame = state.coverage.frames;
-        news.sort_by_key(|it| it.resolved_at.map_or(it.problem.first_time, |at| at.max(it.problem.first_time)));
+        news.sort_by_key(|it| {
+            it.resolved_at
+                .map_or(it.problem.first_time, |at| at.max(it.problem.first_time))
+        });
         news
     }
 
@@ -71,17 +86,29 @@ impl ProblemTracker {
         });
         for all in by_cause(over, &mut HashSet::default()) {
             let cause = all[0].explanation.cause_key();
-            let ended = all.iter().filter_map(|it| it.problem.resolved_at).map(|(at, _)| at).max_by_key(|at| at.frame);
+            let ended = all
+                .iter()
+                .filter_map(|it| it.problem.resolved_at)
+                .map(|(at, _)| at)
+                .max_by_key(|at| at.frame);
             // A cause that goes on has only ended if that was before it began again.
             let is_between = |began: &u32| ended.is_some_and(|at| (since + 1..*began).contains(&at.frame));
             if !lasting.get(&cause).is_none_or(is_between) {
                 continue;
             }
-            let Some(trouble) = Entry::from_problems(&all, true, &state.names) else { continue };
+            let Some(trouble) = Entry::from_problems(&all, true, &state.names) else {
+                continue;
+            };
             if self.open.remove(&cause).is_none() {
-                news.push(ProblemUpdate { problem: trouble.clone(), resolved_at: None });
+                news.push(ProblemUpdate {
+                    problem: trouble.clone(),
+                    resolved_at: None,
+                });
             }
-            news.push(ProblemUpdate { problem: trouble, resolved_at: Some(ended.map_or(state.now, |at| at.time)) });
+            news.push(ProblemUpdate {
+                problem: trouble,
+                resolved_at: Some(ended.map_or(state.now, |at| at.time)),
+            });
         }
         news
     }
@@ -89,7 +116,12 @@ impl ProblemTracker {
 
 fn lasting(open: &[ExplainedProblem]) -> OngoingCauses {
     let mut lasting = OngoingCauses::default();
-    for ExplainedProblem { problem: trouble, explanation: said, .. } in open {
+    for ExplainedProblem {
+        problem: trouble,
+        explanation: said,
+        ..
+    } in open
+    {
         let began = lasting.entry(said.cause_key()).or_insert(u32::MAX);
         *began = trouble.occurrences.first.frame.min(*began);
     }

@@ -44,7 +44,11 @@ pub enum Value {
 impl Value {
     /// The number, if it is an integer.
     pub fn as_int(&self) -> Option<i64> {
-        if let Value::Int { number, .. } = self { Some(*number) } else { None }
+        if let Value::Int { number, .. } = self {
+            Some(*number)
+        } else {
+            None
+        }
     }
 
     /// The boolean, if it is one.
@@ -54,22 +58,38 @@ impl Value {
 
     /// The number, if it is a floating point number.
     pub fn as_float(&self) -> Option<f64> {
-        if let Value::Float(number) = self { Some(*number) } else { None }
+        if let Value::Float(number) = self {
+            Some(*number)
+        } else {
+            None
+        }
     }
 
     /// The text, if it is a text or a finding.
     pub fn as_str(&self) -> Option<&str> {
-        if let Value::Text(text) | Value::Finding(text) = self { Some(text) } else { None }
+        if let Value::Text(text) | Value::Finding(text) = self {
+            Some(text)
+        } else {
+            None
+        }
     }
 
     /// The bytes, if it is bytes.
     pub fn as_bytes(&self) -> Option<&[u8]> {
-        if let Value::Bytes(bytes) = self { Some(bytes) } else { None }
+        if let Value::Bytes(bytes) = self {
+            Some(bytes)
+        } else {
+            None
+        }
     }
 
     /// Kafka's name for a number, if it has one: `NOT_CONTROLLER`.
     pub fn name(&self) -> Option<&'static str> {
-        if let Value::Int { name, .. } = self { *name } else { None }
+        if let Value::Int { name, .. } = self {
+            *name
+        } else {
+            None
+        }
     }
 }
 
@@ -77,7 +97,10 @@ impl Display for Value {
     /// One line that is safe to print: `NOT_CONTROLLER (41)`. Bytes are in hex.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Value::Int { number, name: Some(name) } => write!(f, "{name} ({number})"),
+            Value::Int {
+                number,
+                name: Some(name),
+            } => write!(f, "{name} ({number})"),
             Value::Int { number, name: None } => number.fmt(f),
             Value::Bool(is) => is.fmt(f),
             Value::Float(number) => number.fmt(f),

@@ -31,7 +31,10 @@ pub(crate) fn causes<'a>(analysis: &'a Analysis, selection: &Selection, conclude
 /// One entry for each cause, however many it hits.
 pub(crate) fn entries(causes: &Causes, state: &State) -> [Vec<Entry>; 3] {
     let mut uses: HashMap<&str, usize> = HashMap::default();
-    causes.iter().flatten().for_each(|cause| *uses.entry(cause[0].explanation.rule.name).or_default() += 1);
+    causes
+        .iter()
+        .flatten()
+        .for_each(|cause| *uses.entry(cause[0].explanation.rule.name).or_default() += 1);
     causes.each_ref().map(|section| {
         section
             .iter()
@@ -42,8 +45,10 @@ pub(crate) fn entries(causes: &Causes, state: &State) -> [Vec<Entry>; 3] {
 
 /// What the rules for the end find now.
 pub(crate) fn concluded(Analysis { state, journal, .. }: &Analysis, selection: &Selection) -> Vec<Problem> {
-    let all =
-        END_RULES.iter().flat_map(|check| check.problems(state, journal)).filter(|(pdu, _)| selection.contains(*pdu));
+    let all = END_RULES
+        .iter()
+        .flat_map(|check| check.problems(state, journal))
+        .filter(|(pdu, _)| selection.contains(*pdu));
     let mut all: Vec<Problem> = all.map(|(_, trouble)| trouble).collect();
     all.sort_by_key(|trouble| trouble.occurrences.first.frame);
     all
@@ -63,7 +68,9 @@ pub(crate) fn sorted<'a>(
         let is_seen = |said: &&Explanation| {
             !(is_one_way && said.rule.outcome.is_some() && said.rule.group == ExpertGroup::Sequence)
         };
-        let Some(said) = trouble.explanation().filter(is_seen) else { continue };
+        let Some(said) = trouble.explanation().filter(is_seen) else {
+            continue;
+        };
         let section = match said.rule.tier {
             Tier::Detail | Tier::Event => continue,
             tier => {
@@ -81,12 +88,27 @@ pub(crate) fn sorted<'a>(
                 }
             }
         };
-        section.push(ExplainedProblem { problem: trouble, explanation: said, found_at_end: is_of_end });
+        section.push(ExplainedProblem {
+            problem: trouble,
+            explanation: said,
+            found_at_end: is_of_end,
+        });
     }
     // A cause comes before a symptom. A refusal is what people have read in a log. What came first has likely led to the rest.
-    open.sort_by_key(|ExplainedProblem { explanation: said, found_at_end: is_of_end, .. }| {
-        (Reverse(said.rule.severity), *is_of_end, said.certainty(), said.rule.group != ExpertGroup::Response)
-    });
+    open.sort_by_key(
+        |ExplainedProblem {
+             explanation: said,
+             found_at_end: is_of_end,
+             ..
+         }| {
+            (
+                Reverse(said.rule.severity),
+                *is_of_end,
+                said.certainty(),
+                said.rule.group != ExpertGroup::Response,
+            )
+        },
+    );
     [open, over, notes]
 }
 
@@ -100,7 +122,9 @@ pub(crate) fn keep_what_tells_most(open: &mut Vec<ExplainedProblem>, notes: &mut
         let Subject { who, target, .. } = it.problem.subject;
         let is_first = it.explanation.rule.depth > Depth::Partition
             || target.is_none()
-            || *symptoms.entry((who, target, it.explanation.rule.depth)).or_insert(it.explanation.rule.name)
+            || *symptoms
+                .entry((who, target, it.explanation.rule.depth))
+                .or_insert(it.explanation.rule.name)
                 == it.explanation.rule.name;
         is_first && deepest.beside(&it.problem.subject) <= Some(it.explanation.rule.depth)
     });
@@ -124,7 +148,12 @@ struct Deepest {
 impl Deepest {
     fn of<'a>(open: impl Iterator<Item = &'a ExplainedProblem<'a>>) -> Deepest {
         let mut deepest = Deepest::default();
-        for ExplainedProblem { problem: trouble, explanation: said, .. } in open {
+        for ExplainedProblem {
+            problem: trouble,
+            explanation: said,
+            ..
+        } in open
+        {
             let (topic, depth) = (trouble.subject.target.map(|target| target.topic), said.rule.depth);
             for client in trouble.who().filter_map(Who::client) {
                 for known in [
@@ -141,11 +170,15 @@ impl Deepest {
     /// The same for the troubles from which one may follow. A connection that cannot be made only tells the host of its client.
     fn beside(&self, subject: &Subject) -> Option<Depth> {
         let client = subject.who.client()?;
-        let of_host = self.of_all.get(&ClientKey { id: None, ..client }).filter(|_| client.id.is_some());
+        let of_host = self
+            .of_all
+            .get(&ClientKey { id: None, ..client })
+            .filter(|_| client.id.is_some());
         let own = match subject.target {
-            Some(target) => {
-                [Some(target.topic), None].iter().filter_map(|topic| self.by_topic.get(&(client, *topic))).max()
-            }
+            Some(target) => [Some(target.topic), None]
+                .iter()
+                .filter_map(|topic| self.by_topic.get(&(client, *topic)))
+                .max(),
             None => self.of_all.get(&client).filter(|_| client.id.is_some()),
         };
         own.max(of_host).copied()
@@ -155,11 +188,22 @@ impl Deepest {
 /// The troubles of a broker or node follow from each other. So it is only named with its worst rule, and with those that stand alone.
 fn keep_worst_of_nodes(open: &mut Vec<ExplainedProblem>, state: &State) {
     let (mut worst, has_several_clusters) = (HashMap::default(), state.has_several_clusters());
-    open.retain(|ExplainedProblem { problem: trouble, explanation: said, .. }| {
-        let Some(id) = trouble.subject.who.id().filter(|_| !said.rule.stands_alone) else { return true };
-        let kind = (said.rule.name, said.certainty());
-        *worst.entry((trouble.subject.scope.filter(|_| has_several_clusters), id)).or_insert(kind) == kind
-    });
+    open.retain(
+        |ExplainedProblem {
+             problem: trouble,
+             explanation: said,
+             ..
+         }| {
+            let Some(id) = trouble.subject.who.id().filter(|_| !said.rule.stands_alone) else {
+                return true;
+            };
+            let kind = (said.rule.name, said.certainty());
+            *worst
+                .entry((trouble.subject.scope.filter(|_| has_several_clusters), id))
+                .or_insert(kind)
+                == kind
+        },
+    );
 }
 
 /// Puts troubles with the same cause together, and keeps their order. A cause that was `told` in another section is left out.

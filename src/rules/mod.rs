@@ -149,13 +149,19 @@ pub static END_RULES: &[&EndCheck] = &[
 /// All rules whose findings are expert items.
 pub fn rules() -> impl Iterator<Item = &'static Rule> {
     let of_events = EVENT_RULES.iter().flat_map(|check| check.rules.iter().copied());
-    RULES.iter().flat_map(|rules| rules.checks).flat_map(Check::rules).chain(of_events)
+    RULES
+        .iter()
+        .flat_map(|rules| rules.checks)
+        .flat_map(Check::rules)
+        .chain(of_events)
 }
 
 /// Those of them that can be shown at a message. An answer in another protocol is in the place of one.
 pub(crate) fn message_rules() -> impl Iterator<Item = &'static Rule> {
     let checks = RULES.iter().flat_map(|rules| rules.checks);
-    checks.flat_map(Check::rules).chain(network::protocol::FOREIGN.rules.iter().copied())
+    checks
+        .flat_map(Check::rules)
+        .chain(network::protocol::FOREIGN.rules.iter().copied())
 }
 
 /// The rules for a message. Those for responses that refuse something are the last ones.

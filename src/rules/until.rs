@@ -10,10 +10,15 @@ use crate::state::topic::PERSISTENT_ERRORS;
 
 /// The broker has been unfenced since, or it leaves.
 pub(crate) const UNFENCED: Until = Until::Shown(|subject, found, state| {
-    let Who::Broker(cluster, id) = subject.who else { return false };
+    let Who::Broker(cluster, id) = subject.who else {
+        return false;
+    };
     state.latest_broker(cluster, id).is_some_and(|broker| {
         broker.running_at >= Some(found.last.time)
-            || matches!(broker.status, BrokerStatus::Running | BrokerStatus::ShuttingDown | BrokerStatus::Gone)
+            || matches!(
+                broker.status,
+                BrokerStatus::Running | BrokerStatus::ShuttingDown | BrokerStatus::Gone
+            )
     })
 });
 
@@ -24,20 +29,29 @@ pub(crate) const LED: Until = Until::Shown(|subject, found, state| {
 
 /// The node gets on in the metadata log.
 pub(crate) const READS: Until = Until::Shown(|subject, _, state| {
-    node(subject, state)
-        .is_some_and(|node| node.stalled_for(state.now).is_none_or(|stalled| stalled < LONG_FETCH_PAUSE))
+    node(subject, state).is_some_and(|node| {
+        node.stalled_for(state.now)
+            .is_none_or(|stalled| stalled < LONG_FETCH_PAUSE)
+    })
 });
 
 /// The consumer is in its group for good.
 pub(crate) const SETTLED: Until = Until::Shown(|subject, _, state| {
     let Who::Client(client) = subject.who else { return false };
-    state.clients.get(client).and_then(|client| client.membership).is_some_and(|member| member.is_stable(state.now))
+    state
+        .clients
+        .get(client)
+        .and_then(|client| client.membership)
+        .is_some_and(|member| member.is_stable(state.now))
 });
 
 /// The topic has existed since, with leaders, whoever has learned it.
 pub(crate) const USABLE: Until = Until::Shown(|subject, found, state| {
     let failing = |error: &i64| state.failing_topics.get(&(subject.target?.topic, *error));
-    PERSISTENT_ERRORS.iter().filter_map(failing).all(|(began, _)| *began > found.last.time)
+    PERSISTENT_ERRORS
+        .iter()
+        .filter_map(failing)
+        .all(|(began, _)| *began > found.last.time)
 });
 
 /// The quorum that a trouble is about, and its cluster.

@@ -19,7 +19,11 @@ pub(crate) fn user_or_client(case: &RuleContext) -> Sentence {
 
 /// `Client shop`.
 pub(crate) fn the_client(client: ClientKey) -> Sentence {
-    if client.id.is_some() { say!("Client {client}", client) } else { say!("A client on {client}", client) }
+    if client.id.is_some() {
+        say!("Client {client}", client)
+    } else {
+        say!("A client on {client}", client)
+    }
 }
 
 /// `topic orders`, or `its topic` if the name is unknown.
@@ -49,7 +53,11 @@ pub(crate) fn said(case: &RuleContext, words: &[u8]) -> Name {
 
 /// `Consumer worker-2`.
 pub(crate) fn consumer(client: ClientKey) -> Sentence {
-    if client.id.is_some() { say!("Consumer {client}", client) } else { say!("A consumer on {client}", client) }
+    if client.id.is_some() {
+        say!("Consumer {client}", client)
+    } else {
+        say!("A consumer on {client}", client)
+    }
 }
 
 /// The name of an API: `Produce`.

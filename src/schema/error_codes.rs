@@ -31,8 +31,12 @@ pub struct ErrorCode {
 
 impl ErrorCode {
     /// What stands for a code that is newer than this table. Clients take it for `UNKNOWN_SERVER_ERROR`.
-    pub const UNKNOWN: ErrorCode =
-        row("", Fatal, "the server answers with an error that is unknown here", "See the logs of client and server");
+    pub const UNKNOWN: ErrorCode = row(
+        "",
+        Fatal,
+        "the server answers with an error that is unknown here",
+        "See the logs of client and server",
+    );
 
     /// The code with this number.
     pub fn from_code(code: i64) -> Option<&'static ErrorCode> {
@@ -53,7 +57,12 @@ pub(crate) const fn code(name: &str) -> i64 {
 }
 
 const fn row(name: &'static str, reaction: ClientReaction, meaning: &'static str, remedy: &'static str) -> ErrorCode {
-    ErrorCode { name, reaction, meaning, remedy }
+    ErrorCode {
+        name,
+        reaction,
+        meaning,
+        remedy,
+    }
 }
 
 /// All error codes, starting with -1.

@@ -20,9 +20,20 @@ pub(crate) fn error_codes<'a>(
     message: &'static MessageSpec,
     view: &StructView<'a>,
 ) -> impl Iterator<Item = ErrorCodeField> + use<'a> {
-    let (fields, events) = (message.fields(), if view.has_error_or_throttle() { view.events() } else { &[] });
+    let (fields, events) = (
+        message.fields(),
+        if view.has_error_or_throttle() {
+            view.events()
+        } else {
+            &[]
+        },
+    );
     events.iter().filter_map(move |event| match *event {
-        TapeEvent::Leaf { field, value: FieldValue::Int(code), .. } if field.message == message.id => {
+        TapeEvent::Leaf {
+            field,
+            value: FieldValue::Int(code),
+            ..
+        } if field.message == message.id => {
             let is_code = fields.get(usize::from(field.ord))?.names == ValueNames::ErrorCodes;
             is_code.then_some(ErrorCodeField { ord: field.ord, code })
         }
@@ -33,15 +44,27 @@ pub(crate) fn error_codes<'a>(
 /// The errors about which clients do something else than usual, with the APIs for which that is so.
 const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
     // The first JoinGroup gets its member id like this, and a heartbeat the call to join again.
-    (code("MEMBER_ID_REQUIRED"), ClientReaction::Routine, &[JOIN_GROUP_REQUEST.key]),
-    (code("REBALANCE_IN_PROGRESS"), ClientReaction::Routine, &[HEARTBEAT_REQUEST.key]),
+    (
+        code("MEMBER_ID_REQUIRED"),
+        ClientReaction::Routine,
+        &[JOIN_GROUP_REQUEST.key],
+    ),
+    (
+        code("REBALANCE_IN_PROGRESS"),
+        ClientReaction::Routine,
+        &[HEARTBEAT_REQUEST.key],
+    ),
     // Clients then ask in an older way.
     (
         code("UNSUPPORTED_VERSION"),
         ClientReaction::Routine,
         &[API_VERSIONS_REQUEST.key, CONSUMER_GROUP_DESCRIBE_REQUEST.key],
     ),
-    (code("GROUP_ID_NOT_FOUND"), ClientReaction::Routine, &[CONSUMER_GROUP_DESCRIBE_REQUEST.key]),
+    (
+        code("GROUP_ID_NOT_FOUND"),
+        ClientReaction::Routine,
+        &[CONSUMER_GROUP_DESCRIBE_REQUEST.key],
+    ),
     // Tools ask for all that a cluster may have, and remove what may be gone already.
     (
         code("GROUP_ID_NOT_FOUND"),
@@ -60,10 +83,26 @@ const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
         ClientReaction::Routine,
         &[GET_TELEMETRY_SUBSCRIPTIONS_REQUEST.key, PUSH_TELEMETRY_REQUEST.key],
     ),
-    (code("SECURITY_DISABLED"), ClientReaction::Expected, &[DESCRIBE_ACLS_REQUEST.key]),
-    (code("DELEGATION_TOKEN_AUTH_DISABLED"), ClientReaction::Expected, &[DESCRIBE_DELEGATION_TOKEN_REQUEST.key]),
-    (code("UNKNOWN_MEMBER_ID"), ClientReaction::Expected, &[LEAVE_GROUP_REQUEST.key]),
-    (code("UNKNOWN_TOPIC_OR_PARTITION"), ClientReaction::Expected, &[DELETE_TOPICS_REQUEST.key]),
+    (
+        code("SECURITY_DISABLED"),
+        ClientReaction::Expected,
+        &[DESCRIBE_ACLS_REQUEST.key],
+    ),
+    (
+        code("DELEGATION_TOKEN_AUTH_DISABLED"),
+        ClientReaction::Expected,
+        &[DESCRIBE_DELEGATION_TOKEN_REQUEST.key],
+    ),
+    (
+        code("UNKNOWN_MEMBER_ID"),
+        ClientReaction::Expected,
+        &[LEAVE_GROUP_REQUEST.key],
+    ),
+    (
+        code("UNKNOWN_TOPIC_OR_PARTITION"),
+        ClientReaction::Expected,
+        &[DELETE_TOPICS_REQUEST.key],
+    ),
     // Only producers and consumers wait for a topic to appear.
     (
         code("UNKNOWN_TOPIC_OR_PARTITION"),
@@ -78,16 +117,34 @@ const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
         ],
     ),
     // A follower learns like this where the log begins.
-    (code("OFFSET_OUT_OF_RANGE"), ClientReaction::Retriable, &[FETCH_REQUEST.key]),
+    (
+        code("OFFSET_OUT_OF_RANGE"),
+        ClientReaction::Retriable,
+        &[FETCH_REQUEST.key],
+    ),
     // A leader that was a moment too late asks again with what it has learned since.
-    (code("INVALID_UPDATE_VERSION"), ClientReaction::Retriable, &[ALTER_PARTITION_REQUEST.key]),
-    (code("INVALID_PRODUCER_EPOCH"), ClientReaction::Expected, &[WRITE_TXN_MARKERS_REQUEST.key]),
-    (code("REPLICA_NOT_AVAILABLE"), ClientReaction::Routine, &[METADATA_REQUEST.key]),
+    (
+        code("INVALID_UPDATE_VERSION"),
+        ClientReaction::Retriable,
+        &[ALTER_PARTITION_REQUEST.key],
+    ),
+    (
+        code("INVALID_PRODUCER_EPOCH"),
+        ClientReaction::Expected,
+        &[WRITE_TXN_MARKERS_REQUEST.key],
+    ),
+    (
+        code("REPLICA_NOT_AVAILABLE"),
+        ClientReaction::Routine,
+        &[METADATA_REQUEST.key],
+    ),
 ];
 
 /// What clients do about an error in a response of this API.
 pub fn client_reaction(key: i16, code: i64) -> ClientReaction {
-    let exception = REACTION_OVERRIDES.iter().find(|(of, _, keys)| *of == code && keys.contains(&key));
+    let exception = REACTION_OVERRIDES
+        .iter()
+        .find(|(of, _, keys)| *of == code && keys.contains(&key));
     exception.map_or_else(
         || ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).reaction,
         |(_, reaction, _)| *reaction,

@@ -175,7 +175,10 @@ impl FieldSpec {
 
     /// The name in Wireshark: `Broker ID`.
     pub fn title(&self) -> &'static str {
-        self.filter.and_then(|place| super::TITLES.get(usize::from(place))).copied().unwrap_or(self.name)
+        self.filter
+            .and_then(|place| super::TITLES.get(usize::from(place)))
+            .copied()
+            .unwrap_or(self.name)
     }
 }
 

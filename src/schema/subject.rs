@@ -67,9 +67,9 @@ pub(crate) fn values_outside_records(
         loop {
             let (first, rest) = events.split_first()?;
             events = match *first {
-                TapeEvent::Open { field, events: count, .. } if super::holds_records(field) => {
-                    events.get(count as usize..)?
-                }
+                TapeEvent::Open {
+                    field, events: count, ..
+                } if super::holds_records(field) => events.get(count as usize..)?,
                 _ => rest,
             };
             if let TapeEvent::Leaf { field, at, len, value } = *first {
@@ -174,15 +174,24 @@ mod tests {
     #[test]
     fn every_name_of_the_table_is_a_filter() {
         for (name, _) in BY_FULL_NAME {
-            assert!(FILTERS.iter().any(|filter| filter.name.to_bytes() == name.as_bytes()), "{name}");
+            assert!(
+                FILTERS.iter().any(|filter| filter.name.to_bytes() == name.as_bytes()),
+                "{name}"
+            );
         }
     }
 
     #[test]
     fn the_topic_of_each_message_is_known_by_whatever_name() {
-        assert_eq!(of(&PRODUCE_REQUEST, "TopicData.TopicProduceData.Name"), Some(FieldSubject::Topic));
+        assert_eq!(
+            of(&PRODUCE_REQUEST, "TopicData.TopicProduceData.Name"),
+            Some(FieldSubject::Topic)
+        );
         assert_eq!(of(&FETCH_REQUEST, "Topics.Topic.Topic"), Some(FieldSubject::Topic));
-        assert_eq!(of(&FETCH_RESPONSE, "Responses.Response.TopicId"), Some(FieldSubject::Topic));
+        assert_eq!(
+            of(&FETCH_RESPONSE, "Responses.Response.TopicId"),
+            Some(FieldSubject::Topic)
+        );
         assert_eq!(of(&CREATE_TOPICS_REQUEST, "Topics.Topic.Configs.Config.Name"), None);
         assert_eq!(of(&JOIN_GROUP_REQUEST, "Protocols.Protocol.Name"), None);
     }
@@ -190,14 +199,23 @@ mod tests {
     #[test]
     fn errors_partitions_and_groups_are_known_too() {
         assert_eq!(
-            of(&PRODUCE_RESPONSE, "Responses.Response.PartitionResponses.PartitionResponse.ErrorCode"),
+            of(
+                &PRODUCE_RESPONSE,
+                "Responses.Response.PartitionResponses.PartitionResponse.ErrorCode"
+            ),
             Some(FieldSubject::Error)
         );
         assert_eq!(
-            of(&PRODUCE_REQUEST, "TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index"),
+            of(
+                &PRODUCE_REQUEST,
+                "TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index"
+            ),
             Some(FieldSubject::Partition)
         );
-        assert_eq!(of(&OFFSET_FETCH_REQUEST, "Groups.Group.GroupId"), Some(FieldSubject::Group));
+        assert_eq!(
+            of(&OFFSET_FETCH_REQUEST, "Groups.Group.GroupId"),
+            Some(FieldSubject::Group)
+        );
         assert_eq!(
             of(
                 &STREAMS_GROUP_HEARTBEAT_REQUEST,

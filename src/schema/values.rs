@@ -47,8 +47,13 @@ pub(crate) static RESOURCE_TYPES: &Enumeration = &[
     (7, "USER"),
 ];
 /// Kafka's `PatternType`.
-pub(crate) static PATTERN_TYPES: &Enumeration =
-    &[(0, "UNKNOWN"), (1, "ANY"), (2, "MATCH"), (3, "LITERAL"), (4, "PREFIXED")];
+pub(crate) static PATTERN_TYPES: &Enumeration = &[
+    (0, "UNKNOWN"),
+    (1, "ANY"),
+    (2, "MATCH"),
+    (3, "LITERAL"),
+    (4, "PREFIXED"),
+];
 /// Kafka's `AclPermissionType`.
 pub(crate) static PERMISSION_TYPES: &Enumeration = &[(0, "UNKNOWN"), (1, "ANY"), (2, "DENY"), (3, "ALLOW")];
 /// Kafka's `AclOperation`.
@@ -71,8 +76,14 @@ pub(crate) static ACL_OPERATIONS: &Enumeration = &[
     (15, "TWO_PHASE_COMMIT"),
 ];
 /// Kafka's `ConfigResource.Type`.
-pub(crate) static CONFIG_RESOURCES: &Enumeration =
-    &[(0, "UNKNOWN"), (2, "TOPIC"), (4, "BROKER"), (8, "BROKER_LOGGER"), (16, "CLIENT_METRICS"), (32, "GROUP")];
+pub(crate) static CONFIG_RESOURCES: &Enumeration = &[
+    (0, "UNKNOWN"),
+    (2, "TOPIC"),
+    (4, "BROKER"),
+    (8, "BROKER_LOGGER"),
+    (16, "CLIENT_METRICS"),
+    (32, "GROUP"),
+];
 /// Kafka's `DescribeConfigsResponse.ConfigSource`.
 pub(crate) static CONFIG_SOURCES: &Enumeration = &[
     (0, "UNKNOWN"),
@@ -118,8 +129,11 @@ pub(crate) static OFFSET_TIMES: &Enumeration = &[
     (-1, "LATEST"),
 ];
 /// Kafka's `FetchRequest`.
-pub(crate) static REPLICAS: &Enumeration =
-    &[(-3, "FUTURE_LOCAL_REPLICA"), (-2, "DEBUGGING_CONSUMER"), (-1, "CONSUMER")];
+pub(crate) static REPLICAS: &Enumeration = &[
+    (-3, "FUTURE_LOCAL_REPLICA"),
+    (-2, "DEBUGGING_CONSUMER"),
+    (-1, "CONSUMER"),
+];
 /// -1 as a node id stands for no node.
 pub(crate) static NODES: &Enumeration = &[(-1, "none")];
 /// Kafka's `LeaderAndIsr`, up to 3.9. -1: no leader; -2: the topic is being deleted.
@@ -131,8 +145,12 @@ pub(crate) static MATCH_TYPES: &Enumeration = &[(0, "EXACT"), (1, "DEFAULT"), (2
 /// Kafka's `ScramMechanism`.
 pub(crate) static SCRAM_MECHANISMS: &Enumeration = &[(0, "UNKNOWN"), (1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
 /// Kafka's `FeatureUpdate.UpgradeType`.
-pub(crate) static UPGRADE_TYPES: &Enumeration =
-    &[(0, "UNKNOWN"), (1, "UPGRADE"), (2, "SAFE_DOWNGRADE"), (3, "UNSAFE_DOWNGRADE")];
+pub(crate) static UPGRADE_TYPES: &Enumeration = &[
+    (0, "UNKNOWN"),
+    (1, "UPGRADE"),
+    (2, "SAFE_DOWNGRADE"),
+    (3, "UNSAFE_DOWNGRADE"),
+];
 /// Kafka's `LeaderRecoveryState`.
 pub(crate) static RECOVERY_STATES: &Enumeration = &[(-1, "NO_CHANGE"), (0, "RECOVERED"), (1, "RECOVERING")];
 /// Kafka's `EndpointType`.
@@ -142,16 +160,26 @@ pub(crate) static FENCING_CHANGES: &Enumeration = &[(-1, "UNFENCE"), (0, "NONE")
 /// Kafka's `BrokerRegistrationInControlledShutdownChange`.
 pub(crate) static SHUTDOWN_CHANGES: &Enumeration = &[(0, "NONE"), (1, "IN_CONTROLLED_SHUTDOWN")];
 /// Kafka's `ZkMigrationState`, up to 3.9.
-pub(crate) static MIGRATION_STATES: &Enumeration =
-    &[(0, "NONE"), (1, "MIGRATION"), (2, "PRE_MIGRATION"), (3, "POST_MIGRATION"), (4, "ZK")];
+pub(crate) static MIGRATION_STATES: &Enumeration = &[
+    (0, "NONE"),
+    (1, "MIGRATION"),
+    (2, "PRE_MIGRATION"),
+    (3, "POST_MIGRATION"),
+    (4, "ZK"),
+];
 /// Kafka's `CompressionType`.
 pub(crate) static COMPRESSION_TYPES: &Enumeration = &[(0, "none"), (1, "gzip"), (2, "snappy"), (3, "lz4"), (4, "zstd")];
 /// Kafka's `AcknowledgeType`.
 pub(crate) static ACKNOWLEDGE_TYPES: &Enumeration =
     &[(0, "GAP"), (1, "ACCEPT"), (2, "RELEASE"), (3, "REJECT"), (4, "RENEW")];
 /// Kafka's `RecordState`, that of share groups.
-pub(crate) static DELIVERY_STATES: &Enumeration =
-    &[(0, "AVAILABLE"), (1, "ACQUIRED"), (2, "ACKNOWLEDGED"), (3, "ARCHIVING"), (4, "ARCHIVED")];
+pub(crate) static DELIVERY_STATES: &Enumeration = &[
+    (0, "AVAILABLE"),
+    (1, "ACQUIRED"),
+    (2, "ACKNOWLEDGED"),
+    (3, "ARCHIVING"),
+    (4, "ARCHIVED"),
+];
 /// Kafka's `ShareAcquireMode`.
 pub(crate) static ACQUIRE_MODES: &Enumeration = &[(0, "BATCH_OPTIMIZED"), (1, "RECORD_LIMIT")];
 /// Kafka's `ConsumerGroupDescribeResponse`.
@@ -219,7 +247,10 @@ impl ValueNames {
             ValueNames::Enumeration(names) | ValueNames::Special(names) => (names, 0..0),
             _ => (&[][..], -8..256),
         };
-        listed.iter().copied().chain(numbered.filter_map(move |value| Some((value, self.name_of(value)?))))
+        listed
+            .iter()
+            .copied()
+            .chain(numbered.filter_map(move |value| Some((value, self.name_of(value)?))))
     }
 }
 
@@ -240,7 +271,9 @@ pub fn reserved_directory(id: [u8; 16]) -> Option<&'static str> {
 
 /// The Kafka release of a metadata.version level (Kafka's `MetadataVersion`).
 pub(crate) fn metadata_version(level: i64) -> Option<&'static str> {
-    METADATA_VERSIONS.get(usize::try_from(level.checked_sub(1)?).ok()?).copied()
+    METADATA_VERSIONS
+        .get(usize::try_from(level.checked_sub(1)?).ok()?)
+        .copied()
 }
 
 /// The releases of the metadata.version levels, starting with level 1.
@@ -264,13 +297,19 @@ pub(crate) fn is_password(name: &[u8]) -> bool {
     ];
     /// `ssl.keystore.key`, `delegation.token.master.key`.
     const KEY: &[u8] = b".key";
-    name.last_chunk().is_some_and(|end: &[u8; KEY.len()]| end.eq_ignore_ascii_case(KEY))
-        || PARTS.iter().any(|part| name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part)))
+    name.last_chunk()
+        .is_some_and(|end: &[u8; KEY.len()]| end.eq_ignore_ascii_case(KEY))
+        || PARTS
+            .iter()
+            .any(|part| name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part)))
 }
 
 /// The operations in a set (`authorizedOperations`). Bit n stands for the operation with number n.
 pub(crate) fn acl_operations(set: i64) -> impl Iterator<Item = &'static str> {
-    ACL_OPERATIONS.iter().filter(move |(bit, _)| set >> bit & 1 == 1).map(|(_, name)| *name)
+    ACL_OPERATIONS
+        .iter()
+        .filter(move |(bit, _)| set >> bit & 1 == 1)
+        .map(|(_, name)| *name)
 }
 
 #[cfg(test)]
@@ -280,7 +319,10 @@ mod tests {
     #[test]
     fn names_stand_at_their_numbers() {
         assert_eq!(ValueNames::ErrorCodes.name_of(-1), Some("UNKNOWN_SERVER_ERROR"));
-        assert_eq!(ValueNames::ErrorCodes.name_of(101), Some("DUPLICATE_BROKER_REGISTRATION"));
+        assert_eq!(
+            ValueNames::ErrorCodes.name_of(101),
+            Some("DUPLICATE_BROKER_REGISTRATION")
+        );
         assert_eq!(ValueNames::ErrorCodes.name_of(137), None);
         assert_eq!(ValueNames::ErrorCodes.name_of(-2), None);
         assert_eq!(ValueNames::ErrorCodes.name_of(i64::MAX), None);
@@ -289,7 +331,10 @@ mod tests {
         assert_eq!(ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(3), Some("SASL_SSL"));
         assert_eq!(metadata_version(17), Some("3.7-IV2"));
         assert_eq!(metadata_version(i64::MIN), None);
-        assert_eq!(ValueNames::ErrorCodes.all().count(), crate::schema::error_codes::ERROR_CODES.len());
+        assert_eq!(
+            ValueNames::ErrorCodes.all().count(),
+            crate::schema::error_codes::ERROR_CODES.len()
+        );
         assert_eq!(ValueNames::ApiKeys.all().count(), super::super::APIS.len());
     }
 
@@ -342,9 +387,15 @@ mod tests {
     #[test]
     fn numbers_of_64_bits_have_only_special_names() {
         // epan has another kind of table for 64-bit values.
-        let wide = crate::schema::FIELDS.iter().filter(|field| matches!(field.kind, crate::schema::FieldType::Int64));
+        let wide = crate::schema::FIELDS
+            .iter()
+            .filter(|field| matches!(field.kind, crate::schema::FieldType::Int64));
         for field in wide {
-            assert!(matches!(field.names, ValueNames::None | ValueNames::Special(_)), "{}", field.name);
+            assert!(
+                matches!(field.names, ValueNames::None | ValueNames::Special(_)),
+                "{}",
+                field.name
+            );
         }
     }
 
@@ -357,16 +408,40 @@ mod tests {
                 121,
                 "INVALID_RECORD_STATE",
             ),
-            (CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode"), 29, "TOPIC_AUTHORIZATION_FAILED"),
+            (
+                CREATE_TOPICS_RESPONSE.id_of("Topics.Topic.TopicConfigErrorCode"),
+                29,
+                "TOPIC_AUTHORIZATION_FAILED",
+            ),
             (DESCRIBE_ACLS_REQUEST.id_of("ResourceTypeFilter"), 2, "TOPIC"),
-            (INCREMENTAL_ALTER_CONFIGS_REQUEST.id_of("Resources.Resource.ResourceType"), 4, "BROKER"),
+            (
+                INCREMENTAL_ALTER_CONFIGS_REQUEST.id_of("Resources.Resource.ResourceType"),
+                4,
+                "BROKER",
+            ),
             (FETCH_REQUEST.id_of("ReplicaState.ReplicaId"), -1, "CONSUMER"),
-            (LIST_OFFSETS_REQUEST.id_of("Topics.Topic.Partitions.Partition.Timestamp"), -3, "MAX_TIMESTAMP"),
+            (
+                LIST_OFFSETS_REQUEST.id_of("Topics.Topic.Partitions.Partition.Timestamp"),
+                -3,
+                "MAX_TIMESTAMP",
+            ),
             (UPDATE_METADATA_REQUEST.id_of("Type"), 1, "INCREMENTAL"),
             (CONTROL_RECORD_TYPE_SCHEMA.id_of("Type"), 2, "LEADER_CHANGE"),
-            (ALTER_PARTITION_REQUEST.id_of("Topics.Topic.Partitions.Partition.LeaderRecoveryState"), 1, "RECOVERING"),
-            (UPDATE_FEATURES_REQUEST.id_of("FeatureUpdates.FeatureUpdate.UpgradeType"), 1, "UPGRADE"),
-            (REGISTER_CONTROLLER_RECORD.id_of("EndPoints.EndPoint.SecurityProtocol"), 1, "SSL"),
+            (
+                ALTER_PARTITION_REQUEST.id_of("Topics.Topic.Partitions.Partition.LeaderRecoveryState"),
+                1,
+                "RECOVERING",
+            ),
+            (
+                UPDATE_FEATURES_REQUEST.id_of("FeatureUpdates.FeatureUpdate.UpgradeType"),
+                1,
+                "UPGRADE",
+            ),
+            (
+                REGISTER_CONTROLLER_RECORD.id_of("EndPoints.EndPoint.SecurityProtocol"),
+                1,
+                "SSL",
+            ),
             (PARTITION_CHANGE_RECORD.id_of("Leader"), -2, "no change"),
         ] {
             let field = crate::schema::field(id).expect("a field of the schema");
@@ -425,9 +500,14 @@ mod tests {
         ] {
             assert!(is_password(name.as_bytes()), "{name}");
         }
-        for name in
-            ["segment.bytes", "ssl.keystore.location", "sasl.enabled.mechanisms", "ssl.keystore.type", "key", ""]
-        {
+        for name in [
+            "segment.bytes",
+            "ssl.keystore.location",
+            "sasl.enabled.mechanisms",
+            "ssl.keystore.type",
+            "key",
+            "",
+        ] {
             assert!(!is_password(name.as_bytes()), "{name}");
         }
     }

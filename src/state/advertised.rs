@@ -83,14 +83,26 @@ impl AdvertisedListeners {
     /// The broker that advertises the address of a server, if one does or may do.
     pub(crate) fn find(&self, server: Endpoint, names: &NameTable) -> Option<AdvertisedBroker> {
         if let Some(broker) = self.brokers.get(&server) {
-            return Some(AdvertisedBroker { address: server, broker: Some(*broker), is_certain: true });
+            return Some(AdvertisedBroker {
+                address: server,
+                broker: Some(*broker),
+                is_certain: true,
+            });
         }
         let Some(host) = *self.named.get(&server.port)? else {
-            return Some(AdvertisedBroker { address: server, broker: None, is_certain: false });
+            return Some(AdvertisedBroker {
+                address: server,
+                broker: None,
+                is_certain: false,
+            });
         };
         let (address, is_certain) = (Endpoint { host, ..server }, is_loopback(&names.bytes(host)));
         let is_possible = !is_certain || is_loopback(&names.bytes(server.host));
-        is_possible.then(|| AdvertisedBroker { address, broker: self.brokers.get(&address).copied(), is_certain })
+        is_possible.then(|| AdvertisedBroker {
+            address,
+            broker: self.brokers.get(&address).copied(),
+            is_certain,
+        })
     }
 }
 
@@ -106,13 +118,20 @@ mod tests {
     /// Who advertises a server if brokers 1, 2 and so on advertise these hosts with port 9092, and whether that is certain.
     fn found(hosts: &[&str], server: &str) -> Option<(Option<i32>, bool)> {
         let (names, mut advertised) = (NameTable::default(), AdvertisedListeners::default());
-        (1..).zip(hosts).for_each(|(id, host)| advertised.record(id, host.as_bytes(), 9092, &names));
-        advertised.find(names.endpoint(server.parse().unwrap()), &names).map(|it| (it.broker, it.is_certain))
+        (1..)
+            .zip(hosts)
+            .for_each(|(id, host)| advertised.record(id, host.as_bytes(), 9092, &names));
+        advertised
+            .find(names.endpoint(server.parse().unwrap()), &names)
+            .map(|it| (it.broker, it.is_certain))
     }
 
     #[test]
     fn an_ip_address_stands_only_for_itself() {
-        assert_eq!(found(&["10.0.0.1", "0:0:0:0:0:0:0:2"], "[::2]:9092"), Some((Some(2), true)));
+        assert_eq!(
+            found(&["10.0.0.1", "0:0:0:0:0:0:0:2"], "[::2]:9092"),
+            Some((Some(2), true))
+        );
         assert_eq!(found(&["10.0.0.1", "10.0.0.2"], "10.9.9.9:9092"), None);
         assert_eq!(found(&["10.0.0.1"], "10.0.0.1:9093"), None);
     }

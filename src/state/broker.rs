@@ -122,8 +122,9 @@ impl Broker {
     /// Changes the state, as a record of the metadata log says. Returns whether that is news. Replicas may read a record late, when
     /// heartbeats have told more. That a broker is fenced is a part of its shutdown.
     pub(crate) fn set_status_from_log(&mut self, standing: BrokerStatus, offset: i64) -> bool {
-        let is_late =
-            self.heartbeat.is_some_and(|beat| offset <= beat.history.last.offset.max(beat.history.last.epoch));
+        let is_late = self
+            .heartbeat
+            .is_some_and(|beat| offset <= beat.history.last.offset.max(beat.history.last.epoch));
         let is_leaving =
             matches!(self.status, BrokerStatus::ShuttingDown | BrokerStatus::Gone) && standing == BrokerStatus::Fenced;
         !is_late && !is_leaving && std::mem::replace(&mut self.status, standing) != standing
@@ -132,13 +133,17 @@ impl Broker {
     /// The response that allowed the registered process to shut down. Its session may not end at once (Kafka 4.1 and later).
     pub(crate) fn shutdown_response(&self) -> Option<PduId> {
         let epoch = self.accepted?.epoch;
-        self.shutdown_granted.filter(|(left, _)| *left == epoch).map(|(_, answer)| answer)
+        self.shutdown_granted
+            .filter(|(left, _)| *left == epoch)
+            .map(|(_, answer)| answer)
     }
 
     /// Whether the registered process may still be alive: its session has not timed out, and it has not shut down.
     pub(crate) fn may_be_alive(&self, now: Timestamp, session: TimeDelta) -> bool {
-        let beats =
-            self.accepted.zip(self.heartbeat).filter(|(accepted, beat)| accepted.epoch == beat.history.last.epoch);
+        let beats = self
+            .accepted
+            .zip(self.heartbeat)
+            .filter(|(accepted, beat)| accepted.epoch == beat.history.last.epoch);
         self.shutdown_response().is_none() && beats.is_some_and(|(_, beat)| now - beat.history.last.time < session)
     }
 

@@ -26,8 +26,19 @@ pub struct ElectionRound {
 }
 
 impl From<Vote> for ElectionRound {
-    fn from(Vote { candidate, epoch, pre_vote, .. }: Vote) -> ElectionRound {
-        ElectionRound { candidate, epoch, pre_vote }
+    fn from(
+        Vote {
+            candidate,
+            epoch,
+            pre_vote,
+            ..
+        }: Vote,
+    ) -> ElectionRound {
+        ElectionRound {
+            candidate,
+            epoch,
+            pre_vote,
+        }
     }
 }
 
@@ -219,7 +230,11 @@ impl Changes {
             self.entries.reserve_exact(self.entries.len() / 8 + 64);
         }
         let new = ChangeId(self.next);
-        let number = if change.recurs() { new } else { *self.numbers.get_or_insert_with(change, || new) };
+        let number = if change.recurs() {
+            new
+        } else {
+            *self.numbers.get_or_insert_with(change, || new)
+        };
         self.next += u32::from(number == new);
         self.changes.get_or_insert_with(number, || change);
         self.entries.push((pdu, number));
@@ -254,7 +269,9 @@ mod tests {
         (0..)
             .zip([fetches, fenced, fetches, fenced])
             .for_each(|(pdu, change)| changes.record(PduId(pdu), Some(change)));
-        let numbers = (0..5).flat_map(|pdu| changes.caused_by(PduId(pdu))).map(|(number, _)| number.0);
+        let numbers = (0..5)
+            .flat_map(|pdu| changes.caused_by(PduId(pdu)))
+            .map(|(number, _)| number.0);
         assert_eq!(numbers.collect::<Vec<_>>(), [0, 1, 0, 2]);
     }
 }

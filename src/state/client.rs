@@ -61,7 +61,12 @@ impl Client {
     pub(crate) fn record_cluster_id(&mut self, id: Name, seen: PduRef) {
         if *self.cluster.get_or_insert(id) != id {
             self.other_cluster.get_or_insert_with(|| {
-                Box::new(OtherCluster { id, first_response: seen, last_produced: [None; 2], topic_in_both: None })
+                Box::new(OtherCluster {
+                    id,
+                    first_response: seen,
+                    last_produced: [None; 2],
+                    topic_in_both: None,
+                })
             });
         }
     }
@@ -69,9 +74,14 @@ impl Client {
     /// It writes to a topic at a broker of this cluster, if that is known.
     pub(crate) fn record_produce(&mut self, topic: Name, cluster: Option<Name>) {
         let Some(other) = &mut self.other_cluster else { return };
-        if let Some(place) = [self.cluster, Some(other.id)].iter().position(|known| *known == cluster) {
+        if let Some(place) = [self.cluster, Some(other.id)]
+            .iter()
+            .position(|known| *known == cluster)
+        {
             other.last_produced[place] = Some(topic);
-            other.topic_in_both = other.topic_in_both.or((other.last_produced == [Some(topic); 2]).then_some(topic));
+            other.topic_in_both = other
+                .topic_in_both
+                .or((other.last_produced == [Some(topic); 2]).then_some(topic));
         }
     }
 
@@ -162,7 +172,10 @@ impl Membership {
             is_waiting: false,
             settles_at: None,
         };
-        known.map_or(new, |known| Membership { group: known.group.filter(|known| *known == group), ..known })
+        known.map_or(new, |known| Membership {
+            group: known.group.filter(|known| *known == group),
+            ..known
+        })
     }
 
     /// Whether it leaves and joins again on the same connection, and not for the first time.
@@ -274,7 +287,10 @@ mod tests {
     fn a_member_is_settled_when_it_has_stayed_for_longer_than_poll_may_take() {
         let (at, limits) = (
             Timestamp::from_millis,
-            MemberTimeouts { session: None, max_poll_interval: Some(TimeDelta::from_millis(20)) },
+            MemberTimeouts {
+                session: None,
+                max_poll_interval: Some(TimeDelta::from_millis(20)),
+            },
         );
         let mut member = Membership::after_request(None, Name::MIN);
         member.on_joined(limits, at(0));

@@ -255,7 +255,10 @@ impl Connection {
 
     /// The client that sends a request from this side.
     pub(crate) fn client_key(&self, side: Side, request: PduId) -> ClientKey {
-        ClientKey { host: self.endpoints[side as usize].host, id: self.client_id(request) }
+        ClientKey {
+            host: self.endpoints[side as usize].host,
+            id: self.client_id(request),
+        }
     }
 
     /// The address of the server.
@@ -299,7 +302,8 @@ impl Connection {
 
     /// The same, if the capture lacks nothing of it.
     pub(crate) fn undecrypted_without_gaps(&self) -> Option<&TlsSession> {
-        self.undecrypted().filter(|exchange| !exchange.is_truncated && !self.gaps.may_hide_response())
+        self.undecrypted()
+            .filter(|exchange| !exchange.is_truncated && !self.gaps.may_hide_response())
     }
 
     /// Whether messages were decrypted, but only up to a gap.
@@ -312,7 +316,11 @@ impl Connection {
         self.first_request_at.get_or_insert(asked_at);
         if is_workload_api(api.0) {
             let requests = self.activity.map_or(1, |work| work.requests.saturating_add(1));
-            self.activity = Some(Activity { requests, api, last_request_at: asked_at });
+            self.activity = Some(Activity {
+                requests,
+                api,
+                last_request_at: asked_at,
+            });
         }
     }
 
@@ -327,7 +335,10 @@ impl Connection {
 
     /// Whether the server has taken any request of the client's work.
     pub(crate) fn has_worked(&self) -> bool {
-        self.is_served && self.activity.is_some_and(|work| usize::from(work.requests) > self.exchanges.len())
+        self.is_served
+            && self
+                .activity
+                .is_some_and(|work| usize::from(work.requests) > self.exchanges.len())
     }
 
     /// Whether a request is waiting and the server has answered only ApiVersions. A listener that requires SASL behaves like that.
@@ -351,7 +362,10 @@ impl Connection {
 
     /// The high watermark in a response, less the offset that was asked for.
     pub(crate) fn lag(&self, partition: &FetchPartition) -> Option<i64> {
-        let asked = self.fetch_offsets.get(&partition.key()).filter(|_| partition.offset >= 0)?;
+        let asked = self
+            .fetch_offsets
+            .get(&partition.key())
+            .filter(|_| partition.offset >= 0)?;
         Some(partition.offset.saturating_sub(*asked))
     }
 
@@ -383,7 +397,11 @@ impl Connection {
     /// Which side closed the connection first: that of the requests or that of the responses. `None` if it is open, or if the
     /// client is unknown.
     pub(crate) fn closed_by(&self) -> Option<Direction> {
-        Some(if self.closed_by? == self.client? { Direction::Request } else { Direction::Response })
+        Some(if self.closed_by? == self.client? {
+            Direction::Request
+        } else {
+            Direction::Response
+        })
     }
 
     /// Whether the capture has all that was sent on it, as far as is known.
@@ -410,14 +428,25 @@ pub(crate) struct Connections {
 
 impl Default for Connections {
     fn default() -> Connections {
-        let forgotten = Connection { closed_by: Some(Side::A), ..Connection::new([Endpoint::UNKNOWN; 2], false) };
-        Connections { all: NumberedList::default(), evicted: forgotten }
+        let forgotten = Connection {
+            closed_by: Some(Side::A),
+            ..Connection::new([Endpoint::UNKNOWN; 2], false)
+        };
+        Connections {
+            all: NumberedList::default(),
+            evicted: forgotten,
+        }
     }
 }
 
 /// Whether an API is neither the greeting nor the login, which a server answers to anybody.
 pub(crate) fn is_regular_api(key: i16) -> bool {
-    ![API_VERSIONS_REQUEST.key, SASL_HANDSHAKE_REQUEST.key, SASL_AUTHENTICATE_REQUEST.key].contains(&key)
+    ![
+        API_VERSIONS_REQUEST.key,
+        SASL_HANDSHAKE_REQUEST.key,
+        SASL_AUTHENTICATE_REQUEST.key,
+    ]
+    .contains(&key)
 }
 
 /// Whether an API does more than to find the brokers and to log in.

@@ -54,7 +54,9 @@ impl CaptureDefects {
             self.two_way += u64::from(!gaps.is_one_sided());
         }
         if let Some(exchange) = connection.undecrypted().filter(|exchange| exchange.may_hide_messages()) {
-            self.unanswered.get_or_insert((0, connection.endpoints[exchange.client.other() as usize])).0 += 1;
+            self.unanswered
+                .get_or_insert((0, connection.endpoints[exchange.client.other() as usize]))
+                .0 += 1;
         }
     }
 

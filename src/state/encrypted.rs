@@ -65,14 +65,20 @@ impl EncryptedClients {
         self.servers.insert(new.server, new.server_by_name);
         let old = self.contacts.get_or_insert_with(host, || new);
         let has_gone_on = old.has_moved_on || old.server != new.server || is_beside;
-        *old = BootstrapContact { has_moved_on: has_gone_on, ..if new.opened_at.is_some() { new } else { *old } };
+        *old = BootstrapContact {
+            has_moved_on: has_gone_on,
+            ..if new.opened_at.is_some() { new } else { *old }
+        };
     }
 
     /// The last contact of a host. What goes to localhost comes from there, too, whatever address its machine has used before.
     pub(crate) fn contact_of(&self, host: Name, names: &NameTable) -> Option<&BootstrapContact> {
-        self.contacts
-            .get(&host)
-            .or_else(|| self.contacts.values().next_back().filter(|_| is_loopback(&names.bytes(host))))
+        self.contacts.get(&host).or_else(|| {
+            self.contacts
+                .values()
+                .next_back()
+                .filter(|_| is_loopback(&names.bytes(host)))
+        })
     }
 
     /// The host that has just begun a connection. If `host` is `None`, it may be any.
@@ -88,8 +94,15 @@ impl EncryptedClients {
         now: Timestamp,
         suspect: impl FnOnce(&Self) -> Option<(Name, Name)>,
     ) -> FailedLookup {
-        let new = || FailedLookup { first: now, last: now, suspect: suspect(self) };
-        let lookup = FailedLookup { last: now, ..self.lookups.get(&key(name)).copied().unwrap_or_else(new) };
+        let new = || FailedLookup {
+            first: now,
+            last: now,
+            suspect: suspect(self),
+        };
+        let lookup = FailedLookup {
+            last: now,
+            ..self.lookups.get(&key(name)).copied().unwrap_or_else(new)
+        };
         self.lookups.insert(key(name), lookup);
         lookup
     }
@@ -103,7 +116,9 @@ impl EncryptedClients {
     ) -> Option<(Name, Name)> {
         const NEXT_DOMAIN: TimeDelta = TimeDelta::from_millis(500);
         let lookup = self.lookups.get_mut(&key(name))?;
-        lookup.suspect.take_if(|(unknown, _)| is_it(*unknown) || now - lookup.last <= NEXT_DOMAIN)
+        lookup
+            .suspect
+            .take_if(|(unknown, _)| is_it(*unknown) || now - lookup.last <= NEXT_DOMAIN)
     }
 }
 
@@ -124,14 +139,22 @@ mod tests {
     #[test]
     fn a_name_that_is_found_with_the_next_search_domain_is_no_suspect() {
         let is_suspect_after = |found: &[u8], millis| {
-            let (mut known, name) =
-                (EncryptedClients::default(), NameTable::default().intern(NameKind::Host, b"kafka-0.hl.shop"));
+            let (mut known, name) = (
+                EncryptedClients::default(),
+                NameTable::default().intern(NameKind::Host, b"kafka-0.hl.shop"),
+            );
             known.record_nxdomain(b"kafka-0.hl.shop", Timestamp(0), |_| Some((name, name)));
             known.record_resolved(found, Timestamp::from_millis(millis), |_| false);
-            known.record_nxdomain(b"kafka-0.hl.shop", Timestamp::from_secs(9), |_| Some((name, name))).suspect.is_some()
+            known
+                .record_nxdomain(b"kafka-0.hl.shop", Timestamp::from_secs(9), |_| Some((name, name)))
+                .suspect
+                .is_some()
         };
         assert!(!is_suspect_after(b"kafka-0.hl.svc", 20));
         assert!(is_suspect_after(b"kafka-1.hl.svc", 20), "that is another host");
-        assert!(is_suspect_after(b"kafka-0.example.test", 5000), "that is another search");
+        assert!(
+            is_suspect_after(b"kafka-0.example.test", 5000),
+            "that is another search"
+        );
     }
 }

@@ -14,10 +14,17 @@ const FEW_CALLS: usize = 8;
 impl State {
     /// Forgets the connections on which nothing will come any more, and what the others know of earlier PDUs.
     pub(crate) fn evict_connections(&mut self, goes_on: impl Fn(ConnectionId) -> bool) {
-        let crowded =
-            || self.connections().map(|connection| connection.exchanges.len()).filter(|calls| *calls > FEW_CALLS);
+        let crowded = || {
+            self.connections()
+                .map(|connection| connection.exchanges.len())
+                .filter(|calls| *calls > FEW_CALLS)
+        };
         let is_full = crowded().sum::<usize>() > MAX_CALLS;
-        let most = if is_full { FEW_CALLS.max(MAX_CALLS / 2 / crowded().count()) } else { usize::MAX };
+        let most = if is_full {
+            FEW_CALLS.max(MAX_CALLS / 2 / crowded().count())
+        } else {
+            usize::MAX
+        };
         self.connections.all.retain(|id, connection| {
             self.coverage.evicted_requests += connection.evict_history(most) as u64;
             let stays = goes_on(ConnectionId(id));
@@ -37,11 +44,23 @@ impl State {
                 broker.last_heartbeat_response.map(|(answer, _)| answer),
                 broker.shutdown_granted.map(|(_, answer)| answer),
             ];
-            [attempt.map(|it| it.first), attempt.map(|it| it.request), heartbeat].into_iter().chain(answers).flatten()
+            [attempt.map(|it| it.first), attempt.map(|it| it.request), heartbeat]
+                .into_iter()
+                .chain(answers)
+                .flatten()
         });
-        let forwarded = self.clients.all.values().filter_map(|client| Some(client.rejected_forward?.request));
-        let waiting = self.connections().flat_map(|connection| connection.exchanges.requests());
-        of_brokers.chain(self.quorum_nodes.last_fetches().map(|fetch| fetch.request)).chain(forwarded).chain(waiting)
+        let forwarded = self
+            .clients
+            .all
+            .values()
+            .filter_map(|client| Some(client.rejected_forward?.request));
+        let waiting = self
+            .connections()
+            .flat_map(|connection| connection.exchanges.requests());
+        of_brokers
+            .chain(self.quorum_nodes.last_fetches().map(|fetch| fetch.request))
+            .chain(forwarded)
+            .chain(waiting)
     }
 
     /// Forgets all other PDUs than these.

@@ -87,8 +87,16 @@ impl LagTrend {
     /// The pace with one more position.
     pub(super) fn after(before: Option<LagTrend>, now: LagSample) -> LagTrend {
         match before.filter(|pace| pace.best.lag < now.lag) {
-            Some(LagTrend { best, peak, .. }) => LagTrend { best, last: now, peak: peak.max(now.lag) },
-            None => LagTrend { best: now, last: now, peak: now.lag },
+            Some(LagTrend { best, peak, .. }) => LagTrend {
+                best,
+                last: now,
+                peak: peak.max(now.lag),
+            },
+            None => LagTrend {
+                best: now,
+                last: now,
+                peak: now.lag,
+            },
         }
     }
 
@@ -109,7 +117,10 @@ impl LagTrend {
         const LONG: TimeDelta = TimeDelta::from_secs(2);
         /// How long it would need to catch up, if nothing were written any more.
         const MUCH: TimeDelta = TimeDelta::from_secs(10);
-        let (since, read) = (now.time - self.best.time, now.offset.saturating_sub(self.best.offset).max(1));
+        let (since, read) = (
+            now.time - self.best.time,
+            now.offset.saturating_sub(self.best.offset).max(1),
+        );
         let is_much = i128::from(now.lag) * i128::from(since.0) >= i128::from(read) * i128::from(MUCH.0);
         now.lag > self.best.lag && since >= LONG && is_much
     }
@@ -155,15 +166,25 @@ impl GroupProgress {
     pub(crate) fn record_commit(&mut self, now: CommittedOffset, has_records: bool, seen: PduRef) -> bool {
         const PAUSE: TimeDelta = TimeDelta::from_secs(60);
         let before = self.committed.replace(now);
-        let stands = self.stalled_commits.take().filter(|_| before.is_some_and(|before| before.offset == now.offset));
+        let stands = self
+            .stalled_commits
+            .take()
+            .filter(|_| before.is_some_and(|before| before.offset == now.offset));
         self.stalled_commits =
             (has_records && now.by.is_some()).then(|| Box::new(Occurrences::after(stands.as_deref().copied(), seen)));
         self.restarts.take_if(|starts| starts.0.offset < now.offset);
         // Groups in two clusters may have the same name.
         let is_same_group =
             |before: &CommittedOffset| before.by.zip(now.by).is_some_and(|(one, other)| one.1 == other.1);
-        if before.filter(is_same_group).is_some_and(|before| before.offset > now.offset) {
-            let earlier = self.backward_commits.as_deref().copied().filter(|it| seen.time - it.last.time <= PAUSE);
+        if before
+            .filter(is_same_group)
+            .is_some_and(|before| before.offset > now.offset)
+        {
+            let earlier = self
+                .backward_commits
+                .as_deref()
+                .copied()
+                .filter(|it| seen.time - it.last.time <= PAUSE);
             self.backward_commits = Some(Box::new(Occurrences::after(earlier, seen)));
         }
         let has_advanced = before.is_none_or(|before| before.offset < now.offset);
@@ -175,13 +196,23 @@ impl GroupProgress {
 
     fn advances(&mut self, offset: i64, has_records: bool, seen: PduRef) {
         let waits = self.uncommitted_backlog.take();
-        let waited = waits.as_ref().map_or(TimeDelta::ZERO, |waits| seen.time - waits.0.first.time);
+        let waited = waits
+            .as_ref()
+            .map_or(TimeDelta::ZERO, |waits| seen.time - waits.0.first.time);
         self.advances = (self.advances.0.saturating_add(1), self.advances.1.max(waited));
-        self.uncommitted_backlog =
-            waits.filter(|_| has_records).map(|waits| Box::new((Occurrences::once(seen), waits.1)));
+        self.uncommitted_backlog = waits
+            .filter(|_| has_records)
+            .map(|waits| Box::new((Occurrences::once(seen), waits.1)));
         if let Some(lag) = self.lag() {
             let before = self.commit_trend.as_deref().copied();
-            let pace = LagTrend::after(before.map(|(pace, _)| pace), LagSample { time: seen.time, offset, lag });
+            let pace = LagTrend::after(
+                before.map(|(pace, _)| pace),
+                LagSample {
+                    time: seen.time,
+                    offset,
+                    lag,
+                },
+            );
             let since_best = before.map(|(_, seen)| seen).filter(|_| pace.best.time < seen.time);
             self.commit_trend = Some(Box::new((pace, Occurrences::after(since_best, seen))));
         }
@@ -201,7 +232,9 @@ impl GroupProgress {
     /// The number of records from the committed offset to the end. If none is known, it counts from what was fetched.
     pub(crate) fn lag(&self) -> Option<i64> {
         let LagSample { offset, lag, .. } = self.fetch_trend?.last;
-        Some(self.committed.map_or(lag, |committed| offset.saturating_add(lag).saturating_sub(committed.offset).max(0)))
+        Some(self.committed.map_or(lag, |committed| {
+            offset.saturating_add(lag).saturating_sub(committed.offset).max(0)
+        }))
     }
 }
 
@@ -292,15 +325,25 @@ pub(crate) fn record_state(groups: &mut Groups, name: Name, now: Timestamp) {
     let Some(group) = with_course(groups, name) else { return };
     // Who asks to join an empty group is no member yet.
     let is_joined = group.rebalance.is_some_and(|(seen, _)| seen.last.time == now);
-    let state =
-        StateSummary::new(group.state(now).max(if is_joined { GroupState::Rebalancing } else { GroupState::Empty }));
-    group.history.iter_mut().for_each(|course| course.states.add(now, state));
+    let state = StateSummary::new(group.state(now).max(if is_joined {
+        GroupState::Rebalancing
+    } else {
+        GroupState::Empty
+    }));
+    group
+        .history
+        .iter_mut()
+        .for_each(|course| course.states.add(now, state));
 }
 
 /// Records its lag after a fetch or a commit. That is a sum over all partitions, so once in an interval is enough.
 pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
     let Some(group) = with_course(groups, name) else { return };
-    let lag = group.history.as_ref().filter(|course| !course.lags.has_value_at(now)).and_then(|_| group.lag());
+    let lag = group
+        .history
+        .as_ref()
+        .filter(|course| !course.lags.has_value_at(now))
+        .and_then(|_| group.lag());
     if let Some(course) = &mut group.history {
         lag.into_iter().for_each(|lag| course.lags.add(now, LagValue(lag)));
         course.last_consumed_at = Some(now);
@@ -309,7 +352,9 @@ pub(crate) fn record_lag(groups: &mut Groups, name: Name, now: Timestamp) {
 
 fn with_course(groups: &mut Groups, name: Name) -> Option<&mut ConsumerGroup> {
     let has_room = groups.len() <= MAX_COURSES;
-    let group = groups.get_mut(&name).filter(|group| has_room || group.history.is_some())?;
+    let group = groups
+        .get_mut(&name)
+        .filter(|group| has_room || group.history.is_some())?;
     group.history.get_or_insert_default();
     Some(group)
 }
@@ -324,14 +369,20 @@ impl ConsumerGroup {
 
     /// A message of a client shows that partitions are being distributed.
     pub(crate) fn record_rebalancing(&mut self, client: ClientKey, seen: PduRef) {
-        self.rebalance = Some((Occurrences::after(self.rebalance.map(|(before, _)| before), seen), client));
+        self.rebalance = Some((
+            Occurrences::after(self.rebalance.map(|(before, _)| before), seen),
+            client,
+        ));
     }
 
     /// A member has a new generation.
     pub(crate) fn count_rebalance(&mut self, client: ClientKey, seen: PduRef) {
         /// A group that is left alone for so long is stable.
         const CALM: TimeDelta = TimeDelta::from_secs(30);
-        let before = self.rebalances.map(|(before, _)| before).filter(|before| seen.time - before.last.time < CALM);
+        let before = self
+            .rebalances
+            .map(|(before, _)| before)
+            .filter(|before| seen.time - before.last.time < CALM);
         self.rebalances = Some((Occurrences::after(before, seen), client));
     }
 
@@ -355,7 +406,9 @@ impl ConsumerGroup {
 
     /// Its members, without those that have been silent for so long that the broker removes them.
     pub(crate) fn live_members(&self, now: Timestamp) -> impl Iterator<Item = &GroupMember> {
-        self.members.values().filter(move |member| !member.is_session_expired(now))
+        self.members
+            .values()
+            .filter(move |member| !member.is_session_expired(now))
     }
 
     /// Its state.
@@ -379,7 +432,11 @@ impl ConsumerGroup {
 impl LagSample {
     /// Where a reader is at this time.
     pub(crate) fn of(fetched: &FetchedPartition, time: Timestamp) -> LagSample {
-        LagSample { time, offset: fetched.next_offset, lag: fetched.lag() }
+        LagSample {
+            time,
+            offset: fetched.next_offset,
+            lag: fetched.lag(),
+        }
     }
 }
 
@@ -390,6 +447,9 @@ mod tests {
     #[test]
     fn the_first_generation_in_a_capture_is_not_a_rebalance() {
         let mut group = ConsumerGroup::default();
-        assert_eq!([5, 5, 7, 6].map(|generation| group.record_generation(generation)), [false, false, true, false]);
+        assert_eq!(
+            [5, 5, 7, 6].map(|generation| group.record_generation(generation)),
+            [false, false, true, false]
+        );
     }
 }

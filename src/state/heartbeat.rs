@@ -45,7 +45,12 @@ pub(crate) enum SessionEnd {
 impl HeartbeatHistory {
     /// Starts with the first captured heartbeat.
     pub(crate) fn new(first: Heartbeat) -> HeartbeatHistory {
-        HeartbeatHistory { last: first, answered: None, interval: None, fenced_at: None }
+        HeartbeatHistory {
+            last: first,
+            answered: None,
+            interval: None,
+            fenced_at: None,
+        }
     }
 
     /// Adds a heartbeat.
@@ -54,7 +59,10 @@ impl HeartbeatHistory {
             *self = HeartbeatHistory::new(beat);
             return;
         }
-        if let Some((answered_at, true)) = self.answered.filter(|_| self.fenced_at.is_none() && !self.last.is_leaving) {
+        if let Some((answered_at, true)) = self
+            .answered
+            .filter(|_| self.fenced_at.is_none() && !self.last.is_leaving)
+        {
             let pause = beat.time - self.last.time;
             self.interval = Some(self.interval.map_or(pause, |known| known.min(pause)));
             timeout.record_survived(timeout.unfenced_since(answered_at));
@@ -101,7 +109,9 @@ impl HeartbeatHistory {
 
     /// Returns how long an unfenced broker has been silent, counted from the last response to be on the safe side.
     pub(crate) fn silence(&self, now: Timestamp) -> Option<TimeDelta> {
-        let (answered_at, _) = self.answered.filter(|(_, is_unfenced)| *is_unfenced && !self.last.is_leaving)?;
+        let (answered_at, _) = self
+            .answered
+            .filter(|(_, is_unfenced)| *is_unfenced && !self.last.is_leaving)?;
         Some(now - answered_at)
     }
 }
@@ -139,7 +149,11 @@ impl SessionTimeoutBounds {
     /// Returns the session timeout: `assumed`, unless the capture shows another one. If the timeout is only known to be longer
     /// than that, this is [`TimeDelta::MAX`].
     pub(crate) fn estimate(&self, assumed: TimeDelta) -> TimeDelta {
-        if self.at_least >= assumed { self.at_most } else { self.at_most.min(assumed) }
+        if self.at_least >= assumed {
+            self.at_most
+        } else {
+            self.at_most.min(assumed)
+        }
     }
 
     /// A silence of this length did not end a session.
@@ -195,7 +209,12 @@ mod tests {
     }
 
     fn beat(second: i64) -> Heartbeat {
-        Heartbeat { time: at(second), epoch: 7, offset: 100, is_leaving: false }
+        Heartbeat {
+            time: at(second),
+            epoch: 7,
+            offset: 100,
+            is_leaving: false,
+        }
     }
 
     /// A broker that is at work and sends a heartbeat every so many seconds, until this one.
@@ -227,7 +246,10 @@ mod tests {
             "how often it does is not known yet"
         );
         let pulse = alive(10, 40, &mut timeout);
-        assert_eq!([50, 60, 61].map(|now| pulse.session_end(at(now), &timeout, S * 9).is_some()), [false, false, true]);
+        assert_eq!(
+            [50, 60, 61].map(|now| pulse.session_end(at(now), &timeout, S * 9).is_some()),
+            [false, false, true]
+        );
     }
 
     #[test]
@@ -235,9 +257,16 @@ mod tests {
         let mut timeout = SessionTimeoutBounds::default();
         let mut pulse = alive(2, 20, &mut timeout);
         pulse.record_fencing(99, at(38), &mut timeout);
-        assert_eq!(pulse.session_end(at(28), &timeout, S * 9), None, "an old record that is read late");
+        assert_eq!(
+            pulse.session_end(at(28), &timeout, S * 9),
+            None,
+            "an old record that is read late"
+        );
         pulse.record_fencing(101, at(38), &mut timeout);
-        assert_eq!(pulse.session_end(at(38), &timeout, S * 9), Some(SessionEnd::FencedInLog(101)));
+        assert_eq!(
+            pulse.session_end(at(38), &timeout, S * 9),
+            Some(SessionEnd::FencedInLog(101))
+        );
         assert_eq!(timeout.estimate(S * 9), S * 18);
         pulse.record_heartbeat(beat(40), &mut timeout);
         assert_eq!(
@@ -261,7 +290,13 @@ mod tests {
     fn a_requested_fence_does_not_reveal_the_timeout() {
         let mut timeout = SessionTimeoutBounds::default();
         let mut pulse = alive(2, 20, &mut timeout);
-        pulse.record_heartbeat(Heartbeat { is_leaving: true, ..beat(22) }, &mut timeout);
+        pulse.record_heartbeat(
+            Heartbeat {
+                is_leaving: true,
+                ..beat(22)
+            },
+            &mut timeout,
+        );
         pulse.record_fencing(101, at(27), &mut timeout);
         assert_eq!(timeout.estimate(S * 9), S * 9);
     }
@@ -276,7 +311,11 @@ mod tests {
         timeout.record_survived(S * 12);
         assert_eq!(timeout.estimate(S * 9), S * 16);
         timeout.record_expired_within(S * 6);
-        assert_eq!(timeout.estimate(S * 9), S * 6, "the end of a session is seen, its life is guessed");
+        assert_eq!(
+            timeout.estimate(S * 9),
+            S * 6,
+            "the end of a session is seen, its life is guessed"
+        );
     }
 
     #[test]

@@ -20,7 +20,12 @@ impl FetchLags {
 
     /// The lag of the partition whose high watermark is at this place of a response.
     pub(crate) fn get(&self, response: PduId, at: u32) -> Option<i64> {
-        let place = self.place.partition_point(&self.all, |(of, known, _)| (*of, *known) < (response, at));
-        self.all.get(place).filter(|(of, known, _)| (*of, *known) == (response, at)).map(|(.., lag)| *lag)
+        let place = self
+            .place
+            .partition_point(&self.all, |(of, known, _)| (*of, *known) < (response, at));
+        self.all
+            .get(place)
+            .filter(|(of, known, _)| (*of, *known) == (response, at))
+            .map(|(.., lag)| *lag)
     }
 }

@@ -85,11 +85,24 @@ impl MetadataLog {
     pub(crate) fn apply(&mut self, entry: &LogEntry, connection: ConnectionId, seen: PduId) {
         let is_new = self.progress.advance(entry, connection);
         match &entry.record {
-            LogRecord::Registered { broker, incarnation, epoch, listener, fenced, .. } => {
+            LogRecord::Registered {
+                broker,
+                incarnation,
+                epoch,
+                listener,
+                fenced,
+                ..
+            } => {
                 let logged = LoggedBroker {
                     incarnation: *incarnation,
                     epoch: *epoch,
-                    registered: (RegistrationOrigin { listener: *listener, sender: Endpoint::UNKNOWN }, seen),
+                    registered: (
+                        RegistrationOrigin {
+                            listener: *listener,
+                            sender: Endpoint::UNKNOWN,
+                        },
+                        seen,
+                    ),
                     fenced: *fenced,
                     shutting_down: false,
                     unregistered: false,
@@ -130,7 +143,9 @@ impl LoggedBroker {
     pub(crate) fn status(&self) -> BrokerStatus {
         match self {
             LoggedBroker { unregistered: true, .. } => BrokerStatus::Gone,
-            LoggedBroker { shutting_down: true, .. } => BrokerStatus::ShuttingDown,
+            LoggedBroker {
+                shutting_down: true, ..
+            } => BrokerStatus::ShuttingDown,
             LoggedBroker { fenced: true, .. } => BrokerStatus::Fenced,
             _ => BrokerStatus::Running,
         }
@@ -144,7 +159,10 @@ mod tests {
     #[test]
     fn a_record_that_is_read_late_was_written_when_its_controller_says() {
         let entry = |time_ms| LogEntry {
-            record: LogRecord::Fenced { broker: 1, fenced: true },
+            record: LogRecord::Fenced {
+                broker: 1,
+                fenced: true,
+            },
             offset: 7,
             epoch: 1,
             time_ms,

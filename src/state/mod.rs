@@ -172,7 +172,10 @@ impl State {
     /// The same, with what its time is added to.
     pub(crate) fn connection_and_latency_mut(&mut self, id: ConnectionId) -> (&mut Connection, &mut LatencyState) {
         (
-            self.connections.all.get_mut(id.0).expect("nothing comes on a connection that is forgotten"),
+            self.connections
+                .all
+                .get_mut(id.0)
+                .expect("nothing comes on a connection that is forgotten"),
             &mut self.latency,
         )
     }
@@ -184,13 +187,23 @@ impl State {
 
     /// The server of a TLS connection, by the name that its client has asked for (SNI), if it has.
     pub(crate) fn server_by_sni(&self, server: Endpoint, exchange: &TlsSession) -> Endpoint {
-        let host = exchange.host.as_deref().map(|host| self.names.intern(NameKind::Host, host.as_bytes()));
-        Endpoint { host: host.filter(|host| host.is_known()).unwrap_or(server.host), ..server }
+        let host = exchange
+            .host
+            .as_deref()
+            .map(|host| self.names.intern(NameKind::Host, host.as_bytes()));
+        Endpoint {
+            host: host.filter(|host| host.is_known()).unwrap_or(server.host),
+            ..server
+        }
     }
 
     /// A client sends a request on a connection for the first time.
     pub(crate) fn record_client_connection(&mut self, client: ClientKey, id: ConnectionId) {
-        let Client { connections, connected_at, .. } = self.clients.all.entry(client);
+        let Client {
+            connections,
+            connected_at,
+            ..
+        } = self.clients.all.entry(client);
         if connections.len() == client::MAX_CONNECTIONS {
             let is_closed = |id: &ConnectionId| self.connections.all.get(id.0).is_none_or(Connection::is_closed);
             connections.remove(connections.iter().rposition(is_closed).unwrap_or(connections.len() - 1));
@@ -201,12 +214,19 @@ impl State {
 
     /// The last connections of a client.
     pub(crate) fn connections_of(&self, client: ClientKey) -> impl Iterator<Item = &Connection> {
-        self.clients.get(client).into_iter().flat_map(|client| &client.connections).map(|id| self.connection(*id))
+        self.clients
+            .get(client)
+            .into_iter()
+            .flat_map(|client| &client.connections)
+            .map(|id| self.connection(*id))
     }
 
     /// The library of a client.
     pub(crate) fn library_of(&self, client: ClientKey) -> Library {
-        self.clients.get(client).map(|client| client.library).unwrap_or_default()
+        self.clients
+            .get(client)
+            .map(|client| client.library)
+            .unwrap_or_default()
     }
 
     /// What a client does on its last connections.
@@ -227,13 +247,21 @@ impl State {
 
     /// What had to make room for newer things, with the number of each.
     pub fn evictions(&self) -> [(&'static str, u64); 11] {
-        let in_groups = self.groups.values().map(|group| group.members.evictions() + group.partitions.evictions());
-        let offsets = self.connections().map(|connection| connection.fetch_offsets.evictions());
+        let in_groups = self
+            .groups
+            .values()
+            .map(|group| group.members.evictions() + group.partitions.evictions());
+        let offsets = self
+            .connections()
+            .map(|connection| connection.fetch_offsets.evictions());
         let partitions = self.consumed.evictions()
             + self.produced.evictions()
             + self.truncations.evictions()
             + self.replicas.evicted();
-        let in_logs = self.logs.values().map(|log| log.brokers.evictions() + log.feature_levels.evictions());
+        let in_logs = self
+            .logs
+            .values()
+            .map(|log| log.brokers.evictions() + log.feature_levels.evictions());
         let directories = self.clusters.values().map(|cluster| cluster.directories.evictions());
         let nodes = [
             self.brokers.evictions(),
@@ -243,16 +271,29 @@ impl State {
             self.placeholder_clusters.evictions(),
             self.log_readers.evictions(),
         ];
-        let clusters =
-            [self.clusters.evictions(), self.controllers.evictions(), self.timeouts.evictions(), self.logs.evictions()];
+        let clusters = [
+            self.clusters.evictions(),
+            self.controllers.evictions(),
+            self.timeouts.evictions(),
+            self.logs.evictions(),
+        ];
         [
             ("names", self.names.evictions()),
             ("servers", self.servers.all.evictions() + self.advertised.evicted()),
             ("clients", self.clients.evicted() + self.latency.breakdowns.evictions()),
-            ("groups or their members", self.groups.evictions() + in_groups.sum::<u64>()),
-            ("topics or partitions", self.failing_topics.evictions() + offsets.sum::<u64>() + partitions),
+            (
+                "groups or their members",
+                self.groups.evictions() + in_groups.sum::<u64>(),
+            ),
+            (
+                "topics or partitions",
+                self.failing_topics.evictions() + offsets.sum::<u64>() + partitions,
+            ),
             ("brokers or nodes", nodes.iter().sum()),
-            ("clusters or their metadata", clusters.into_iter().chain(in_logs).chain(directories).sum()),
+            (
+                "clusters or their metadata",
+                clusters.into_iter().chain(in_logs).chain(directories).sum(),
+            ),
             ("events", self.changes.evicted()),
             ("connections at a time", self.coverage.evicted_connections),
             ("waiting requests", self.coverage.evicted_requests),
@@ -267,7 +308,10 @@ impl State {
 
     /// The same. If its heartbeats do not reveal its cluster, it is what its last connection shows.
     pub(crate) fn latest_broker(&self, cluster: Name, id: i32) -> Option<&Broker> {
-        let newest = self.placeholder_clusters.get(&id).filter(|_| self.known_cluster_id(cluster).is_none());
+        let newest = self
+            .placeholder_clusters
+            .get(&id)
+            .filter(|_| self.known_cluster_id(cluster).is_none());
         self.broker(newest.map_or(cluster, |known| known.newest), id)
     }
 
@@ -275,9 +319,14 @@ impl State {
     /// the only one.
     pub(crate) fn broker_key_for_log(&self, cluster: Name, id: i32) -> Option<(Name, i32)> {
         let nameless = || {
-            self.placeholder_clusters.get(&id).filter(|known| known.is_only && self.quorums.only_cluster().is_some())
+            self.placeholder_clusters
+                .get(&id)
+                .filter(|known| known.is_only && self.quorums.only_cluster().is_some())
         };
-        let known = self.broker(cluster, id).map(|_| cluster).or_else(|| Some(nameless()?.newest))?;
+        let known = self
+            .broker(cluster, id)
+            .map(|_| cluster)
+            .or_else(|| Some(nameless()?.newest))?;
         Some((known, id))
     }
 
@@ -289,19 +338,28 @@ impl State {
 
     /// Whether the nodes in the capture name different clusters.
     pub(crate) fn has_several_clusters(&self) -> bool {
-        let of_quorums = self.quorums.clusters().filter_map(|(cluster, _)| self.known_cluster_id(cluster));
+        let of_quorums = self
+            .quorums
+            .clusters()
+            .filter_map(|(cluster, _)| self.known_cluster_id(cluster));
         let mut all = self.processes.first_clusters.iter().copied().chain(of_quorums);
         all.next().is_some_and(|first| all.any(|other| other != first))
     }
 
     /// Whether two clusters may be the same, because the id of one is unknown.
     fn may_be_one(&self, one: Name, other: Name) -> bool {
-        [one, other].into_iter().any(|cluster| self.known_cluster_id(cluster).is_none())
+        [one, other]
+            .into_iter()
+            .any(|cluster| self.known_cluster_id(cluster).is_none())
     }
 
     /// The cluster whose quorum a broker belongs to. If its cluster is unknown, it is the only one.
     pub(crate) fn quorum_of(&self, cluster: Name) -> Option<Name> {
-        let only = || self.quorums.only_cluster().filter(|only| self.may_be_one(cluster, *only));
+        let only = || {
+            self.quorums
+                .only_cluster()
+                .filter(|only| self.may_be_one(cluster, *only))
+        };
         self.quorums.get(cluster).map(|_| cluster).or_else(only)
     }
 
@@ -332,7 +390,10 @@ impl State {
     /// What is known about the session timeout of a cluster. If the cluster is unknown, it is the only one.
     pub(crate) fn timeout_bounds(&self, cluster: Name) -> SessionTimeoutBounds {
         let only = || {
-            self.timeouts.single_entry().filter(|(only, _)| self.may_be_one(cluster, *only)).map(|(_, timeout)| timeout)
+            self.timeouts
+                .single_entry()
+                .filter(|(only, _)| self.may_be_one(cluster, *only))
+                .map(|(_, timeout)| timeout)
         };
         self.timeouts.get(&cluster).or_else(only).copied().unwrap_or_default()
     }
@@ -357,7 +418,10 @@ impl State {
     /// The cluster of a message without cluster id: the one in an earlier message on the connection, or else the cluster of all
     /// registrations so far, if there is only one.
     pub(crate) fn cluster_of(&self, connection: ConnectionId) -> Option<Name> {
-        let only = self.last_registration.filter(|_| self.clusters.len() == 1).map(|(cluster, ..)| cluster);
+        let only = self
+            .last_registration
+            .filter(|_| self.clusters.len() == 1)
+            .map(|(cluster, ..)| cluster);
         self.connection(connection).session.cluster.or(only)
     }
 
@@ -371,7 +435,8 @@ impl State {
     /// connection. That cannot be a real cluster id, because it is not valid UTF-8.
     pub(crate) fn cluster_of_heartbeats(&self, connection: ConnectionId) -> Name {
         let [a, b, c, d] = connection.0.to_be_bytes();
-        self.cluster_of(connection).unwrap_or_else(|| self.names.intern(NameKind::Cluster, &[0xff, a, b, c, d]))
+        self.cluster_of(connection)
+            .unwrap_or_else(|| self.names.intern(NameKind::Cluster, &[0xff, a, b, c, d]))
     }
 
     /// The placeholder for a cluster whose id is not known yet.

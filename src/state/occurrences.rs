@@ -18,12 +18,20 @@ pub(crate) struct Occurrences {
 impl Occurrences {
     /// It is shown for the first time.
     pub(crate) const fn once(seen: PduRef) -> Occurrences {
-        Occurrences { first: seen, last: seen, count: 1, longest_gap: TimeDelta::ZERO }
+        Occurrences {
+            first: seen,
+            last: seen,
+            count: 1,
+            longest_gap: TimeDelta::ZERO,
+        }
     }
 
     /// It is about to be shown for the first time, which is not yet counted.
     pub(crate) const fn empty_at(seen: PduRef) -> Occurrences {
-        Occurrences { count: 0, ..Occurrences::once(seen) }
+        Occurrences {
+            count: 0,
+            ..Occurrences::once(seen)
+        }
     }
 
     /// It is shown after the times `before`, if there are any.
@@ -38,7 +46,10 @@ impl Occurrences {
 
     /// It has been so from one message to another one.
     pub(crate) const fn spanning(first: PduRef, last: PduRef) -> Occurrences {
-        Occurrences { last, ..Occurrences::once(first) }
+        Occurrences {
+            last,
+            ..Occurrences::once(first)
+        }
     }
 
     /// The time from the first to the last.

@@ -144,7 +144,11 @@ impl ConsumedPartition {
     pub(crate) fn record_fetch(&mut self, fetched: &FetchedPartition, connection: ConnectionId, seen: PduRef) {
         let (asked, resuming) = (fetched.fetch_offset, self.resuming.take());
         let starts = resuming.is_some();
-        self.first_end_offset = if self.last.is_some() { self.first_end_offset } else { fetched.end_offset };
+        self.first_end_offset = if self.last.is_some() {
+            self.first_end_offset
+        } else {
+            fetched.end_offset
+        };
         self.group = resuming.map(|it| it.group).or(self.group);
         if resuming.is_some_and(|it| it.committed.is_none() && !it.has_sought_end)
             && fetched.log_start_offset == Some(asked)
@@ -156,7 +160,11 @@ impl ConsumedPartition {
         let is_again = |last: LastFetch| asked < last.next_offset && (last.on.0 == connection || last.asked == asked);
         let rewinds = !starts && fetched.data_end.is_some() && self.last.is_some_and(is_again);
         if rewinds {
-            self.rewinds = Some(Box::new(RepeatedOffset::after(self.rewinds.as_deref().copied(), asked, seen)));
+            self.rewinds = Some(Box::new(RepeatedOffset::after(
+                self.rewinds.as_deref().copied(),
+                asked,
+                seen,
+            )));
         }
         if let Some(data_end) = fetched.data_end {
             let is_start = starts || rewinds || self.last.is_none();
@@ -166,7 +174,10 @@ impl ConsumedPartition {
             }
             self.data_end = data_end;
         }
-        if let Some(over) = self.open_transaction.take_if(|open| Some(open.offset) != fetched.open_transaction_offset) {
+        if let Some(over) = self
+            .open_transaction
+            .take_if(|open| Some(open.offset) != fetched.open_transaction_offset)
+        {
             self.longest_transaction = self.longest_transaction.max(seen.time - over.occurrences.first.time);
         }
         if let Some(offset) = fetched.open_transaction_offset {
@@ -214,8 +225,10 @@ impl ConsumedPartition {
         for (place, batch) in records::batch_headers(fetched.batches).enumerate() {
             batch.visit_values((is_start && place < FEW).then_some(&mut buffer), |offset, value| {
                 self.has_schemas = self.has_schemas || schema_registry::schema_id(value).is_some();
-                found = found.or((offset >= fetched.fetch_offset && schema_registry::split_prefix(value).is_none())
-                    .then_some(offset));
+                found = found.or(
+                    (offset >= fetched.fetch_offset && schema_registry::split_prefix(value).is_none())
+                        .then_some(offset),
+                );
                 !self.has_schemas || found.is_none()
             });
         }
@@ -230,13 +243,22 @@ impl ConsumedPartition {
 
     /// The offset of a record on which the consumer may fail, and why.
     pub(crate) fn defect(&self) -> Option<(i64, RecordDefect)> {
-        let of_record = self.without_schema.filter(|_| self.has_schemas).map(|offset| (offset, RecordDefect::NoSchema));
-        self.odd_batch.filter(|(_, flaw)| *flaw == RecordDefect::Corrupt).or(of_record).or(self.odd_batch)
+        let of_record = self
+            .without_schema
+            .filter(|_| self.has_schemas)
+            .map(|offset| (offset, RecordDefect::NoSchema));
+        self.odd_batch
+            .filter(|(_, flaw)| *flaw == RecordDefect::Corrupt)
+            .or(of_record)
+            .or(self.odd_batch)
     }
 
     /// Whether records for the application wait from an offset on. The marker at the end of a transaction is none.
     pub(crate) fn has_records_from(&self, offset: i64) -> bool {
-        self.data_end > offset || self.last.is_some_and(|last| last.end_offset > last.next_offset.max(offset))
+        self.data_end > offset
+            || self
+                .last
+                .is_some_and(|last| last.end_offset > last.next_offset.max(offset))
     }
 }
 

@@ -69,15 +69,20 @@ pub(crate) struct BrokerProcesses {
 /// Whether an error in the response to a registration is final. If the controller was busy or is not the active one, the broker tries
 /// again, possibly with another node.
 pub(crate) fn is_final_error(error: i64) -> bool {
-    const RETRIED: [i64; 3] =
-        [error_codes::code("NONE"), error_codes::code("NOT_CONTROLLER"), error_codes::code("REQUEST_TIMED_OUT")];
+    const RETRIED: [i64; 3] = [
+        error_codes::code("NONE"),
+        error_codes::code("NOT_CONTROLLER"),
+        error_codes::code("REQUEST_TIMED_OUT"),
+    ];
     !RETRIED.contains(&error)
 }
 
 impl BrokerProcesses {
     /// The newest process of each broker id.
     pub(crate) fn newest(&self) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
-        self.by_broker.values().filter_map(|numbers| numbers.last().and_then(|last| Some((*last, self.get(*last)?))))
+        self.by_broker
+            .values()
+            .filter_map(|numbers| numbers.last().and_then(|last| Some((*last, self.get(*last)?))))
     }
 
     /// Whether the newest process of a broker has asked to register, and was neither accepted nor refused.
@@ -96,7 +101,9 @@ impl BrokerProcesses {
     fn search(&self, cluster: Option<Name>, broker: i32) -> impl Iterator<Item = (ProcessId, &BrokerProcess)> {
         let is_possible = move |of: &BrokerProcess| of.cluster.is_none() || cluster.is_none() || of.cluster == cluster;
         let numbers = self.by_broker.get(&broker).into_iter().flatten().rev().take(SEARCHED);
-        numbers.filter_map(|number| Some((*number, self.get(*number)?))).filter(move |(_, of)| is_possible(of))
+        numbers
+            .filter_map(|number| Some((*number, self.get(*number)?)))
+            .filter(move |(_, of)| is_possible(of))
     }
 
     fn add(&mut self, cluster: Option<Name>, broker: i32, first: PduId) -> ProcessId {
@@ -124,7 +131,9 @@ impl BrokerProcesses {
 
     /// The registration of a process is answered with the new epoch or with an error.
     pub(crate) fn record_registration_result(&mut self, number: ProcessId, answer: Result<i64, i64>, response: PduId) {
-        let Some(process) = self.all.get_mut(&number) else { return };
+        let Some(process) = self.all.get_mut(&number) else {
+            return;
+        };
         match answer {
             Ok(epoch) => {
                 (process.registration, process.epoch) = (RegistrationStatus::Accepted, Some(epoch));
@@ -139,7 +148,11 @@ impl BrokerProcesses {
 
     /// The number of brokers. Several processes with one id count as one.
     pub(crate) fn count_brokers(&self) -> usize {
-        self.all.values().map(|process| process.broker).collect::<HashSet<i32>>().len()
+        self.all
+            .values()
+            .map(|process| process.broker)
+            .collect::<HashSet<i32>>()
+            .len()
     }
 
     /// The process with this number.
@@ -152,7 +165,9 @@ impl BrokerProcesses {
     pub(crate) fn of_broker(&self, cluster: Option<Name>, broker: i32, now: PduId) -> Option<ProcessId> {
         let accepted = |process: &BrokerProcess| process.accepted.filter(|(accepted, _)| *accepted <= now);
         let known = self.search(cluster, broker).filter(|(_, process)| process.first <= now);
-        known.max_by_key(|(number, process)| (accepted(process), number.0)).map(|(number, _)| number)
+        known
+            .max_by_key(|(number, process)| (accepted(process), number.0))
+            .map(|(number, _)| number)
     }
 
     /// A process requests registration. If the request was not captured completely, its incarnation id is unknown.
@@ -163,10 +178,14 @@ impl BrokerProcesses {
         listener: Endpoint,
         request: PduId,
     ) -> Option<ProcessId> {
-        let known = self.search(cluster, broker).find(|(_, of)| of.has_spoken && of.incarnation == incarnation);
+        let known = self
+            .search(cluster, broker)
+            .find(|(_, of)| of.has_spoken && of.incarnation == incarnation);
         // What the metadata log or a refused Fetch request has shown belongs to the first process that registers.
         let known = known.or_else(|| self.search(cluster, broker).find(|(_, of)| !of.has_spoken));
-        let number = known.map(|(number, _)| number).unwrap_or_else(|| self.add(cluster, broker, request));
+        let number = known
+            .map(|(number, _)| number)
+            .unwrap_or_else(|| self.add(cluster, broker, request));
         let process = self.all.get_mut(&number)?;
         (process.cluster, process.incarnation, process.listener) = (cluster, incarnation, listener);
         if !std::mem::replace(&mut process.has_spoken, true) {
@@ -187,7 +206,9 @@ impl BrokerProcesses {
         let known = || self.search(cluster, broker);
         let of_epoch = known().find(|(_, of)| of.epoch == Some(epoch));
         let of_epoch = of_epoch.or_else(|| known().find(|(_, of)| of.registration == RegistrationStatus::Accepted));
-        let found = of_epoch.or_else(|| known().find(|(_, of)| !of.has_spoken)).map(|(number, _)| number);
+        let found = of_epoch
+            .or_else(|| known().find(|(_, of)| !of.has_spoken))
+            .map(|(number, _)| number);
         let number = found.unwrap_or_else(|| self.add(cluster, broker, request));
         let process = self.all.get_mut(&number)?;
         process.cluster = process.cluster.or(cluster);
@@ -209,8 +230,12 @@ impl BrokerProcesses {
         seen: PduId,
     ) {
         let number = self.record_named_by_log(broker, seen);
-        let is_known = self.search(broker.0, broker.1).any(|(_, of)| of.incarnation == Some(incarnation));
-        let Some(process) = self.all.get_mut(&number) else { return };
+        let is_known = self
+            .search(broker.0, broker.1)
+            .any(|(_, of)| of.incarnation == Some(incarnation));
+        let Some(process) = self.all.get_mut(&number) else {
+            return;
+        };
         let is_newer = process.epoch.is_none_or(|known| known <= epoch);
         if !is_known && is_newer && process.registration == RegistrationStatus::NotCaptured {
             (process.incarnation, process.epoch, process.listener) = (Some(incarnation), Some(epoch), listener);
@@ -255,12 +280,21 @@ mod tests {
         };
         processes.record_registration_result(one, Ok(6), PduId(3));
         processes.record_registration_result(two, Err(101), PduId(4));
-        assert_eq!(states(&processes), [RegistrationStatus::Accepted, RegistrationStatus::Rejected]);
+        assert_eq!(
+            states(&processes),
+            [RegistrationStatus::Accepted, RegistrationStatus::Rejected]
+        );
         // NOT_CONTROLLER is no refusal, and a process that runs stays accepted.
-        assert_eq!([(ONE, 5), (TWO, 6)].map(|(id, request)| register(&mut processes, id, request)), [one, two]);
+        assert_eq!(
+            [(ONE, 5), (TWO, 6)].map(|(id, request)| register(&mut processes, id, request)),
+            [one, two]
+        );
         processes.record_registration_result(one, Err(101), PduId(7));
         processes.record_registration_result(two, Err(41), PduId(8));
-        assert_eq!(states(&processes), [RegistrationStatus::Accepted, RegistrationStatus::Requested]);
+        assert_eq!(
+            states(&processes),
+            [RegistrationStatus::Accepted, RegistrationStatus::Requested]
+        );
     }
 
     #[test]
@@ -271,16 +305,31 @@ mod tests {
         processes.record_registration_result(two, Ok(9), PduId(4));
         let mut beats = |epoch| processes.record_heartbeat(None, 1, epoch, PduId(5));
         assert_eq!([beats(6), beats(9)], [Some(one), Some(two)]);
-        assert_eq!(processes.of_broker(None, 1, PduId(3)), Some(one), "the other one was not accepted yet");
+        assert_eq!(
+            processes.of_broker(None, 1, PduId(3)),
+            Some(one),
+            "the other one was not accepted yet"
+        );
         assert_eq!(processes.of_broker(None, 1, PduId(4)), Some(two));
-        assert_eq!(processes.of_broker(Some(Name::cluster(8)), 1, PduId(9)), None, "that is another cluster");
+        assert_eq!(
+            processes.of_broker(Some(Name::cluster(8)), 1, PduId(9)),
+            None,
+            "that is another cluster"
+        );
     }
 
     #[test]
     fn without_registrations_each_epoch_is_a_process() {
         let mut processes = BrokerProcesses::default();
-        let mut beats = |epoch| processes.record_heartbeat(None, 1, epoch, PduId(epoch as u32)).map(|number| number.0);
-        assert_eq!([beats(6), beats(6), beats(9), beats(6)], [Some(0), Some(0), Some(1), Some(0)]);
+        let mut beats = |epoch| {
+            processes
+                .record_heartbeat(None, 1, epoch, PduId(epoch as u32))
+                .map(|number| number.0)
+        };
+        assert_eq!(
+            [beats(6), beats(6), beats(9), beats(6)],
+            [Some(0), Some(0), Some(1), Some(0)]
+        );
     }
 
     #[test]

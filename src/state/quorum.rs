@@ -281,7 +281,8 @@ impl NodeState {
 
     /// Whether this vote was refused before.
     pub(crate) fn was_rejected(&self, vote: &Vote) -> bool {
-        vote.voter.is_some_and(|voter| self.refused.contains(&(voter, vote.epoch, vote.pre_vote)))
+        vote.voter
+            .is_some_and(|voter| self.refused.contains(&(voter, vote.epoch, vote.pre_vote)))
     }
 
     /// The number of votes in an epoch, without its own.
@@ -370,7 +371,9 @@ impl Quorum {
 
     /// Adds a former leader, if it is unknown when it was the leader.
     pub(crate) fn record_past_leader(&mut self, leader: Leader) {
-        let Err(place) = self.leaders.binary_search_by_key(&leader.epoch, |known| known.epoch) else { return };
+        let Err(place) = self.leaders.binary_search_by_key(&leader.epoch, |known| known.epoch) else {
+            return;
+        };
         if self.leaders.len() < MAX_LEADERS {
             self.leaders.insert(place, leader);
         } else if let Some(place) = place.checked_sub(1) {
@@ -467,7 +470,12 @@ impl Quorum {
         if self.leader().is_some_and(|newest| newest.epoch > epoch) {
             return;
         }
-        let new = LeaderlessPeriod { since, began, first_epoch: epoch, last_epoch: epoch };
+        let new = LeaderlessPeriod {
+            since,
+            began,
+            first_epoch: epoch,
+            last_epoch: epoch,
+        };
         let known = self.leaderless.get_or_insert(new);
         known.last_epoch = known.last_epoch.max(epoch);
     }
@@ -493,7 +501,8 @@ impl Quorums {
 
     /// A node, to update it.
     pub(crate) fn node_mut(&mut self, cluster: Name, node: i32, seen: PduId, seen_at: Timestamp) -> &mut NodeState {
-        self.nodes.get_or_insert_with((cluster, node), || NodeState::new(seen, seen_at))
+        self.nodes
+            .get_or_insert_with((cluster, node), || NodeState::new(seen, seen_at))
     }
 
     /// Records that a node has sent a message.
@@ -556,7 +565,9 @@ impl Quorums {
     /// The role of a node. Who leads is decided by the quorum, not by the node: after an election or without a majority, a former
     /// leader may never say that it has resigned.
     pub fn role(&self, cluster: Name, node: i32) -> QuorumRole {
-        let Some(quorum) = self.get(cluster) else { return QuorumRole::Replica };
+        let Some(quorum) = self.get(cluster) else {
+            return QuorumRole::Replica;
+        };
         let (known, has_leader) = (self.node(cluster, node), quorum.leaderless.is_none());
         match quorum.leader().filter(|leader| leader.node == node) {
             Some(_) if has_leader => return QuorumRole::Leader,
@@ -574,9 +585,17 @@ impl Quorums {
 
     /// Processes a message that names a leader.
     pub(crate) fn record_leader(&mut self, cluster: Name, leader: Leader) -> Option<Change> {
-        let Leader { node, epoch, pdu: seen, began } = leader;
+        let Leader {
+            node,
+            epoch,
+            pdu: seen,
+            began,
+        } = leader;
         let quorum = self.get_or_insert(cluster);
-        let before = quorum.leader().map(|before| before.node).filter(|before| *before != node);
+        let before = quorum
+            .leader()
+            .map(|before| before.node)
+            .filter(|before| *before != node);
         if quorum.record_leader(leader) != LeaderUpdate::New {
             return None;
         }
@@ -600,10 +619,13 @@ impl Quorums {
         known.reach_epoch(epoch);
         *if says_so { &mut known.ended } else { &mut known.gave_up } = epoch;
         let quorum = self.get_or_insert(cluster);
-        quorum.leader().is_none_or(|leader| (leader.node, leader.epoch) == (node, epoch)).then(|| {
-            quorum.record_no_leader(epoch, seen, seen_at);
-            Change::LeaderResigned { node }
-        })
+        quorum
+            .leader()
+            .is_none_or(|leader| (leader.node, leader.epoch) == (node, epoch))
+            .then(|| {
+                quorum.record_no_leader(epoch, seen, seen_at);
+                Change::LeaderResigned { node }
+            })
     }
 
     /// Records a request for a vote.
@@ -623,13 +645,18 @@ impl Quorums {
         }
         let quorum = self.get_or_insert(cluster);
         quorum.record_no_leader(vote.epoch, seen, seen_at);
-        [Some(vote.candidate), vote.voter].into_iter().flatten().for_each(|node| quorum.record_elector(node));
+        [Some(vote.candidate), vote.voter]
+            .into_iter()
+            .flatten()
+            .for_each(|node| quorum.record_elector(node));
         Some(Change::VoteRequested(vote.into()))
     }
 
     /// Records a granted vote.
     pub(crate) fn record_vote_granted(&mut self, cluster: Name, vote: Vote) {
-        let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
+        let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
+            return;
+        };
         known.rejected_votes = None;
         let before = known.votes(vote.epoch, vote.pre_vote);
         known.votes = (vote.epoch, vote.pre_vote, before.saturating_add(1));
@@ -644,7 +671,9 @@ impl Quorums {
         time: Timestamp,
         follows: bool,
     ) {
-        let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else { return };
+        let Some(known) = self.nodes.get_mut(&(cluster, vote.candidate)) else {
+            return;
+        };
         if let Some(voter) = vote.voter {
             known.refused.retain(|(of, ..)| *of != voter);
             known.refused.push((voter, vote.epoch, vote.pre_vote));
@@ -653,8 +682,11 @@ impl Quorums {
             }
         }
         if follows {
-            let refused_votes =
-                known.rejected_votes.get_or_insert(RejectedVotes { since: request, began: time, count: 0 });
+            let refused_votes = known.rejected_votes.get_or_insert(RejectedVotes {
+                since: request,
+                began: time,
+                count: 0,
+            });
 
             refused_votes.count = refused_votes.count.saturating_add(1);
         }
@@ -706,7 +738,9 @@ impl Quorums {
 
     /// Records a successful response to a node.
     pub(crate) fn record_fetch_response(&mut self, cluster: Name, node: i32, time: Timestamp) {
-        let Some(known) = self.nodes.get_mut(&(cluster, node)) else { return };
+        let Some(known) = self.nodes.get_mut(&(cluster, node)) else {
+            return;
+        };
         known.rejected_votes = None;
         if let Some(reading) = &mut known.progress {
             reading.response_at = Some(time);
@@ -729,7 +763,12 @@ mod tests {
     const CLUSTER: Name = Name::cluster(7);
 
     fn leader(epoch: i32, node: i32) -> Leader {
-        Leader { epoch, node, pdu: PduId(epoch as u32), began: Timestamp(0) }
+        Leader {
+            epoch,
+            node,
+            pdu: PduId(epoch as u32),
+            began: Timestamp(0),
+        }
     }
 
     fn fetches(quorums: &mut Quorums, node: i32, offset: i64, pdu: u32, time: i64) {
@@ -753,7 +792,12 @@ mod tests {
         assert_eq!(quorum.record_leader(leader(4, 3)), LeaderUpdate::Known);
         assert_eq!(quorum.record_leader(leader(5, 3)), LeaderUpdate::Conflict(leader(5, 2)));
         assert_eq!(
-            [quorum.leader(), quorum.leader_of(3), quorum.leader_of(4), quorum.leader_of(6)],
+            [
+                quorum.leader(),
+                quorum.leader_of(3),
+                quorum.leader_of(4),
+                quorum.leader_of(6)
+            ],
             [Some(leader(5, 2)), Some(leader(3, 1)), Some(leader(4, 3)), None]
         );
         assert_eq!(quorum.leader_changes(), 1);
@@ -784,14 +828,21 @@ mod tests {
         reaches(&mut quorums, 100);
         fetches(&mut quorums, 2, 100, 2, 0);
         fetches(&mut quorums, 2, 100, 4, 5);
-        let stalled =
-            |quorums: &Quorums, now| quorums.node(CLUSTER, 2).and_then(|node| node.stalled_for(Timestamp(now)));
+        let stalled = |quorums: &Quorums, now| {
+            quorums
+                .node(CLUSTER, 2)
+                .and_then(|node| node.stalled_for(Timestamp(now)))
+        };
         assert_eq!(stalled(&quorums, 50), None, "the log has not grown");
         reaches(&mut quorums, 120);
         fetches(&mut quorums, 2, 100, 6, 60);
         assert_eq!(stalled(&quorums, 60), None, "one answer may have been on its way");
         fetches(&mut quorums, 2, 100, 8, 69);
-        assert_eq!(stalled(&quorums, 69), Some(TimeDelta(9)), "only the time since the log grew counts");
+        assert_eq!(
+            stalled(&quorums, 69),
+            Some(TimeDelta(9)),
+            "only the time since the log grew counts"
+        );
         let lag = |quorums: &Quorums, node| quorums.node(CLUSTER, node).and_then(NodeState::lag);
         assert_eq!([2, 3].map(|node| lag(&quorums, node)), [Some(20), None]);
         fetches(&mut quorums, 2, 110, 9, 70);
@@ -804,7 +855,10 @@ mod tests {
         let mut quorums = Quorums::default();
         reaches(&mut quorums, 100);
         (0..9).for_each(|time| _ = quorums.record_fetch_request(CLUSTER, (2, 5, 7), PduId(0), Timestamp(time)));
-        assert_eq!(quorums.node(CLUSTER, 2).and_then(|node| node.stalled_for(Timestamp(9))), None);
+        assert_eq!(
+            quorums.node(CLUSTER, 2).and_then(|node| node.stalled_for(Timestamp(9))),
+            None
+        );
     }
 
     #[test]
@@ -815,7 +869,12 @@ mod tests {
         assert_eq!(quorum.leaderless(), None, "epoch 2 is over");
         quorum.record_no_leader(3, PduId(2), Timestamp(2));
         quorum.record_no_leader(6, PduId(3), Timestamp(3));
-        let since = LeaderlessPeriod { since: PduId(2), began: Timestamp(2), first_epoch: 3, last_epoch: 6 };
+        let since = LeaderlessPeriod {
+            since: PduId(2),
+            began: Timestamp(2),
+            first_epoch: 3,
+            last_epoch: 6,
+        };
         assert_eq!(quorum.leaderless(), Some(since));
         quorum.record_leader(leader(5, 2));
         assert_eq!(quorum.leaderless(), Some(since), "epoch 6 has begun since");
@@ -826,14 +885,23 @@ mod tests {
     #[test]
     fn votes_are_counted_by_epoch() {
         let mut quorums = Quorums::default();
-        let vote = |epoch, pre_vote| Vote { candidate: 1, epoch, voter: Some(2), last_offset: 9, pre_vote };
+        let vote = |epoch, pre_vote| Vote {
+            candidate: 1,
+            epoch,
+            voter: Some(2),
+            last_offset: 9,
+            pre_vote,
+        };
         for (epoch, pre_vote) in [(3, true), (4, false), (4, false)] {
             quorums.record_vote_request(CLUSTER, vote(epoch, pre_vote), PduId(0), Timestamp(0));
             quorums.record_vote_granted(CLUSTER, vote(epoch, pre_vote));
         }
         let node = quorums.node(CLUSTER, 1).expect("it has asked");
         assert_eq!((node.epoch, quorums.role(CLUSTER, 1)), (4, QuorumRole::Candidate));
-        assert_eq!([(3, true), (4, true), (4, false)].map(|(epoch, pre)| node.votes(epoch, pre)), [0, 0, 2]);
+        assert_eq!(
+            [(3, true), (4, true), (4, false)].map(|(epoch, pre)| node.votes(epoch, pre)),
+            [0, 0, 2]
+        );
     }
 
     #[test]
@@ -843,11 +911,17 @@ mod tests {
         use QuorumRole::{Follower, Leader, Observer, Replica, Resigned, Voter};
         quorums.record_leader(CLUSTER, leader(3, 1));
         (1..=3).chain([7]).for_each(|node| fetches(&mut quorums, node, 0, 0, 0));
-        assert_eq!(roles(&quorums), [Leader, Replica, Replica, Replica], "the voters are not known yet");
+        assert_eq!(
+            roles(&quorums),
+            [Leader, Replica, Replica, Replica],
+            "the voters are not known yet"
+        );
         quorums.get_or_insert(CLUSTER).set_voters(1..=3, PduId(5));
         assert_eq!(roles(&quorums), [Leader, Follower, Follower, Observer]);
         // Nobody says that the leader has resigned, but the next epoch has none.
-        quorums.get_or_insert(CLUSTER).record_no_leader(4, PduId(6), Timestamp(6));
+        quorums
+            .get_or_insert(CLUSTER)
+            .record_no_leader(4, PduId(6), Timestamp(6));
         assert_eq!(roles(&quorums), [Voter, Voter, Voter, Observer]);
         quorums.record_resignation(CLUSTER, (1, 3), true, PduId(7), Timestamp(7));
         assert_eq!(roles(&quorums), [Resigned, Voter, Voter, Observer]);
@@ -862,7 +936,10 @@ mod tests {
         quorums.record_message(unnamed, 1, PduId(0), Timestamp(0));
         quorums.assign_cluster_id(unnamed, CLUSTER);
         assert_eq!(quorums.get(CLUSTER).and_then(Quorum::leader), Some(leader(3, 1)));
-        assert_eq!((quorums.node(CLUSTER, 1).is_some(), quorums.only_cluster()), (true, Some(CLUSTER)));
+        assert_eq!(
+            (quorums.node(CLUSTER, 1).is_some(), quorums.only_cluster()),
+            (true, Some(CLUSTER))
+        );
         quorums.assign_cluster_id(unnamed, Name::cluster(4));
         assert_eq!(quorums.only_cluster(), Some(CLUSTER), "it has a name");
     }

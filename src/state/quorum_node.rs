@@ -73,7 +73,11 @@ impl QuorumNodes {
     pub(crate) fn get_or_insert(&mut self, member: QuorumNode) -> QuorumNodeId {
         let number = *self.numbers.get_or_insert_with(member, || QuorumNodeId(self.next));
         self.next += u32::from(number.0 == self.next);
-        self.all.get_or_insert_with(number, || QuorumNodeEntry { member, fetch: None, second: None });
+        self.all.get_or_insert_with(number, || QuorumNodeEntry {
+            member,
+            fetch: None,
+            second: None,
+        });
         number
     }
 
@@ -84,20 +88,32 @@ impl QuorumNodes {
 
     /// The number of a node, if it is known.
     pub(crate) fn find(&self, cluster: Name, node: i32) -> Option<QuorumNodeId> {
-        self.numbers.get(&QuorumNode { cluster, node, is_duplicate: false }).copied()
+        self.numbers
+            .get(&QuorumNode {
+                cluster,
+                node,
+                is_duplicate: false,
+            })
+            .copied()
     }
 
     /// The first cluster id becomes known. All members belong to this cluster.
     pub(crate) fn set_cluster(&mut self, cluster: Name) {
         for (_, number) in self.numbers.iter() {
-            self.all.get_mut(number).into_iter().for_each(|known| known.member.cluster = cluster);
+            self.all
+                .get_mut(number)
+                .into_iter()
+                .for_each(|known| known.member.cluster = cluster);
         }
         self.numbers.map_keys(|member| QuorumNode { cluster, ..member });
     }
 
     /// A process requests records.
     pub(crate) fn record_fetch(&mut self, number: QuorumNodeId, fetch: LogFetch) {
-        self.all.get_mut(&number).into_iter().for_each(|known| known.fetch = Some(fetch));
+        self.all
+            .get_mut(&number)
+            .into_iter()
+            .for_each(|known| known.fetch = Some(fetch));
     }
 
     /// The last request for records of a node, or of the second process with its `node.id`.
@@ -136,18 +152,30 @@ mod tests {
     #[test]
     fn a_member_keeps_its_number_when_its_cluster_gets_a_name() {
         let (mut members, unnamed, cluster) = (QuorumNodes::default(), Name::cluster(0), Name::cluster(7));
-        let of = |cluster, node| QuorumNode { cluster, node, is_duplicate: false };
+        let of = |cluster, node| QuorumNode {
+            cluster,
+            node,
+            is_duplicate: false,
+        };
         let numbers = [1, 2].map(|node| members.get_or_insert(of(unnamed, node)));
         members.set_cluster(cluster);
         assert_eq!([1, 2].map(|node| members.get_or_insert(of(cluster, node))), numbers);
-        assert_eq!([members.find(cluster, 2), members.find(unnamed, 2)], [Some(numbers[1]), None]);
+        assert_eq!(
+            [members.find(cluster, 2), members.find(unnamed, 2)],
+            [Some(numbers[1]), None]
+        );
     }
 
     #[test]
     fn members_have_a_limit() {
         let (mut members, cluster) = (QuorumNodes::default(), Name::cluster(0));
-        (0..MAX_MEMBERS as i32 + 5)
-            .for_each(|node| _ = members.get_or_insert(QuorumNode { cluster, node, is_duplicate: false }));
+        (0..MAX_MEMBERS as i32 + 5).for_each(|node| {
+            _ = members.get_or_insert(QuorumNode {
+                cluster,
+                node,
+                is_duplicate: false,
+            })
+        });
         assert_eq!(
             (members.evicted(), members.find(cluster, 4), members.find(cluster, 5)),
             (5, None, Some(QuorumNodeId(5)))

@@ -30,7 +30,9 @@ pub(crate) const MANY_REGISTRATION_ATTEMPTS: u32 = 4;
 
 /// The cluster that a message is about.
 pub(crate) fn cluster_of_message(quorum_message: &QuorumMessage, connection: ConnectionId, state: &State) -> Name {
-    let named = quorum_message.cluster.map(|cluster| state.names.intern(NameKind::Cluster, cluster));
+    let named = quorum_message
+        .cluster
+        .map(|cluster| state.names.intern(NameKind::Cluster, cluster));
     let of_connection = || state.connection(connection).session.cluster;
     named
         .or_else(of_connection)
@@ -41,7 +43,12 @@ pub(crate) fn cluster_of_message(quorum_message: &QuorumMessage, connection: Con
 /// The leader that a message names.
 pub(crate) fn named_leader(claim: LeaderAndEpoch, facts: &Facts) -> Option<Leader> {
     let began = facts.now;
-    claim.node.map(|node| Leader { epoch: claim.epoch, node, pdu: facts.id, began })
+    claim.node.map(|node| Leader {
+        epoch: claim.epoch,
+        node,
+        pdu: facts.id,
+        began,
+    })
 }
 
 /// Whether the known leader answers that it is not the leader. Returns the node and its epoch.
@@ -83,7 +90,10 @@ pub(crate) fn silent_voters<'a>(
         |reading: &&NodeProgress| reading.last_at >= leads_since && now - reading.last_at >= LONG_FETCH_PAUSE;
     let others = voters.iter().filter(|voter| **voter != leader);
     let silent = others.filter_map(|voter| Some((*voter, reading(voter).filter(is_silent)?)));
-    let last = silent.clone().map(|(_, reading)| reading).max_by_key(|reading| reading.last_at)?;
+    let last = silent
+        .clone()
+        .map(|(_, reading)| reading)
+        .max_by_key(|reading| reading.last_at)?;
     let silent: SmallVec<[i32; 8]> = silent.map(|(voter, _)| voter).collect();
     (silent.len() * 2 >= voters.len()).then_some((silent, last))
 }
@@ -104,7 +114,9 @@ pub(crate) fn lost_leader(
     state: &State,
 ) -> Option<LostLeader> {
     let quorum = state.quorums.get(cluster)?;
-    let since = quorum.leaderless().filter(|_| shows_no_leader(facts, quorum_message, state))?;
+    let since = quorum
+        .leaderless()
+        .filter(|_| shows_no_leader(facts, quorum_message, state))?;
     let lasted = facts.now - since.began;
     let (voters, _) = quorum.voters();
     let speaker = match quorum_message.content {
@@ -121,7 +133,10 @@ pub(crate) fn lost_leader(
         silent.clear();
     }
     let long = if is_majority { NO_MAJORITY } else { NO_LEADER };
-    (lasted >= long).then_some(LostLeader { period: since, silent_voters: silent })
+    (lasted >= long).then_some(LostLeader {
+        period: since,
+        silent_voters: silent,
+    })
 }
 
 /// Whether a node that requests records is a second process with this `node.id`.
@@ -149,14 +164,31 @@ pub(crate) fn is_duplicate_node(
 
 /// Whether a node asks the controller with this `node.id`. No controller asks itself.
 pub(crate) fn fetches_from_itself(facts: &Facts, (cluster, node): (Name, i32), state: &State) -> bool {
-    let controller = state.servers.get(facts.server).node.and_then(|server| state.quorum_nodes.get(server));
-    controller == Some(QuorumNode { cluster, node, is_duplicate: false })
+    let controller = state
+        .servers
+        .get(facts.server)
+        .node
+        .and_then(|server| state.quorum_nodes.get(server));
+    controller
+        == Some(QuorumNode {
+            cluster,
+            node,
+            is_duplicate: false,
+        })
 }
 
 /// The same. It does not know the epoch that this controller leads, either.
 fn asks_in_vain(facts: &Facts, quorum_message: &QuorumMessage, (cluster, node): (Name, i32), state: &State) -> bool {
-    let QuorumContent::FetchRequest { epoch: known @ 0.., .. } = quorum_message.content else { return false };
-    let leads = || state.quorums.get(cluster)?.leader().filter(|leader| leader.node == node && leader.epoch > known);
+    let QuorumContent::FetchRequest { epoch: known @ 0.., .. } = quorum_message.content else {
+        return false;
+    };
+    let leads = || {
+        state
+            .quorums
+            .get(cluster)?
+            .leader()
+            .filter(|leader| leader.node == node && leader.epoch > known)
+    };
     fetches_from_itself(facts, (cluster, node), state) && leads().is_some()
 }
 
@@ -166,15 +198,25 @@ const RUNS: TimeDelta = TimeDelta::from_secs(1);
 /// Whether the first request on a connection is from another process than the one that is known by this `node.id`: that one is still
 /// reading on another connection, and has counted further.
 fn runs_beside(facts: &Facts, (cluster, node): (Name, i32), state: &State) -> bool {
-    let [first, second] = [false, true]
-        .map(|is_second| state.quorum_nodes.last_fetch(QuorumNode { cluster, node, is_duplicate: is_second }));
-    let Some((first, now)) = first.zip(log_fetch(facts)) else { return false };
+    let [first, second] = [false, true].map(|is_second| {
+        state.quorum_nodes.last_fetch(QuorumNode {
+            cluster,
+            node,
+            is_duplicate: is_second,
+        })
+    });
+    let Some((first, now)) = first.zip(log_fetch(facts)) else {
+        return false;
+    };
     let goes_on = |fetch: LogFetch| fetch.correlation_id < now.correlation_id;
     if goes_on(first) {
         // The process whose number is nearer.
         return second.is_some_and(|second| goes_on(second) && second.correlation_id > first.correlation_id);
     }
-    let seen_at = state.pdus.frame_ref(first.request).map_or(Timestamp::MIN, |seen| seen.time);
+    let seen_at = state
+        .pdus
+        .frame_ref(first.request)
+        .map_or(Timestamp::MIN, |seen| seen.time);
     let is_running = facts.now - seen_at < RUNS;
     // A packet may be captured twice, with other addresses.
     let is_copy = first.correlation_id == now.correlation_id;
@@ -183,11 +225,22 @@ fn runs_beside(facts: &Facts, (cluster, node): (Name, i32), state: &State) -> bo
 
 /// Whether a voter refuses a vote because it follows another leader than the candidate.
 pub(crate) fn follows_another_leader(quorum_message: &QuorumMessage, vote: Vote) -> bool {
-    quorum_message.leader.and_then(|claim| claim.node).is_some_and(|leader| leader != vote.candidate)
+    quorum_message
+        .leader
+        .and_then(|claim| claim.node)
+        .is_some_and(|leader| leader != vote.candidate)
 }
 
 /// What a Fetch request reveals about its process.
 pub(crate) fn log_fetch(facts: &Facts) -> Option<LogFetch> {
-    let Facts { connection, id: request, .. } = *facts;
-    facts.correlation_id.map(|correlation_id| LogFetch { connection, correlation_id, request })
+    let Facts {
+        connection,
+        id: request,
+        ..
+    } = *facts;
+    facts.correlation_id.map(|correlation_id| LogFetch {
+        connection,
+        correlation_id,
+        request,
+    })
 }

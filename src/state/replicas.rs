@@ -78,14 +78,21 @@ impl ReplicaSets {
         }
         let known = Some(self.all.entry(key)).filter(|known| source != IsrSource::Metadata || !known.is_followed)?;
         known.is_followed = source != IsrSource::Metadata;
-        let before = news.isr.clone().map(|now| std::mem::replace(&mut known.in_sync, now)).unwrap_or_default();
+        let before = news
+            .isr
+            .clone()
+            .map(|now| std::mem::replace(&mut known.in_sync, now))
+            .unwrap_or_default();
         match &news.replicas {
             Some(all) => known.all.clone_from(all),
             None if known.all.is_empty() => known.all.clone_from(&known.in_sync),
             None => {}
         }
         let earlier = std::mem::take(&mut known.out_of_sync);
-        let missing = known.all.iter().filter(|id| !known.in_sync.is_empty() && !known.in_sync.contains(id));
+        let missing = known
+            .all
+            .iter()
+            .filter(|id| !known.in_sync.is_empty() && !known.in_sync.contains(id));
         known.out_of_sync.extend(missing.take(MOST_ABSENT).map(|&broker| {
             let earlier = earlier.iter().find(|it| it.broker == broker);
             let is_lost = before.contains(&broker) || earlier.is_some_and(|it| it.is_lost) || is_down(broker);
@@ -107,7 +114,9 @@ impl ReplicaSets {
 
     /// The partitions in which a replica is not in sync, each with the id of its topic and its number.
     pub(crate) fn under_replicated(&self) -> impl Iterator<Item = (([u8; 16], i32), &PartitionReplicas)> {
-        self.all.iter().filter(|((topic, _), known)| !known.out_of_sync.is_empty() && self.deleted.get(topic).is_none())
+        self.all
+            .iter()
+            .filter(|((topic, _), known)| !known.out_of_sync.is_empty() && self.deleted.get(topic).is_none())
     }
 
     /// Whether no partition is known.

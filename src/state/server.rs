@@ -124,7 +124,9 @@ impl Servers {
 
     /// A connection to a server fails.
     pub(crate) fn record_failure(&mut self, server: Endpoint, now: Timestamp) {
-        let Some(known) = self.all.get_mut(&server).filter(|known| known.is_controller) else { return };
+        let Some(known) = self.all.get_mut(&server).filter(|known| known.is_controller) else {
+            return;
+        };
         let since = *known.failing_since.get_or_insert(now);
         if !self.has_other_controller_responded(server, since, now) {
             self.cut_off_at = Some(now);
@@ -133,7 +135,10 @@ impl Servers {
 
     /// Whether another server has answered like a controller since a time, and lately.
     pub(crate) fn has_other_controller_responded(&self, server: Endpoint, since: Timestamp, now: Timestamp) -> bool {
-        self.answering.iter().flatten().any(|(other, time)| *other != server && *time > since && now - *time < LEADS)
+        self.answering
+            .iter()
+            .flatten()
+            .any(|(other, time)| *other != server && *time > since && now - *time < LEADS)
     }
 
     /// Whether any server has answered like a controller.

@@ -40,7 +40,9 @@ pub(crate) enum ProcessStatus {
 impl State {
     /// The state of a process at the end of the capture.
     pub(crate) fn process_status(&self, process: ProcessId) -> ProcessStatus {
-        let Some(process) = self.processes.get(process) else { return ProcessStatus::Known(BrokerStatus::Unknown) };
+        let Some(process) = self.processes.get(process) else {
+            return ProcessStatus::Known(BrokerStatus::Unknown);
+        };
         match process.registration {
             RegistrationStatus::Requested => return ProcessStatus::Registering,
             RegistrationStatus::Rejected => return ProcessStatus::Rejected,
@@ -80,7 +82,10 @@ impl State {
     /// The state of a broker on its last connection, if its heartbeats do not reveal its cluster.
     pub(crate) fn status_in_placeholder_cluster(&self, id: i32, epoch: i64) -> Option<BrokerStatus> {
         let broker = self.broker(self.placeholder_clusters.get(&id)?.newest, id)?;
-        broker.heartbeat.filter(|beat| beat.history.last.epoch == epoch).map(|_| broker.status)
+        broker
+            .heartbeat
+            .filter(|beat| beat.history.last.epoch == epoch)
+            .map(|_| broker.status)
     }
 
     /// The cluster under which a broker is stored. If its heartbeats do not reveal it, that is a placeholder.
@@ -98,10 +103,15 @@ impl State {
     fn standing_of(&self, cluster: Name, broker: &Broker) -> ProcessStatus {
         // The heartbeats may be those of the process before.
         let is_current = |epoch| broker.accepted.is_none_or(|accepted| accepted.epoch <= epoch);
-        let beat =
-            broker.heartbeat.filter(|beat| broker.status != BrokerStatus::Gone && is_current(beat.history.last.epoch));
-        let Some(beat) = beat else { return ProcessStatus::Known(broker.status) };
-        let over = beat.history.session_end(self.now, &self.timeout_bounds(cluster), self.assumed_session_timeout());
+        let beat = broker
+            .heartbeat
+            .filter(|beat| broker.status != BrokerStatus::Gone && is_current(beat.history.last.epoch));
+        let Some(beat) = beat else {
+            return ProcessStatus::Known(broker.status);
+        };
+        let over = beat
+            .history
+            .session_end(self.now, &self.timeout_bounds(cluster), self.assumed_session_timeout());
         match (over, self.last_answer(cluster, broker)) {
             (Some(over @ SessionEnd::FencedInLog(_)), _) => ProcessStatus::SessionEnded(beat.request, over),
             (_, Some(answer)) => ProcessStatus::NoController(answer),
@@ -112,10 +122,15 @@ impl State {
 
     /// The last answer to a broker, if nobody could answer it since.
     fn last_answer(&self, cluster: Name, broker: &Broker) -> Option<PduId> {
-        let (answer, answered_at) = broker.last_heartbeat_response.filter(|(_, time)| self.now - *time >= MISSED)?;
+        let (answer, answered_at) = broker
+            .last_heartbeat_response
+            .filter(|(_, time)| self.now - *time >= MISSED)?;
         let quorum = self.quorum_of(cluster).and_then(|cluster| self.quorums.get(cluster));
         let has_no_leader = quorum.is_some_and(|quorum| quorum.leaderless().is_some());
-        let is_cut_off = self.servers.cut_off_at.is_some_and(|cut_off_at| cut_off_at > answered_at);
+        let is_cut_off = self
+            .servers
+            .cut_off_at
+            .is_some_and(|cut_off_at| cut_off_at > answered_at);
         (has_no_leader || is_cut_off).then_some(answer)
     }
 }
@@ -142,7 +157,12 @@ impl State {
             };
         }
         let Some(QuorumNode { cluster, node, .. }) = self.quorum_nodes.get(number) else {
-            return QuorumNodeStatus { role: QuorumRole::Replica, epoch: None, log_end_offset: None, lag: None };
+            return QuorumNodeStatus {
+                role: QuorumRole::Replica,
+                epoch: None,
+                log_end_offset: None,
+                lag: None,
+            };
         };
         let (role, known) = (self.quorums.role(cluster, node), self.quorums.node(cluster, node));
         let fetches = !matches!(role, QuorumRole::Leader | QuorumRole::Resigned);
@@ -170,21 +190,32 @@ mod tests {
 
     /// What broker 1 is at the end.
     fn standing(state: &mut State, cluster: Option<Name>) -> ProcessStatus {
-        let process = state.processes.record_heartbeat(cluster, 1, 7, PduId(0)).expect("there is room");
+        let process = state
+            .processes
+            .record_heartbeat(cluster, 1, 7, PduId(0))
+            .expect("there is room");
         state.process_status(process)
     }
 
     /// Broker 1 of a cluster was running and has sent heartbeats every two seconds, the last one after 20 s.
     fn runs(state: &mut State, cluster: Name) {
         let mut timeout = state.timeout_bounds(cluster);
-        let beat = |second| Heartbeat { time: at(second), epoch: 7, offset: 100, is_leaving: false };
+        let beat = |second| Heartbeat {
+            time: at(second),
+            epoch: 7,
+            offset: 100,
+            is_leaving: false,
+        };
         let mut pulse = HeartbeatHistory::new(beat(0));
         for second in (0..=20).step_by(2) {
             pulse.record_heartbeat(beat(second), &mut timeout);
             pulse.record_response(at(second), true);
         }
         let broker = state.brokers.entry((cluster, 1));
-        broker.heartbeat = Some(broker::LastHeartbeat { request: PduId(20), history: pulse });
+        broker.heartbeat = Some(broker::LastHeartbeat {
+            request: PduId(20),
+            history: pulse,
+        });
         (broker.status, broker.last_heartbeat_response) = (BrokerStatus::Running, Some((PduId(21), at(20))));
     }
 
@@ -193,8 +224,12 @@ mod tests {
         let mut state = State::default();
         let clusters = [b"a", b"b"].map(|name| state.names.intern(NameKind::Cluster, name));
         clusters.iter().for_each(|cluster| runs(&mut state, *cluster));
-        state.update_timeout_bounds(clusters[0], |timeout| timeout.record_fenced_after(TimeDelta::from_secs(18)));
-        state.update_timeout_bounds(clusters[1], |timeout| timeout.record_fenced_after(TimeDelta::from_secs(6)));
+        state.update_timeout_bounds(clusters[0], |timeout| {
+            timeout.record_fenced_after(TimeDelta::from_secs(18))
+        });
+        state.update_timeout_bounds(clusters[1], |timeout| {
+            timeout.record_fenced_after(TimeDelta::from_secs(6))
+        });
         state.now = at(30);
         let standings = clusters.map(|cluster| standing(&mut state, Some(cluster)));
         let over = ProcessStatus::SessionEnded(PduId(20), SessionEnd::TimedOut(TimeDelta::from_secs(6)));
@@ -216,7 +251,10 @@ mod tests {
         state.now = at(60);
         assert_eq!(standing(&mut state), ProcessStatus::NoController(PduId(21)));
         state.servers.cut_off_at = Some(at(10));
-        assert!(matches!(standing(&mut state), ProcessStatus::SessionEnded(..)), "that was before its last heartbeat");
+        assert!(
+            matches!(standing(&mut state), ProcessStatus::SessionEnded(..)),
+            "that was before its last heartbeat"
+        );
     }
 
     #[test]
@@ -225,10 +263,18 @@ mod tests {
         for _ in 0..2 {
             let connection = state.add_connection(None);
             let cluster = state.cluster_of_heartbeats(connection);
-            state
-                .placeholder_clusters
-                .insert(1, broker::PlaceholderClusters { newest: cluster, is_only: connection.0 == 0 });
-            assert_eq!(state.status_in_placeholder_cluster(1, 7), None, "no heartbeat on this connection yet");
+            state.placeholder_clusters.insert(
+                1,
+                broker::PlaceholderClusters {
+                    newest: cluster,
+                    is_only: connection.0 == 0,
+                },
+            );
+            assert_eq!(
+                state.status_in_placeholder_cluster(1, 7),
+                None,
+                "no heartbeat on this connection yet"
+            );
             runs(&mut state, cluster);
             state.now = at(21);
             assert_eq!(standing(&mut state, None), ProcessStatus::Known(BrokerStatus::Running));
@@ -245,11 +291,21 @@ mod tests {
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         runs(&mut state, cluster);
         state.now = at(21);
-        let mut beats =
-            |epoch| state.processes.record_heartbeat(Some(cluster), 1, epoch, PduId(0)).expect("there is room");
+        let mut beats = |epoch| {
+            state
+                .processes
+                .record_heartbeat(Some(cluster), 1, epoch, PduId(0))
+                .expect("there is room")
+        };
         let [before, now] = [beats(5), beats(7)];
         let standings = [before, now].map(|process| state.process_status(process));
-        assert_eq!(standings, [ProcessStatus::Known(BrokerStatus::Gone), ProcessStatus::Known(BrokerStatus::Running)]);
+        assert_eq!(
+            standings,
+            [
+                ProcessStatus::Known(BrokerStatus::Gone),
+                ProcessStatus::Known(BrokerStatus::Running)
+            ]
+        );
     }
 
     #[test]
@@ -258,7 +314,9 @@ mod tests {
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         runs(&mut state, cluster);
         let process =
-            state.processes.record_registration((Some(cluster), 1), Some([2; 16]), Endpoint::UNKNOWN, PduId(30));
+            state
+                .processes
+                .record_registration((Some(cluster), 1), Some([2; 16]), Endpoint::UNKNOWN, PduId(30));
         let process = process.expect("there is room");
         assert_eq!(state.process_status(process), ProcessStatus::Registering);
         state.processes.record_registration_result(process, Err(101), PduId(31));

@@ -19,7 +19,9 @@ pub(crate) fn controller(request: &StructView, out: &mut String) {
     const PORT: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners.Listener.Port");
     const PROTOCOL: u16 = CONTROLLER_REGISTRATION_REQUEST.ord("Listeners.Listener.SecurityProtocol");
     phrases::number("controller", request.int(ID), out);
-    let Some(first) = request.structs(LISTENERS).next() else { return };
+    let Some(first) = request.structs(LISTENERS).next() else {
+        return;
+    };
     if let (Some(name), Some(host), Some(port)) = (first.text(NAME), first.text(HOST), first.int(PORT)) {
         out.push_str(", ");
         endpoint::write(name, host, port, first.int(PROTOCOL), out);
@@ -44,7 +46,9 @@ pub(crate) fn alter_request(request: &StructView, out: &mut String) {
     const STATE: u16 =
         ALTER_PARTITION_REQUEST.ord("Topics.Topic.Partitions.Partition.NewIsrWithEpochs.NewIsrWithEpoch.BrokerId");
     phrases::number("broker", request.int(BROKER), out);
-    let Some(first) = ALTER.write_first(request, out) else { return };
+    let Some(first) = ALTER.write_first(request, out) else {
+        return;
+    };
     out.push_str(" ISR ");
     let states = first.structs(STATES).filter_map(|state| state.int(STATE));
     phrases::list(first.values(ISR).filter_map(|found| found.int()).chain(states), out);
@@ -70,7 +74,9 @@ pub(crate) fn alter_response(response: &StructView, out: &mut String) {
     if failed && ALTERED.count(response) != 1 {
         return;
     }
-    let Some(first) = ALTERED.write_first(response, out) else { return };
+    let Some(first) = ALTERED.write_first(response, out) else {
+        return;
+    };
     if !failed {
         out.push_str(" ISR ");
         phrases::numbers(&first, ISR, out);
@@ -107,15 +113,25 @@ pub(crate) fn features_request(request: &StructView, out: &mut String) {
     const UPGRADE: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates.FeatureUpdate.UpgradeType");
     const DOWNGRADE: u16 = UPDATE_FEATURES_REQUEST.ord("FeatureUpdates.FeatureUpdate.AllowDowngrade");
     const DRY: u16 = UPDATE_FEATURES_REQUEST.ord("ValidateOnly");
-    let Some(first) = request.structs(UPDATES).next() else { return };
+    let Some(first) = request.structs(UPDATES).next() else {
+        return;
+    };
     out.push_str(", ");
     feature::write_range(first.text(NAME), first.int(LEVEL), first.int(LEVEL), out);
-    if let Some(change) = first.int(UPGRADE).and_then(|change| ValueNames::Enumeration(UPGRADE_TYPES).name_of(change)) {
+    if let Some(change) = first
+        .int(UPGRADE)
+        .and_then(|change| ValueNames::Enumeration(UPGRADE_TYPES).name_of(change))
+    {
         out.extend([", ", change]);
     } else if first.boolean(DOWNGRADE) == Some(true) {
         out.push_str(", downgrade allowed");
     }
-    phrases::and_more(request.count(UPDATES).map_or(0, |(n, _)| n.into()), "feature", "features", out);
+    phrases::and_more(
+        request.count(UPDATES).map_or(0, |(n, _)| n.into()),
+        "feature",
+        "features",
+        out,
+    );
     phrases::flag(request, DRY, "validate only", out);
 }
 
@@ -125,7 +141,9 @@ pub(crate) fn features_response(response: &StructView, out: &mut String) {
     const NAME: u16 = UPDATE_FEATURES_RESPONSE.ord("Results.Result.Feature");
     const ERROR: u16 = UPDATE_FEATURES_RESPONSE.ord("Results.Result.ErrorCode");
     write_errors(&UPDATE_FEATURES_RESPONSE, response, out);
-    let failed = response.structs(RESULTS).find(|result| result.int(ERROR).is_some_and(|code| code != 0));
+    let failed = response
+        .structs(RESULTS)
+        .find(|result| result.int(ERROR).is_some_and(|code| code != 0));
     if let Some(name) = failed.and_then(|result| result.text(NAME)) {
         out.push_str(", ");
         write_text(name, out);

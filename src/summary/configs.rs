@@ -16,20 +16,33 @@ pub(crate) fn alter_request(request: &StructView, out: &mut String) {
     const CONFIG: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.Configs.Config.Name");
     const OPERATION: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("Resources.Resource.Configs.Config.ConfigOperation");
     const DRY: u16 = INCREMENTAL_ALTER_CONFIGS_REQUEST.ord("ValidateOnly");
-    let Some(first) = request.structs(RESOURCES).next() else { return };
+    let Some(first) = request.structs(RESOURCES).next() else {
+        return;
+    };
     out.push_str(", ");
     resource(first.int(TYPE), first.text(NAME), out);
     if let Some(config) = first.structs(CONFIGS).next() {
         out.push_str(": ");
-        if let Some(operation) =
-            config.int(OPERATION).and_then(|n| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(n))
+        if let Some(operation) = config
+            .int(OPERATION)
+            .and_then(|n| ValueNames::Enumeration(CONFIG_OPERATIONS).name_of(n))
         {
             out.extend([operation, " "]);
         }
         phrases::write_short(config.text(CONFIG).unwrap_or_default(), out);
     }
-    phrases::and_more(first.count(CONFIGS).map_or(0, |(n, _)| n.into()), "config", "configs", out);
-    phrases::and_more(request.count(RESOURCES).map_or(0, |(n, _)| n.into()), "resource", "resources", out);
+    phrases::and_more(
+        first.count(CONFIGS).map_or(0, |(n, _)| n.into()),
+        "config",
+        "configs",
+        out,
+    );
+    phrases::and_more(
+        request.count(RESOURCES).map_or(0, |(n, _)| n.into()),
+        "resource",
+        "resources",
+        out,
+    );
     phrases::flag(request, DRY, "validate only", out);
 }
 
@@ -39,10 +52,17 @@ pub(crate) fn alter_response(response: &StructView, out: &mut String) {
     const TYPE: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses.Response.ResourceType");
     const NAME: u16 = INCREMENTAL_ALTER_CONFIGS_RESPONSE.ord("Responses.Response.ResourceName");
     write_errors(&INCREMENTAL_ALTER_CONFIGS_RESPONSE, response, out);
-    let Some(first) = response.structs(RESOURCES).next() else { return };
+    let Some(first) = response.structs(RESOURCES).next() else {
+        return;
+    };
     out.push_str(", ");
     resource(first.int(TYPE), first.text(NAME), out);
-    phrases::and_more(response.count(RESOURCES).map_or(0, |(n, _)| n.into()), "resource", "resources", out);
+    phrases::and_more(
+        response.count(RESOURCES).map_or(0, |(n, _)| n.into()),
+        "resource",
+        "resources",
+        out,
+    );
 }
 
 /// `BROKER 3`, `BROKER default`.

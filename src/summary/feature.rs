@@ -6,7 +6,9 @@ use crate::schema::values;
 
 /// `metadata.version 1-25 (3.0-IV1 to 4.0-IV3)`, `group.version 1`: the levels. For metadata.version, also the Kafka releases.
 pub(crate) fn write_range(name: Option<&[u8]>, min: Option<i64>, max: Option<i64>, out: &mut String) {
-    let (Some(name), Some(min), Some(max)) = (name, min, max) else { return };
+    let (Some(name), Some(min), Some(max)) = (name, min, max) else {
+        return;
+    };
     write_text(name, out);
     out.push(' ');
     write_number(min, out);
@@ -38,9 +40,15 @@ mod tests {
 
     #[test]
     fn levels_of_metadata_version_have_releases() {
-        assert_eq!(range("metadata.version", 1, 25), "metadata.version 1-25 (3.0-IV1 to 4.0-IV3)");
+        assert_eq!(
+            range("metadata.version", 1, 25),
+            "metadata.version 1-25 (3.0-IV1 to 4.0-IV3)"
+        );
         assert_eq!(range("metadata.version", 21, 21), "metadata.version 21 (3.9-IV0)");
-        assert_eq!(range("metadata.version", 1, 99), "metadata.version 1-99 (3.0-IV1 to unknown release)");
+        assert_eq!(
+            range("metadata.version", 1, 99),
+            "metadata.version 1-99 (3.0-IV1 to unknown release)"
+        );
         assert_eq!(range("group.version", 0, 1), "group.version 0-1");
     }
 }

@@ -25,9 +25,13 @@ pub(crate) fn request(request: &StructView, out: &mut String) {
     const STATE_REPLICA: u16 = REQUEST.ord("ReplicaState.ReplicaId");
     const OFFSET: u16 = REQUEST.ord("Topics.Topic.Partitions.Partition.FetchOffset");
     const EPOCH: u16 = REQUEST.ord("Topics.Topic.Partitions.Partition.LastFetchedEpoch");
-    let replica = request.int(REPLICA).or_else(|| request.nested_struct(STATE)?.int(STATE_REPLICA));
+    let replica = request
+        .int(REPLICA)
+        .or_else(|| request.nested_struct(STATE)?.int(STATE_REPLICA));
     phrases::number("replica", replica, out);
-    let Some(first) = ASKED.write_first(request, out) else { return session(request, out) };
+    let Some(first) = ASKED.write_first(request, out) else {
+        return session(request, out);
+    };
     if let Some(offset) = first.int(OFFSET) {
         let _ = write!(out, " at {offset}");
     }
@@ -51,7 +55,10 @@ fn session(request: &StructView, out: &mut String) {
 
 const ANSWERED: PartitionFields = PartitionFields {
     topics: RESPONSE.ord("Responses"),
-    names: &[RESPONSE.ord("Responses.Response.Topic"), RESPONSE.ord("Responses.Response.TopicId")],
+    names: &[
+        RESPONSE.ord("Responses.Response.Topic"),
+        RESPONSE.ord("Responses.Response.TopicId"),
+    ],
     partitions: RESPONSE.ord("Responses.Response.Partitions"),
     index: RESPONSE.ord("Responses.Response.Partitions.Partition.PartitionIndex"),
 };
@@ -86,7 +93,9 @@ fn answer(response: &StructView, out: &mut String) {
     const SNAPSHOT_END: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.SnapshotId.EndOffset");
     const SNAPSHOT_EPOCH: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.SnapshotId.Epoch");
     const ERROR: u16 = RESPONSE.ord("Responses.Response.Partitions.Partition.ErrorCode");
-    let Some(partition) = ANSWERED.write_first(response, out) else { return };
+    let Some(partition) = ANSWERED.write_first(response, out) else {
+        return;
+    };
     let tagged = |part, first, second| {
         let part = partition.nested_struct(part)?;
         Some((part.int(first)?, part.int(second)?)).filter(|(first, _)| *first >= 0)
@@ -120,7 +129,9 @@ fn bytes_of(partition: &StructView) -> u64 {
 }
 
 fn bytes_in(response: &StructView) -> u64 {
-    let partitions = response.structs(ANSWERED.topics).flat_map(|topic| topic.structs(ANSWERED.partitions));
+    let partitions = response
+        .structs(ANSWERED.topics)
+        .flat_map(|topic| topic.structs(ANSWERED.partitions));
     partitions.map(|partition| bytes_of(&partition)).sum()
 }
 
@@ -139,8 +150,13 @@ pub(crate) fn snapshot_request(request: &StructView, out: &mut String) {
     const EPOCH: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.SnapshotId.Epoch");
     const POSITION: u16 = SNAPSHOT_REQUEST.ord("Topics.Topic.Partitions.Partition.Position");
     phrases::number("replica", request.int(REPLICA), out);
-    let Some(first) = SNAPSHOTS_ASKED.write_first(request, out) else { return };
-    if let Some((end, epoch)) = first.nested_struct(ID).and_then(|id| Some((id.int(END)?, id.int(EPOCH)?))) {
+    let Some(first) = SNAPSHOTS_ASKED.write_first(request, out) else {
+        return;
+    };
+    if let Some((end, epoch)) = first
+        .nested_struct(ID)
+        .and_then(|id| Some((id.int(END)?, id.int(EPOCH)?)))
+    {
         let _ = write!(out, " snapshot {end}-{epoch}");
     }
     if let Some(position) = first.int(POSITION) {
@@ -168,12 +184,21 @@ pub(crate) fn snapshot_response(response: &StructView, out: &mut String) {
     const LEADER_ID: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentLeader.LeaderId");
     const LEADER_EPOCH: u16 = SNAPSHOT_RESPONSE.ord("Topics.Topic.Partitions.Partition.CurrentLeader.LeaderEpoch");
     let failed = write_errors(&SNAPSHOT_RESPONSE, response, out);
-    let Some(first) = SNAPSHOTS.write_first(response, out) else { return };
-    if let Some((end, epoch)) = first.nested_struct(ID).and_then(|id| Some((id.int(END)?, id.int(EPOCH)?))) {
+    let Some(first) = SNAPSHOTS.write_first(response, out) else {
+        return;
+    };
+    if let Some((end, epoch)) = first
+        .nested_struct(ID)
+        .and_then(|id| Some((id.int(END)?, id.int(EPOCH)?)))
+    {
         let _ = write!(out, " snapshot {end}-{epoch}");
     }
     if let (false, Some(size), Some(position)) = (failed, first.int(SIZE), first.int(POSITION)) {
-        let _ = write!(out, ", {} of {size} bytes from {position}", phrases::length(&first, RECORDS));
+        let _ = write!(
+            out,
+            ", {} of {size} bytes from {position}",
+            phrases::length(&first, RECORDS)
+        );
         records::write_summary(&first, out);
     }
     if let Some(leader) = first.nested_struct(LEADER) {

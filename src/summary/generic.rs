@@ -64,7 +64,9 @@ pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, ou
     let mut shown = 0;
     for (ord, found) in view.leaves() {
         let identity = IDENTITIES.get(usize::from(IDENTITY[schema::field_index(message.field_id(ord))]));
-        let Some(&(_, word)) = identity.filter(|_| says_something(&found)) else { continue };
+        let Some(&(_, word)) = identity.filter(|_| says_something(&found)) else {
+            continue;
+        };
         if shown == MOST {
             break;
         }
@@ -82,7 +84,13 @@ pub(crate) fn write_message(message: &'static MessageSpec, view: &StructView, ou
 
 /// Writes the first element of the first array that is not empty: `, orders and 2 more topics`.
 fn write_first(message: &'static MessageSpec, view: &StructView, out: &mut String) {
-    let Some((ord, count)) = view.arrays().filter(|(_, count)| *count > 0).min_by_key(|(ord, _)| *ord) else { return };
+    let Some((ord, count)) = view
+        .arrays()
+        .filter(|(_, count)| *count > 0)
+        .min_by_key(|(ord, _)| *ord)
+    else {
+        return;
+    };
     let field = message.fields()[usize::from(ord)];
     let FieldType::Array(element) = field.kind else { return };
     let before = out.len();
@@ -99,7 +107,11 @@ fn write_first(message: &'static MessageSpec, view: &StructView, out: &mut Strin
 fn write_rest(count: u32, element: &FieldSpec, array: &FieldSpec, out: &mut String) {
     const WORDS: usize = 2;
     let is_handy = matches!(element.kind, FieldType::Struct(_)) && element.title().split(' ').count() <= WORDS;
-    let (one, many) = if is_handy { (element.title(), array.title()) } else { ("", "") };
+    let (one, many) = if is_handy {
+        (element.title(), array.title())
+    } else {
+        ("", "")
+    };
     phrases::and_more_titles(count.into(), one, many, out);
 }
 
@@ -164,12 +176,20 @@ const MAX_ERROR_FIELDS: usize = 6;
 /// Writes the first error at any depth, and how often errors occur: `, 2 of 3 partitions: NOT_LEADER_OR_FOLLOWER (6)`. Returns
 /// whether there is an error.
 pub(crate) fn write_errors(message: &'static MessageSpec, view: &StructView, out: &mut String) -> bool {
-    let mut counts = [ErrorCount { ord: 0, all: 0, failed: 0 }; MAX_ERROR_FIELDS];
+    let mut counts = [ErrorCount {
+        ord: 0,
+        all: 0,
+        failed: 0,
+    }; MAX_ERROR_FIELDS];
     let mut first = None;
     for ErrorCodeField { ord, code, .. } in error_codes(message, view) {
         if let Some(count) = counts.iter_mut().find(|count| count.ord == ord || count.all == 0) {
             let failed = count.failed + u32::from(code != 0);
-            *count = ErrorCount { ord, all: count.all + 1, failed };
+            *count = ErrorCount {
+                ord,
+                all: count.all + 1,
+                failed,
+            };
         }
         if code != 0 {
             first.get_or_insert((ord, code));
@@ -202,7 +222,10 @@ const RESULTS_OF: &[(&str, &str)] = &[
 /// Writes what the elements of an array are: `partitions: `.
 fn write_unit(message: &MessageSpec, array: &FieldSpec, out: &mut String) {
     let title = array.title();
-    let of = RESULTS_OF.iter().find(|(part, _)| message.name().contains(part)).map(|(_, unit)| *unit);
+    let of = RESULTS_OF
+        .iter()
+        .find(|(part, _)| message.name().contains(part))
+        .map(|(_, unit)| *unit);
     match of {
         _ if title.starts_with("Partition") => out.push_str("partitions"),
         Some(unit) if title.ends_with("Results") || title.ends_with("Responses") => out.push_str(unit),
@@ -213,7 +236,10 @@ fn write_unit(message: &MessageSpec, array: &FieldSpec, out: &mut String) {
 
 /// Writes the server's message for the error: that of the whole response, or the first one that belongs to the first error.
 fn write_error_message(message: &'static MessageSpec, view: &StructView, out: &mut String) {
-    let text = message.top_level("ErrorMessage").and_then(|ord| view.text(ord)).filter(|text| !text.is_empty());
+    let text = message
+        .top_level("ErrorMessage")
+        .and_then(|ord| view.text(ord))
+        .filter(|text| !text.is_empty());
     if let Some(text) = text.or_else(|| message_of_first_error(message, view)) {
         out.push_str(": ");
         write_short(text, out);
@@ -224,20 +250,35 @@ fn write_error_message(message: &'static MessageSpec, view: &StructView, out: &m
 fn message_of_first_error<'a>(message: &'static MessageSpec, view: &StructView<'a>) -> Option<&'a [u8]> {
     let fields = message.fields();
     let code = |event: &TapeEvent| match *event {
-        TapeEvent::Leaf { field, value: FieldValue::Int(code), .. } if field.message == message.id => {
+        TapeEvent::Leaf {
+            field,
+            value: FieldValue::Int(code),
+            ..
+        } if field.message == message.id => {
             Some(code).filter(|_| fields[usize::from(field.ord)].names == ValueNames::ErrorCodes)
         }
         _ => None,
     };
-    let behind = view.events().iter().skip_while(|event| code(event).is_none_or(|code| code == 0)).skip(1);
-    behind.take_while(|event| code(event).is_none()).find_map(|event| match *event {
-        TapeEvent::Leaf { field, at, len, value: FieldValue::Text { prefix } } if field.message == message.id => {
-            let is_message = fields[usize::from(field.ord)].name.ends_with("ErrorMessage");
-            let text = view.pdu().get((at + u32::from(prefix)) as usize..(at + len) as usize)?;
-            (is_message && !text.is_empty()).then_some(text)
-        }
-        _ => None,
-    })
+    let behind = view
+        .events()
+        .iter()
+        .skip_while(|event| code(event).is_none_or(|code| code == 0))
+        .skip(1);
+    behind
+        .take_while(|event| code(event).is_none())
+        .find_map(|event| match *event {
+            TapeEvent::Leaf {
+                field,
+                at,
+                len,
+                value: FieldValue::Text { prefix },
+            } if field.message == message.id => {
+                let is_message = fields[usize::from(field.ord)].name.ends_with("ErrorMessage");
+                let text = view.pdu().get((at + u32::from(prefix)) as usize..(at + len) as usize)?;
+                (is_message && !text.is_empty()).then_some(text)
+            }
+            _ => None,
+        })
 }
 
 /// The innermost array that contains a field.
@@ -358,7 +399,9 @@ const PARTS: usize = 6;
 
 /// `orders-3`, `3`, `2 (host:9093)`, `orders-3, NOT_LEADER_OR_FOLLOWER (6)`. `above` is the surrounding topic.
 pub(crate) fn write_struct(id: FieldId, view: &StructView, above: Option<FoundValue>, out: &mut String) {
-    let Some(message) = schema::message(id.message) else { return };
+    let Some(message) = schema::message(id.message) else {
+        return;
+    };
     let empty = out.len();
     let parts = LabelFields::of(message, view);
     if !parts.write_shape(above, out) {
@@ -411,7 +454,11 @@ impl<'a> LabelFields<'a> {
     fn take(&mut self, field: &'static FieldSpec, found: FoundValue<'a>) {
         if field.names == ValueNames::ErrorCodes {
             // Use the first error. Later ones belong to nested structs.
-            self.error = if self.error == 0 { found.int().unwrap_or(0) } else { self.error };
+            self.error = if self.error == 0 {
+                found.int().unwrap_or(0)
+            } else {
+                self.error
+            };
             return;
         }
         match field.name {
@@ -443,21 +490,56 @@ impl<'a> LabelFields<'a> {
     /// Writes the struct if it has one of the common forms.
     fn write_shape(&self, above: Option<FoundValue>, out: &mut String) -> bool {
         match *self {
-            LabelFields { name: Some(name), level: Some(level), .. } => self.write_level(name, level, out),
-            LabelFields { min: Some(min), max: Some(max), name, .. } => {
+            LabelFields {
+                name: Some(name),
+                level: Some(level),
+                ..
+            } => self.write_level(name, level, out),
+            LabelFields {
+                min: Some(min),
+                max: Some(max),
+                name,
+                ..
+            } => {
                 feature::write_range(name.or(Some(b"kraft.version")), Some(min), Some(max), out);
             }
-            LabelFields { host: Some(host), port: Some(port), name: Some(name), protocol, .. } => {
+            LabelFields {
+                host: Some(host),
+                port: Some(port),
+                name: Some(name),
+                protocol,
+                ..
+            } => {
                 endpoint::write(name, host, port, protocol, out);
             }
-            LabelFields { host: Some(host), port: Some(port), node, .. } => endpoint::write_node(node, host, port, out),
-            LabelFields { value: Some((field, value)), .. } => self.write_setting(field, value, out),
-            LabelFields { key: Some(key), removed: true, .. } => {
+            LabelFields {
+                host: Some(host),
+                port: Some(port),
+                node,
+                ..
+            } => endpoint::write_node(node, host, port, out),
+            LabelFields {
+                value: Some((field, value)),
+                ..
+            } => self.write_setting(field, value, out),
+            LabelFields {
+                key: Some(key),
+                removed: true,
+                ..
+            } => {
                 write_text(key, out);
                 out.push_str(" removed");
             }
-            LabelFields { entity: Some((kind, name)), matched, .. } => write_entity(kind, matched, name, out),
-            LabelFields { partition: Some(partition), has_topic: false, .. } => {
+            LabelFields {
+                entity: Some((kind, name)),
+                matched,
+                ..
+            } => write_entity(kind, matched, name, out),
+            LabelFields {
+                partition: Some(partition),
+                has_topic: false,
+                ..
+            } => {
                 write_partition(above, partition, out);
             }
             _ => return false,
@@ -468,8 +550,9 @@ impl<'a> LabelFields<'a> {
     /// `metadata.version 25 (4.0-IV3), UPGRADE`.
     fn write_level(&self, name: &[u8], level: i64, out: &mut String) {
         feature::write_range(Some(name), Some(level), Some(level), out);
-        if let Some(change) =
-            self.change.and_then(|change| ValueNames::Enumeration(values::UPGRADE_TYPES).name_of(change))
+        if let Some(change) = self
+            .change
+            .and_then(|change| ValueNames::Enumeration(values::UPGRADE_TYPES).name_of(change))
         {
             out.extend([", ", change]);
         }
@@ -477,8 +560,9 @@ impl<'a> LabelFields<'a> {
 
     /// `SET segment.bytes = 1073741824`, `producer_byte_rate = 1024`. Passwords are not shown.
     fn write_setting(&self, field: &FieldSpec, value: FoundValue, out: &mut String) {
-        if let Some(operation) =
-            self.operation.and_then(|n| ValueNames::Enumeration(values::CONFIG_OPERATIONS).name_of(n))
+        if let Some(operation) = self
+            .operation
+            .and_then(|n| ValueNames::Enumeration(values::CONFIG_OPERATIONS).name_of(n))
         {
             out.extend([operation, " "]);
         }
@@ -505,7 +589,10 @@ impl<'a> LabelFields<'a> {
         let mut shown = 0;
         for (ord, found) in view.leaves() {
             let field = message.fields()[usize::from(ord)];
-            let word = NAMES.iter().find(|(name, _)| *name == field.name).map(|(_, word)| *word);
+            let word = NAMES
+                .iter()
+                .find(|(name, _)| *name == field.name)
+                .map(|(_, word)| *word);
             let Some(word) = word.filter(|_| field.style == FieldStyle::Plain && says_something(&found)) else {
                 continue;
             };

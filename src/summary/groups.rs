@@ -15,7 +15,9 @@ pub(crate) fn leave_request(request: &StructView, out: &mut String) {
     const MEMBERS: u16 = LEAVE_GROUP_REQUEST.ord("Members");
     const REASON: u16 = LEAVE_GROUP_REQUEST.ord("Members.Member.Reason");
     generic::write_message(&LEAVE_GROUP_REQUEST, request, out);
-    let reason = request.structs(MEMBERS).find_map(|member| member.text(REASON).filter(|reason| !reason.is_empty()));
+    let reason = request
+        .structs(MEMBERS)
+        .find_map(|member| member.text(REASON).filter(|reason| !reason.is_empty()));
     if let Some(reason) = reason {
         out.push_str(": ");
         write_short(reason, out);
@@ -24,7 +26,10 @@ pub(crate) fn leave_request(request: &StructView, out: &mut String) {
 
 const COMMITTED: PartitionFields = PartitionFields {
     topics: OFFSET_COMMIT_REQUEST.ord("Topics"),
-    names: &[OFFSET_COMMIT_REQUEST.ord("Topics.Topic.Name"), OFFSET_COMMIT_REQUEST.ord("Topics.Topic.TopicId")],
+    names: &[
+        OFFSET_COMMIT_REQUEST.ord("Topics.Topic.Name"),
+        OFFSET_COMMIT_REQUEST.ord("Topics.Topic.TopicId"),
+    ],
     partitions: OFFSET_COMMIT_REQUEST.ord("Topics.Topic.Partitions"),
     index: OFFSET_COMMIT_REQUEST.ord("Topics.Topic.Partitions.Partition.PartitionIndex"),
 };
@@ -70,12 +75,14 @@ pub(crate) fn streams_heartbeat(request: &StructView, out: &mut String) {
 /// The epoch of a member also says whether it joins or leaves (KIP-848).
 fn heartbeat(message: &'static MessageSpec, request: &StructView, out: &mut String) {
     generic::write_message(message, request, out);
-    out.push_str(match message.top_level("MemberEpoch").and_then(|epoch| request.int(epoch)) {
-        Some(0) => ", joins",
-        Some(-1) => ", leaves",
-        Some(-2) => ", leaves for a restart",
-        _ => "",
-    });
+    out.push_str(
+        match message.top_level("MemberEpoch").and_then(|epoch| request.int(epoch)) {
+            Some(0) => ", joins",
+            Some(-1) => ", leaves",
+            Some(-2) => ", leaves for a restart",
+            _ => "",
+        },
+    );
 }
 
 /// `, member 7Kc..., MISSING_SOURCE_TOPICS: Source topics orders are missing.` Of several states, the first one that is an error.
@@ -89,7 +96,10 @@ pub(crate) fn streams_response(response: &StructView, out: &mut String) {
     generic::write_errors(&STREAMS_GROUP_HEARTBEAT_RESPONSE, response, out);
     let mut states = response.structs(ALL);
     let error = states.clone().find(|state| state.int(CODE) != Some(DELAYED));
-    let Some((state, code)) = error.or_else(|| states.next()).and_then(|state| Some((state, state.int(CODE)?))) else {
+    let Some((state, code)) = error
+        .or_else(|| states.next())
+        .and_then(|state| Some((state, state.int(CODE)?)))
+    else {
         return;
     };
     let _ = match ValueNames::Enumeration(STREAMS_STATUS).name_of(code) {

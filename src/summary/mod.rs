@@ -88,20 +88,38 @@ const LINES: &[(&MessageSpec, SummaryFn)] = &[
 /// Structs with a specific summary.
 const LABELS: &[(FieldId, SummaryFn)] = &[
     (API_VERSIONS_RESPONSE.id_of("ApiKeys.SupportedApi"), versions::api),
-    (API_VERSIONS_RESPONSE.id_of("SupportedFeatures.SupportedFeature"), versions::supported),
-    (API_VERSIONS_RESPONSE.id_of("FinalizedFeatures.FinalizedFeature"), versions::finalized),
-    (BROKER_REGISTRATION_REQUEST.id_of("Listeners.Listener"), registration::listener),
-    (BROKER_REGISTRATION_REQUEST.id_of("Features.Feature"), registration::offered),
+    (
+        API_VERSIONS_RESPONSE.id_of("SupportedFeatures.SupportedFeature"),
+        versions::supported,
+    ),
+    (
+        API_VERSIONS_RESPONSE.id_of("FinalizedFeatures.FinalizedFeature"),
+        versions::finalized,
+    ),
+    (
+        BROKER_REGISTRATION_REQUEST.id_of("Listeners.Listener"),
+        registration::listener,
+    ),
+    (
+        BROKER_REGISTRATION_REQUEST.id_of("Features.Feature"),
+        registration::offered,
+    ),
     (DESCRIBE_QUORUM_RESPONSE.id_of("Nodes.Node"), quorum::node),
     (
         DESCRIBE_QUORUM_RESPONSE.id_of("Topics.Topic.Partitions.Partition.CurrentVoters.CurrentVoter"),
         quorum::voter_state,
     ),
-    (DESCRIBE_QUORUM_RESPONSE.id_of("Topics.Topic.Partitions.Partition.Observers.Observer"), quorum::observer_state),
+    (
+        DESCRIBE_QUORUM_RESPONSE.id_of("Topics.Topic.Partitions.Partition.Observers.Observer"),
+        quorum::observer_state,
+    ),
     (VOTERS_RECORD.id_of("Voters.Voter"), quorum::voter_of_record),
     (CREATE_TOPICS_REQUEST.id_of("Topics.Topic"), topics::wanted),
     (CREATE_TOPICS_RESPONSE.id_of("Topics.Topic"), topics::created_topic),
-    (DESCRIBE_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"), quotas::described),
+    (
+        DESCRIBE_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"),
+        quotas::described,
+    ),
     (ALTER_CLIENT_QUOTAS_REQUEST.id_of("Entries.Entry"), quotas::altered),
     (ALTER_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"), quotas::answered),
 ];
@@ -143,8 +161,9 @@ pub fn write_message_summary(message: &'static MessageSpec, view: &StructView, o
 
 /// `, throttled for 1072 ms`: the broker asks the client for a pause, because of a quota.
 pub(crate) fn write_throttle(message: &MessageSpec, view: &StructView, out: &mut String) {
-    if let Some(ms @ 1..) =
-        schema::throttle_time_ord(message).filter(|_| view.has_error_or_throttle()).and_then(|time| view.int(time))
+    if let Some(ms @ 1..) = schema::throttle_time_ord(message)
+        .filter(|_| view.has_error_or_throttle())
+        .and_then(|time| view.int(time))
     {
         out.push_str(", throttled for ");
         write_number(ms, out);
@@ -204,7 +223,9 @@ pub(crate) fn write_explanation(field: &FieldSpec, n: i64, out: &mut String) {
 /// Writes milliseconds since 1970 as a time in parentheses. Writes nothing if there is no time.
 fn write_time(ms: i64, out: &mut String) {
     let time = time::OffsetDateTime::from_unix_timestamp_nanos(i128::from(ms) * 1_000_000);
-    let Some(time) = time.ok().filter(|_| ms >= 0) else { return };
+    let Some(time) = time.ok().filter(|_| ms >= 0) else {
+        return;
+    };
     let (date, clock) = (time.date(), time.time());
     let _ = write!(
         out,
@@ -218,7 +239,9 @@ fn write_time(ms: i64, out: &mut String) {
 
 /// Writes the error of a response: `, DUPLICATE_BROKER_REGISTRATION (101)`. Returns whether there is one.
 pub(crate) fn write_error(code: Option<i64>, out: &mut String) -> bool {
-    let Some(code) = code.filter(|code| *code != 0) else { return false };
+    let Some(code) = code.filter(|code| *code != 0) else {
+        return false;
+    };
     out.push_str(", ");
     write_error_name(code, out);
     true
@@ -260,8 +283,14 @@ mod tests {
         const ERROR: FieldId = API_VERSIONS_RESPONSE.id_of("ErrorCode");
         const LIFETIME: FieldId = SASL_AUTHENTICATE_RESPONSE.id_of("SessionLifetimeMs");
         const TIME: i64 = 1_700_000_000_000;
-        assert_eq!([ASKED, FETCHED].map(|id| meaning(id, TIME)), [" (2023-11-14 22:13:20.000 UTC)"; 2]);
-        assert_eq!([-1, -2, -6].map(|n| meaning(ASKED, n)), [" (LATEST)", " (EARLIEST)", " (EARLIEST_PENDING_UPLOAD)"]);
+        assert_eq!(
+            [ASKED, FETCHED].map(|id| meaning(id, TIME)),
+            [" (2023-11-14 22:13:20.000 UTC)"; 2]
+        );
+        assert_eq!(
+            [-1, -2, -6].map(|n| meaning(ASKED, n)),
+            [" (LATEST)", " (EARLIEST)", " (EARLIEST_PENDING_UPLOAD)"]
+        );
         assert_eq!([-1, i64::MAX].map(|n| meaning(FETCHED, n)), ["", ""]);
         assert_eq!([meaning(ERROR, 101), meaning(LIFETIME, TIME)], ["", ""]);
     }
@@ -272,6 +301,9 @@ mod tests {
         assert_eq!([meaning(LEADER, -1), meaning(LEADER, 3000)], [" (none)", ""]);
         const ALLOWED: FieldId = METADATA_RESPONSE.id_of("Topics.Topic.TopicAuthorizedOperations");
         assert_eq!(meaning(ALLOWED, 0b1_0000_1000), " (READ, DESCRIBE)");
-        assert_eq!([0, i64::from(i32::MIN)].map(|n| meaning(ALLOWED, n)), ["", " (not asked for)"]);
+        assert_eq!(
+            [0, i64::from(i32::MIN)].map(|n| meaning(ALLOWED, n)),
+            ["", " (not asked for)"]
+        );
     }
 }

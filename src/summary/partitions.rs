@@ -27,13 +27,20 @@ pub(crate) struct PartitionView<'a> {
 impl PartitionFields {
     /// The first partition of a message.
     pub(crate) fn first<'a>(&self, view: &StructView<'a>) -> Option<PartitionView<'a>> {
-        view.structs(self.topics)
-            .find_map(|topic| Some(PartitionView { topic, view: topic.structs(self.partitions).next()? }))
+        view.structs(self.topics).find_map(|topic| {
+            Some(PartitionView {
+                topic,
+                view: topic.structs(self.partitions).next()?,
+            })
+        })
     }
 
     /// The number of partitions.
     pub(crate) fn count(&self, view: &StructView) -> u64 {
-        view.structs(self.topics).filter_map(|topic| topic.count(self.partitions)).map(|(n, _)| u64::from(n)).sum()
+        view.structs(self.topics)
+            .filter_map(|topic| topic.count(self.partitions))
+            .map(|(n, _)| u64::from(n))
+            .sum()
     }
 
     /// `orders-3`.
@@ -69,7 +76,9 @@ fn name<'a>(topic: &StructView<'a>, names: &[u16]) -> Option<FoundValue<'a>> {
 /// Writes `, orders and 2 more topics`, for an array of structs with a name or an id.
 pub(crate) fn write_topics(view: &StructView, topics: u16, names: &[u16], out: &mut String) {
     let Some((count, _)) = view.count(topics) else { return };
-    let Some(first) = view.structs(topics).next() else { return };
+    let Some(first) = view.structs(topics).next() else {
+        return;
+    };
     out.push_str(", ");
     match name(&first, names) {
         Some(found) => match found.uuid() {

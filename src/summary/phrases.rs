@@ -17,7 +17,10 @@ pub(crate) fn write_short(text: &[u8], out: &mut String) {
         return write_text(text, out);
     }
     // Do not cut in the middle of a character.
-    let end = (SHORT - 3..=SHORT).rev().find(|end| text[*end] & 0xc0 != 0x80).unwrap_or(SHORT);
+    let end = (SHORT - 3..=SHORT)
+        .rev()
+        .find(|end| text[*end] & 0xc0 != 0x80)
+        .unwrap_or(SHORT);
     write_text(&text[..end], out);
     out.push_str("...");
 }

@@ -23,7 +23,9 @@ pub(crate) fn vote_request(request: &StructView, out: &mut String) {
     const LAST_EPOCH: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.LastOffsetEpoch");
     const LAST_OFFSET: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.LastOffset");
     const PRE_VOTE: u16 = VOTE_REQUEST.ord("Topics.Topic.Partitions.Partition.PreVote");
-    let Some(partition) = VOTE.first(request).map(|first| first.view) else { return };
+    let Some(partition) = VOTE.first(request).map(|first| first.view) else {
+        return;
+    };
     phrases::number("candidate", partition.int(CANDIDATE), out);
     phrases::number("epoch", partition.int(EPOCH), out);
     if let (Some(offset), Some(epoch)) = (partition.int(LAST_OFFSET), partition.int(LAST_EPOCH)) {
@@ -48,7 +50,9 @@ pub(crate) fn vote_response(response: &StructView, out: &mut String) {
     const EPOCH: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.LeaderEpoch");
     const GRANTED: u16 = VOTE_RESPONSE.ord("Topics.Topic.Partitions.Partition.VoteGranted");
     let failed = write_errors(&VOTE_RESPONSE, response, out);
-    let Some(partition) = VOTED.first(response).map(|first| first.view) else { return };
+    let Some(partition) = VOTED.first(response).map(|first| first.view) else {
+        return;
+    };
     if partition.boolean(GRANTED) == Some(true) {
         return out.push_str(", granted");
     }
@@ -108,11 +112,19 @@ pub(crate) fn end_request(request: &StructView, out: &mut String) {
     const CANDIDATES: u16 = END_QUORUM_EPOCH_REQUEST.ord("Topics.Topic.Partitions.Partition.PreferredCandidates");
     const CANDIDATE: u16 = END_QUORUM_EPOCH_REQUEST
         .ord("Topics.Topic.Partitions.Partition.PreferredCandidates.PreferredCandidate.CandidateId");
-    let Some(partition) = END.first(request).map(|first| first.view) else { return };
+    let Some(partition) = END.first(request).map(|first| first.view) else {
+        return;
+    };
     phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
     out.push_str(" resigns");
-    let candidates = partition.structs(CANDIDATES).filter_map(|candidate| candidate.int(CANDIDATE));
-    let mut all = partition.values(SUCCESSORS).filter_map(|found| found.int()).chain(candidates).peekable();
+    let candidates = partition
+        .structs(CANDIDATES)
+        .filter_map(|candidate| candidate.int(CANDIDATE));
+    let mut all = partition
+        .values(SUCCESSORS)
+        .filter_map(|found| found.int())
+        .chain(candidates)
+        .peekable();
     if all.peek().is_some() {
         out.push_str(", successors ");
         phrases::list(all, out);
@@ -167,7 +179,9 @@ pub(crate) fn describe_response(response: &StructView, out: &mut String) {
     if write_errors(&DESCRIBE_QUORUM_RESPONSE, response, out) {
         return;
     }
-    let Some(partition) = DESCRIBED.first(response).map(|first| first.view) else { return };
+    let Some(partition) = DESCRIBED.first(response).map(|first| first.view) else {
+        return;
+    };
     phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
     phrases::number("high watermark", partition.int(HIGH_WATERMARK), out);
     for (array, one, many) in [(VOTERS, "voter", "voters"), (OBSERVERS, "observer", "observers")] {
@@ -279,7 +293,9 @@ fn located(node: Option<i64>, place: Option<StructView>, [host, port]: [u16; 2],
 
 /// `2, log end 4012`: a voter or observer, as the leader knows it.
 fn replica([id, end]: [u16; 2], replica: &StructView, out: &mut String) {
-    let (Some(id), Some(end)) = (replica.int(id), replica.int(end)) else { return };
+    let (Some(id), Some(end)) = (replica.int(id), replica.int(end)) else {
+        return;
+    };
     let _ = write!(out, "{id}, log end {end}");
 }
 

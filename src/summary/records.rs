@@ -83,19 +83,26 @@ enum RecordKind {
 impl RecordKind {
     fn of(event: &TapeEvent) -> Option<RecordKind> {
         match *event {
-            TapeEvent::Leaf { field: RECORD_TYPE, value: FieldValue::Int(kind), .. } => {
-                Some(RecordKind::Metadata(kind))
-            }
-            TapeEvent::Leaf { field: CONTROL_TYPE, value: FieldValue::Int(kind), .. } => {
-                Some(RecordKind::Control(kind))
-            }
+            TapeEvent::Leaf {
+                field: RECORD_TYPE,
+                value: FieldValue::Int(kind),
+                ..
+            } => Some(RecordKind::Metadata(kind)),
+            TapeEvent::Leaf {
+                field: CONTROL_TYPE,
+                value: FieldValue::Int(kind),
+                ..
+            } => Some(RecordKind::Control(kind)),
             _ => None,
         }
     }
 
     fn write(self, out: &mut String) {
         let name = match self {
-            RecordKind::Metadata(kind) => i16::try_from(kind).ok().and_then(schema::metadata_record).map(short_name),
+            RecordKind::Metadata(kind) => i16::try_from(kind)
+                .ok()
+                .and_then(schema::metadata_record)
+                .map(short_name),
             RecordKind::Control(kind) => ValueNames::Enumeration(values::CONTROL_RECORDS).name_of(kind),
         };
         let _ = match (name, self) {
@@ -115,7 +122,9 @@ pub(crate) fn write_kinds(events: &[TapeEvent], out: &mut String) {
     let mut kinds: [Option<(RecordKind, u32)>; KINDS] = [None; KINDS];
     let mut others = 0;
     for sort in events.iter().filter_map(RecordKind::of) {
-        let place = kinds.iter_mut().find(|kind| kind.is_none_or(|(known, _)| known == sort));
+        let place = kinds
+            .iter_mut()
+            .find(|kind| kind.is_none_or(|(known, _)| known == sort));
         match place {
             Some(kind) => *kind = Some((sort, kind.map_or(1, |(_, count)| count + 1))),
             None => others += 1,
@@ -144,7 +153,11 @@ pub(crate) fn write_kinds(events: &[TapeEvent], out: &mut String) {
 pub(crate) fn write_summary(view: &StructView, out: &mut String) -> bool {
     let sorts = || view.events().iter().filter_map(RecordKind::of);
     // Transaction markers belong to normal topics and are not interesting here.
-    let count = if sorts().any(|sort| matches!(sort, RecordKind::Control(0 | 1))) { 0 } else { sorts().count() };
+    let count = if sorts().any(|sort| matches!(sort, RecordKind::Control(0 | 1))) {
+        0
+    } else {
+        sorts().count()
+    };
     if count > 0 {
         out.push_str(": ");
         phrases::count(count as u64, "record", "records", out);
@@ -157,7 +170,11 @@ pub(crate) fn write_summary(view: &StructView, out: &mut String) -> bool {
 pub(crate) fn write_log(view: &StructView, out: &mut String) -> bool {
     const BASE: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
     let first = view.events().iter().find_map(|event| match *event {
-        TapeEvent::Leaf { field: BASE, value: FieldValue::Int(base), .. } => Some(base),
+        TapeEvent::Leaf {
+            field: BASE,
+            value: FieldValue::Int(base),
+            ..
+        } => Some(base),
         _ => None,
     });
     let before = out.len();
@@ -193,7 +210,9 @@ fn record(record: &StructView, state: &State, out: &mut String) {
 
 /// The position of the first event of this node in the view.
 fn open(view: &StructView, id: FieldId) -> Option<usize> {
-    view.events().iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))
+    view.events()
+        .iter()
+        .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))
 }
 
 /// `Record Header: content-type = application/json`.
@@ -228,7 +247,10 @@ fn key_and_value(view: &StructView, key: u16, value: u16, out: &mut String) {
     }
     match view.find(value) {
         // A tombstone: in a compacted topic, it deletes the key.
-        Some(FoundValue { value: FieldValue::Null, .. }) => out.push_str(", no value"),
+        Some(FoundValue {
+            value: FieldValue::Null,
+            ..
+        }) => out.push_str(", no value"),
         Some(value) => {
             out.push_str(", ");
             phrases::count(value.size() as u64, "byte", "bytes", out);
@@ -299,16 +321,26 @@ fn write_control_value(record: &StructView, out: &mut String) {
         let _ = write!(
             out,
             ", last timestamp {}",
-            header.int(SNAPSHOT_HEADER_RECORD.ord("LastContainedLogTimestamp")).unwrap_or(-1)
+            header
+                .int(SNAPSHOT_HEADER_RECORD.ord("LastContainedLogTimestamp"))
+                .unwrap_or(-1)
         );
     } else if let Some(version) = inside(&KRAFT_VERSION_RECORD) {
-        phrases::number("kraft.version", version.int(KRAFT_VERSION_RECORD.ord("KRaftVersion")), out);
+        phrases::number(
+            "kraft.version",
+            version.int(KRAFT_VERSION_RECORD.ord("KRaftVersion")),
+            out,
+        );
     } else if let Some(set) = inside(&VOTERS_RECORD) {
         const VOTERS: u16 = VOTERS_RECORD.ord("Voters");
         const VOTER_ID: u16 = VOTERS_RECORD.ord("Voters.Voter.VoterId");
         voters(set.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
     } else if let Some(marker) = inside(&END_TXN_MARKER) {
-        phrases::number("coordinator epoch", marker.int(END_TXN_MARKER.ord("CoordinatorEpoch")), out);
+        phrases::number(
+            "coordinator epoch",
+            marker.int(END_TXN_MARKER.ord("CoordinatorEpoch")),
+            out,
+        );
     }
 }
 
@@ -322,7 +354,9 @@ fn voters(ids: impl Iterator<Item = i64>, out: &mut String) {
 fn metadata_record(metadata: &StructView, state: &State, out: &mut String) {
     const TYPE: u16 = METADATA_RECORDS.ord("MetadataRecord.Type");
     const VERSION: u16 = METADATA_RECORDS.ord("MetadataRecord.Version");
-    let Some(kind) = metadata.int(TYPE) else { return out.push_str("Metadata Record") };
+    let Some(kind) = metadata.int(TYPE) else {
+        return out.push_str("Metadata Record");
+    };
     let message = i16::try_from(kind).ok().and_then(schema::metadata_record);
     let Some(message) = message else {
         let _ = write!(out, "Metadata Record of unknown type {kind}");
@@ -435,7 +469,12 @@ impl RecordSummary<'_, '_> {
         self.number("epoch", const { RECORD.ord("BrokerEpoch") });
         self.uuid("incarnation", const { RECORD.ord("IncarnationId") });
         phrases::flag(&self.view, const { RECORD.ord("Fenced") }, "fenced", self.out);
-        phrases::flag(&self.view, const { RECORD.ord("InControlledShutdown") }, "in controlled shutdown", self.out);
+        phrases::flag(
+            &self.view,
+            const { RECORD.ord("InControlledShutdown") },
+            "in controlled shutdown",
+            self.out,
+        );
     }
 
     fn register_controller(&mut self) {
@@ -473,7 +512,11 @@ impl RecordSummary<'_, '_> {
     fn partition(&mut self) {
         const RECORD: &MessageSpec = &PARTITION_RECORD;
         self.topic(const { RECORD.ord("TopicId") });
-        let _ = write!(self.out, "-{}", self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1));
+        let _ = write!(
+            self.out,
+            "-{}",
+            self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1)
+        );
         let leader = self.view.int(const { RECORD.ord("Leader") });
         phrases::leader(leader, self.view.int(const { RECORD.ord("LeaderEpoch") }), self.out);
         self.list("replicas", const { RECORD.ord("Replicas") });
@@ -484,7 +527,11 @@ impl RecordSummary<'_, '_> {
     fn partition_change(&mut self) {
         const RECORD: &MessageSpec = &PARTITION_CHANGE_RECORD;
         self.topic(const { RECORD.ord("TopicId") });
-        let _ = write!(self.out, "-{}", self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1));
+        let _ = write!(
+            self.out,
+            "-{}",
+            self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1)
+        );
         phrases::leader(self.view.int(const { RECORD.ord("Leader") }), None, self.out);
         self.list("isr", const { RECORD.ord("Isr") });
         self.list("replicas", const { RECORD.ord("Replicas") });
@@ -525,7 +572,9 @@ impl RecordSummary<'_, '_> {
         for entity in self.view.structs(const { RECORD.ord("Entity") }).take(3) {
             self.out.push_str(", ");
             write_short(
-                entity.text(const { RECORD.ord("Entity.EntityData.EntityType") }).unwrap_or_default(),
+                entity
+                    .text(const { RECORD.ord("Entity.EntityData.EntityType") })
+                    .unwrap_or_default(),
                 self.out,
             );
             self.out.push(' ');
@@ -535,7 +584,10 @@ impl RecordSummary<'_, '_> {
             }
         }
         self.text("", const { RECORD.ord("Key") });
-        match (self.view.boolean(const { RECORD.ord("Remove") }), self.view.int(const { RECORD.ord("Value") })) {
+        match (
+            self.view.boolean(const { RECORD.ord("Remove") }),
+            self.view.int(const { RECORD.ord("Value") }),
+        ) {
             (Some(true), _) => self.out.push_str(" removed"),
             (_, Some(bits)) => {
                 let _ = write!(self.out, " = {}", f64::from_bits(bits as u64));
@@ -584,7 +636,9 @@ impl RecordSummary<'_, '_> {
     }
 
     fn spaced(&mut self, id: FieldId, before: &str) {
-        let (Some(n), Some(field)) = (self.view.int(id.ord), schema::field(id)) else { return };
+        let (Some(n), Some(field)) = (self.view.int(id.ord), schema::field(id)) else {
+            return;
+        };
         self.out.push_str(before);
         match field.names.name_of(n) {
             Some(name) => self.out.push_str(name),

@@ -45,7 +45,10 @@ pub(crate) fn request(request: &StructView, out: &mut String) {
 /// `, SASL_AUTHENTICATION_FAILED (58): Authentication failed: Invalid username or password`.
 pub(crate) fn response(response: &StructView, out: &mut String) {
     let is_refused = write_error(response.int(RESPONSE.ord("ErrorCode")), out);
-    if let Some(text) = response.text(RESPONSE.ord("ErrorMessage")).filter(|text| is_refused && !text.is_empty()) {
+    if let Some(text) = response
+        .text(RESPONSE.ord("ErrorMessage"))
+        .filter(|text| is_refused && !text.is_empty())
+    {
         out.push_str(": ");
         write_text(text, out);
     }

@@ -28,7 +28,9 @@ pub(crate) fn replace_topic_id_with_name(
         return;
     }
     let Some(id) = first_id(events, pdu) else { return };
-    let Some((name, _)) = state.names.topic_name(id) else { return };
+    let Some((name, _)) = state.names.topic_name(id) else {
+        return;
+    };
     let id = kafka_uuid(id);
     let Some(at) = out[start..].find(&*id) else { return };
     let mut shown = String::new();
@@ -39,9 +41,17 @@ pub(crate) fn replace_topic_id_with_name(
 
 fn first_id(events: &[TapeEvent], pdu: &[u8]) -> Option<[u8; 16]> {
     events.iter().take(BEFORE_FIRST_ID).find_map(|event| match *event {
-        TapeEvent::Leaf { field, at, value: FieldValue::Uuid, .. } => {
+        TapeEvent::Leaf {
+            field,
+            at,
+            value: FieldValue::Uuid,
+            ..
+        } => {
             let names = schema::field(field)?.names;
-            pdu.get(at as usize..)?.first_chunk().copied().filter(|_| names == ValueNames::TopicIds)
+            pdu.get(at as usize..)?
+                .first_chunk()
+                .copied()
+                .filter(|_| names == ValueNames::TopicIds)
         }
         _ => None,
     })
@@ -51,10 +61,17 @@ fn first_id(events: &[TapeEvent], pdu: &[u8]) -> Option<[u8; 16]> {
 pub(crate) fn create_request(request: &StructView, out: &mut String) {
     const TOPICS: u16 = CREATE_TOPICS_REQUEST.ord("Topics");
     const DRY: u16 = CREATE_TOPICS_REQUEST.ord("validateOnly");
-    let Some(first) = request.structs(TOPICS).next() else { return };
+    let Some(first) = request.structs(TOPICS).next() else {
+        return;
+    };
     out.push_str(", ");
     wanted(&first, out);
-    phrases::and_more(request.count(TOPICS).map_or(0, |(n, _)| n.into()), "topic", "topics", out);
+    phrases::and_more(
+        request.count(TOPICS).map_or(0, |(n, _)| n.into()),
+        "topic",
+        "topics",
+        out,
+    );
     phrases::flag(request, DRY, "validate only", out);
 }
 
@@ -79,7 +96,9 @@ pub(crate) fn created_topic(topic: &StructView, out: &mut String) {
 fn write_created([name, partitions, replication]: [u16; 3], topic: &StructView, out: &mut String) {
     phrases::write_short(topic.text(name).unwrap_or_default(), out);
     // -1 means that the broker uses its default.
-    let Some(partitions) = topic.int(partitions).filter(|n| *n > 0) else { return };
+    let Some(partitions) = topic.int(partitions).filter(|n| *n > 0) else {
+        return;
+    };
     out.push_str(" (");
     phrases::count(partitions as u64, "partition", "partitions", out);
     if let Some(replication) = topic.int(replication).filter(|n| *n > 0) {
@@ -99,8 +118,10 @@ pub(crate) fn create_response(response: &StructView, out: &mut String) {
 /// `, orders and 2 more topics`.
 pub(crate) fn delete_request(request: &StructView, out: &mut String) {
     const TOPICS: u16 = DELETE_TOPICS_REQUEST.ord("Topics");
-    const NAMES: [u16; 2] =
-        [DELETE_TOPICS_REQUEST.ord("Topics.Topic.Name"), DELETE_TOPICS_REQUEST.ord("Topics.Topic.TopicId")];
+    const NAMES: [u16; 2] = [
+        DELETE_TOPICS_REQUEST.ord("Topics.Topic.Name"),
+        DELETE_TOPICS_REQUEST.ord("Topics.Topic.TopicId"),
+    ];
     const OLD: u16 = DELETE_TOPICS_REQUEST.ord("TopicNames");
     write_topics(request, TOPICS, &NAMES, out);
     if let Some(first) = request.values(OLD).next().and_then(|found| found.text()) {
@@ -124,7 +145,10 @@ pub(crate) fn delete_response(response: &StructView, out: &mut String) {
 /// `, all topics`, `, no topics`, `, orders and 2 more topics`.
 pub(crate) fn metadata_request(request: &StructView, out: &mut String) {
     const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
-    const NAMES: [u16; 2] = [METADATA_REQUEST.ord("Topics.Topic.Name"), METADATA_REQUEST.ord("Topics.Topic.TopicId")];
+    const NAMES: [u16; 2] = [
+        METADATA_REQUEST.ord("Topics.Topic.Name"),
+        METADATA_REQUEST.ord("Topics.Topic.TopicId"),
+    ];
     const CREATION: u16 = METADATA_REQUEST.ord("AllowAutoTopicCreation");
     match request.count(TOPICS) {
         Some((0, _)) if request.boolean(CREATION).is_none() => out.push_str(", no topics or all"),
@@ -140,7 +164,10 @@ pub(crate) fn metadata_request(request: &StructView, out: &mut String) {
 pub(crate) fn metadata_response(response: &StructView, out: &mut String) {
     const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
     const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
-    const NAMES: [u16; 2] = [METADATA_RESPONSE.ord("Topics.Topic.Name"), METADATA_RESPONSE.ord("Topics.Topic.TopicId")];
+    const NAMES: [u16; 2] = [
+        METADATA_RESPONSE.ord("Topics.Topic.Name"),
+        METADATA_RESPONSE.ord("Topics.Topic.TopicId"),
+    ];
     write_errors(&METADATA_RESPONSE, response, out);
     match response.count(TOPICS) {
         Some((0, _)) => out.push_str(", no topics"),
@@ -194,7 +221,9 @@ pub(crate) fn produce_request(request: &StructView, out: &mut String) {
     }
     if PRODUCED.write_first(request, out).is_some() {
         PRODUCED.write_more(request, out);
-        let partitions = request.structs(PRODUCED.topics).flat_map(|topic| topic.structs(PRODUCED.partitions));
+        let partitions = request
+            .structs(PRODUCED.topics)
+            .flat_map(|topic| topic.structs(PRODUCED.partitions));
         let bytes: u64 = partitions.map(|partition| phrases::length(&partition, RECORDS)).sum();
         let _ = write!(out, ", {bytes} bytes");
     }
@@ -209,7 +238,10 @@ pub(crate) fn produce_request(request: &StructView, out: &mut String) {
 
 const STORED: PartitionFields = PartitionFields {
     topics: PRODUCE_RESPONSE.ord("Responses"),
-    names: &[PRODUCE_RESPONSE.ord("Responses.Response.Name"), PRODUCE_RESPONSE.ord("Responses.Response.TopicId")],
+    names: &[
+        PRODUCE_RESPONSE.ord("Responses.Response.Name"),
+        PRODUCE_RESPONSE.ord("Responses.Response.TopicId"),
+    ],
     partitions: PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses"),
     index: PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index"),
 };
@@ -226,7 +258,9 @@ pub(crate) fn produce_response(response: &StructView, out: &mut String) {
     if failed && STORED.count(response) != 1 {
         return;
     }
-    let Some(first) = STORED.write_first(response, out) else { return };
+    let Some(first) = STORED.write_first(response, out) else {
+        return;
+    };
     if let (false, Some(offset)) = (failed, first.int(OFFSET)) {
         let _ = write!(out, " at {offset}");
     }

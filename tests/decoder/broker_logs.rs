@@ -21,7 +21,9 @@ type Call = (u64, i64);
 fn every_registration_is_decoded_as_kafka_logged_it() {
     let mut runs = 0;
     for capture in captures() {
-        let Ok(log) = fs::read(capture.with_extension("log.json")) else { continue };
+        let Ok(log) = fs::read(capture.with_extension("log.json")) else {
+            continue;
+        };
         let (logged, decoded) = (logged(&log), decoded(&capture));
         for (call, registration) in &logged {
             assert_eq!(decoded.get(call), Some(registration), "{}: {call:?}", name(&capture));
@@ -36,24 +38,36 @@ fn every_registration_is_decoded_as_kafka_logged_it() {
 fn logged(log: &[u8]) -> BTreeMap<Call, Value> {
     let log: Value = serde_json::from_slice(log).expect("a log is JSON");
     let registrations = log["registrations"].as_array().expect("a log has registrations");
-    registrations.iter().map(|registration| (call(registration), facts(registration))).collect()
+    registrations
+        .iter()
+        .map(|registration| (call(registration), facts(registration)))
+        .collect()
 }
 
 fn call(registration: &Value) -> Call {
-    let number = |key: &str| registration[key].as_i64().unwrap_or_else(|| panic!("{key} of {registration}"));
+    let number = |key: &str| {
+        registration[key]
+            .as_i64()
+            .unwrap_or_else(|| panic!("{key} of {registration}"))
+    };
     (number("client_port") as u64, number("correlation_id"))
 }
 
 /// A registration without the quotations from the logs.
 fn facts(registration: &Value) -> Value {
     let keys = ["client_id", "api_version", "request", "response"];
-    keys.iter().map(|key| (key.to_string(), registration[key].clone())).collect::<Map<_, _>>().into()
+    keys.iter()
+        .map(|key| (key.to_string(), registration[key].clone()))
+        .collect::<Map<_, _>>()
+        .into()
 }
 
 fn decoded(capture: &Path) -> BTreeMap<Call, Value> {
     let talk = pdus_of(capture);
     let requests = talk.iter().filter(|said| is_registration(said, Direction::Request));
-    requests.map(|request| (place(request), registration(request, answer(request, talk)))).collect()
+    requests
+        .map(|request| (place(request), registration(request, answer(request, talk))))
+        .collect()
 }
 
 fn is_registration(said: &Dissected, direction: Direction) -> bool {
@@ -92,7 +106,10 @@ fn registration(request: &Dissected, response: Option<&Dissected>) -> Value {
 
 fn header(said: &Dissected, path: &str) -> Value {
     let rows = rows(&said.tape, &said.read.bytes);
-    let row = rows.into_iter().find(|row| row.path == path).unwrap_or_else(|| panic!("no {path}"));
+    let row = rows
+        .into_iter()
+        .find(|row| row.path == path)
+        .unwrap_or_else(|| panic!("no {path}"));
     value(row.is)
 }
 

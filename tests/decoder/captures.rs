@@ -12,7 +12,10 @@ use crate::support::corpus::{captures, files, is_capture, name};
 #[test]
 fn every_other_file_belongs_to_a_capture() {
     let files = files();
-    let orphans: Vec<&PathBuf> = files.iter().filter(|file| !is_capture(file) && !has_capture(file, &files)).collect();
+    let orphans: Vec<&PathBuf> = files
+        .iter()
+        .filter(|file| !is_capture(file) && !has_capture(file, &files))
+        .collect();
     assert!(orphans.is_empty(), "no capture for {orphans:?}");
 }
 
@@ -21,7 +24,12 @@ fn ok_captures_have_only_valid_messages() {
     for capture in captures().iter().filter(|capture| folder(capture) == "ok") {
         for said in pdus_of(capture) {
             let worst = worst_note(&said.tape);
-            assert!(worst <= Some(Severity::Note), "{}: frame {}: {worst:?}", name(capture), said.read.frame);
+            assert!(
+                worst <= Some(Severity::Note),
+                "{}: frame {}: {worst:?}",
+                name(capture),
+                said.read.frame
+            );
             assert_eq!(said.tape.stop(), None, "{}: frame {}", name(capture), said.read.frame);
         }
     }
@@ -48,7 +56,10 @@ fn has_capture(file: &Path, files: &[PathBuf]) -> bool {
         whole.clone()
     };
     let beside = |capture: &&PathBuf| **capture == whole || capture.with_extension("") == stem;
-    files.iter().filter(|file| is_capture(file)).any(|capture| beside(&capture))
+    files
+        .iter()
+        .filter(|file| is_capture(file))
+        .any(|capture| beside(&capture))
 }
 
 fn worst_note(tape: &Tape) -> Option<Severity> {

@@ -17,7 +17,10 @@ const GROWTH: u64 = 100;
 
 #[test]
 fn decoding_into_a_used_tape_allocates_nothing() {
-    for (direction, bytes) in [(Direction::Request, load::request()), (Direction::Response, load::response())] {
+    for (direction, bytes) in [
+        (Direction::Request, load::request()),
+        (Direction::Response, load::response()),
+    ] {
         let mut tape = Tape::new();
         to_tape(direction, &bytes, &mut tape);
         let info = allocation_counter::measure(|| to_tape(direction, &bytes, &mut tape));
@@ -37,7 +40,11 @@ fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits()
     };
     converse(0..PAIRS);
     let info = allocation_counter::measure(|| converse(PAIRS..2 * PAIRS));
-    assert!(info.count_total <= PAIRS as u64 + GROWTH, "{} allocations of {PAIRS} pairs", info.count_total);
+    assert!(
+        info.count_total <= PAIRS as u64 + GROWTH,
+        "{} allocations of {PAIRS} pairs",
+        info.count_total
+    );
 }
 
 /// What is remembered of a capture: every PDU, its partner, and the findings about it. Here each broker has its own log
@@ -92,11 +99,27 @@ fn the_decoder_needs_no_more_instructions() {
     });
     let count = |(work, times): (&'static str, u64)| {
         let mut command = Command::new(&program);
-        (work, valgrind.within("kraft_work::counted*", command.args([work, &times.to_string()]).args(&files)) / times)
+        (
+            work,
+            valgrind.within(
+                "kraft_work::counted*",
+                command.args([work, &times.to_string()]).args(&files),
+            ) / times,
+        )
     };
     let [(_, healthy), (_, trouble)] = [("healthy", 1000), ("trouble", 1000)].map(count);
-    assert!(trouble <= 2 * healthy, "a refused registration takes {trouble} instructions, an accepted one {healthy}");
-    let counts = [("request", 100), ("response", 100), ("fetched", 20), ("log", 1), ("pair", 1000)].map(count);
+    assert!(
+        trouble <= 2 * healthy,
+        "a refused registration takes {trouble} instructions, an accepted one {healthy}"
+    );
+    let counts = [
+        ("request", 100),
+        ("response", 100),
+        ("fetched", 20),
+        ("log", 1),
+        ("pair", 1000),
+    ]
+    .map(count);
     compare(&format!("rust-{}", rust_version()), &counts);
 }
 

@@ -14,15 +14,17 @@ const JAAS: &str =
     r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="hunter2";"#;
 
 fn change(password: &str) -> IncrementalAlterConfigsRequest {
-    let config =
-        AlterableConfig::default().with_name("ssl.key.password".into()).with_value(Some(password.to_owned().into()));
+    let config = AlterableConfig::default()
+        .with_name("ssl.key.password".into())
+        .with_value(Some(password.to_owned().into()));
     IncrementalAlterConfigsRequest::default()
         .with_resources(vec![AlterConfigsResource::default().with_configs(vec![config])])
 }
 
 fn refusal(text: &str) -> IncrementalAlterConfigsResponse {
-    let response =
-        AlterConfigsResourceResponse::default().with_error_code(40).with_error_message(Some(text.to_owned().into()));
+    let response = AlterConfigsResourceResponse::default()
+        .with_error_code(40)
+        .with_error_message(Some(text.to_owned().into()));
     IncrementalAlterConfigsResponse::default().with_responses(vec![response])
 }
 
@@ -37,11 +39,17 @@ fn shows(talk: &mut Talk, text: &str) -> bool {
     let again = talk.look_again(talk.said.len() - 1);
     let said = talk.last();
     assert_eq!(again.events(), said.tape.events());
-    assert!(said.bytes.windows(text.len()).any(|part| part == text.as_bytes()), "the server did not say {text}");
+    assert!(
+        said.bytes.windows(text.len()).any(|part| part == text.as_bytes()),
+        "the server did not say {text}"
+    );
     again.events().iter().any(|event| match *event {
-        TapeEvent::Leaf { at, len, value: FieldValue::Text { .. } | FieldValue::Bytes { .. }, .. } => {
-            String::from_utf8_lossy(&said.bytes[at as usize..(at + len) as usize]).contains(text)
-        }
+        TapeEvent::Leaf {
+            at,
+            len,
+            value: FieldValue::Text { .. } | FieldValue::Bytes { .. },
+            ..
+        } => String::from_utf8_lossy(&said.bytes[at as usize..(at + len) as usize]).contains(text),
         _ => false,
     })
 }
@@ -51,13 +59,21 @@ fn an_error_is_hidden_only_if_it_repeats_a_config() {
     for (secret, text, is_shown) in [
         ("hunter2", "Cannot apply {ssl.key.password=hunter2}", false),
         ("hunter2", "Cannot apply key%3Dhunter2", false),
-        ("hunter2", "Invalid value [hidden] for configuration ssl.key.password", true),
+        (
+            "hunter2",
+            "Invalid value [hidden] for configuration ssl.key.password",
+            true,
+        ),
         ("pass", "Invalid value pass", false),
         ("pass", "The password is too short", true),
         ("a b c d e f g h", "Invalid value a b c d e f g h", false),
         ("a-very-long-password-indeed", "Invalid value a-very-long-pa...", false),
         (JAAS, "Value not specified for key 'hunter2'", false),
-        (JAAS, "org.apache.kafka.common.KafkaException: a username and a password are required", true),
+        (
+            JAAS,
+            "org.apache.kafka.common.KafkaException: a username and a password are required",
+            true,
+        ),
         ("", "The password is empty", true),
     ] {
         let (mut talk, line) = connected();
@@ -73,14 +89,28 @@ fn a_refused_login_may_name_the_user_but_not_the_password() {
         ("\0alice\0hunter2", "Wrong password hunter2", false),
         ("\0alice\0hunter2", "Unknown user alice", true),
         ("n,,n=alice,r=fyko", "Unknown user alice", true),
-        ("n,,\x01auth=Bearer e30.e30.sig\x01\x01", "Cannot parse e30.e30.sig", false),
-        ("n,,\x01auth=Bearer e30.e30.sig\x01\x01", "The Bearer token has expired", true),
+        (
+            "n,,\x01auth=Bearer e30.e30.sig\x01\x01",
+            "Cannot parse e30.e30.sig",
+            false,
+        ),
+        (
+            "n,,\x01auth=Bearer e30.e30.sig\x01\x01",
+            "The Bearer token has expired",
+            true,
+        ),
     ] {
         let (mut talk, line) = connected();
-        talk.ask(line, 2, &SaslAuthenticateRequest::default().with_auth_bytes(token.into()));
+        talk.ask(
+            line,
+            2,
+            &SaslAuthenticateRequest::default().with_auth_bytes(token.into()),
+        );
         talk.answer(
             line,
-            &SaslAuthenticateResponse::default().with_error_code(58).with_error_message(Some(text.into())),
+            &SaslAuthenticateResponse::default()
+                .with_error_code(58)
+                .with_error_message(Some(text.into())),
         );
         assert_eq!(shows(&mut talk, text), is_shown, "{text}");
     }
@@ -94,7 +124,10 @@ fn an_error_inside_an_envelope_is_hidden_too() {
         talk.answer(line, &refusal(text));
         let [request, response] = [0, 1].map(|index| talk.said[index].bytes[4..].to_vec());
         talk.ask(line, 0, &EnvelopeRequest::default().with_request_data(request.into()));
-        talk.answer(line, &EnvelopeResponse::default().with_response_data(Some(response.into())));
+        talk.answer(
+            line,
+            &EnvelopeResponse::default().with_response_data(Some(response.into())),
+        );
         assert_eq!(shows(&mut talk, text), is_shown, "{text}");
     }
 }
@@ -102,7 +135,9 @@ fn an_error_inside_an_envelope_is_hidden_too() {
 #[test]
 fn an_error_in_a_version_that_nobody_knows_is_hidden_too() {
     let (mut talk, line) = connected();
-    talk.ask_with(line, 1, &change("hunter2"), |bytes| [&bytes[..6], &[0, 99], &bytes[8..]].concat());
+    talk.ask_with(line, 1, &change("hunter2"), |bytes| {
+        [&bytes[..6], &[0, 99], &bytes[8..]].concat()
+    });
     talk.answer(line, &refusal("Invalid value hunter2"));
     assert!(!shows(&mut talk, "hunter2"));
 }

@@ -32,9 +32,15 @@ fn is_refused(talk: &mut Talk, line: Line, (api, version): (&'static Api, i16), 
     let (key, id) = (api.request.key, (talk.said.len() as i32).to_be_bytes());
     let client: &[u8] = [&b""[..], b"\0\x04shop", b"\0\x04shop\0"][header::request_version(key, version) as usize];
     let request = encoded(api.request, version, &choose, &[]);
-    talk.hear(line, framed(&[&key.to_be_bytes(), &version.to_be_bytes(), &id, client, &request]));
+    talk.hear(
+        line,
+        framed(&[&key.to_be_bytes(), &version.to_be_bytes(), &id, client, &request]),
+    );
     let tags = vec![0; header::response_version(key, version) as usize];
-    talk.hear_answer(line, framed(&[&id, &tags, &encoded(api.response, version, &choose, &[])]));
+    talk.hear_answer(
+        line,
+        framed(&[&id, &tags, &encoded(api.response, version, &choose, &[])]),
+    );
 }
 
 /// The places of error codes in all responses, each with the newest version that has it.
@@ -81,10 +87,17 @@ fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
             tried += 1;
             report(&talk).verdict != Verdict::Trouble
         };
-        let codes: Vec<i64> = codes.filter(|code| !is_part_of_protocol(api, *code)).filter(is_missed).collect();
+        let codes: Vec<i64> = codes
+            .filter(|code| !is_part_of_protocol(api, *code))
+            .filter(is_missed)
+            .collect();
         missed.extend((!codes.is_empty()).then(|| format!("{} v{version} {}: {codes:?}", api.name, field.name)));
     }
-    assert!(missed.is_empty() && tried > 15_000, "of {tried}:\n{}", missed.join("\n"));
+    assert!(
+        missed.is_empty() && tried > 15_000,
+        "of {tried}:\n{}",
+        missed.join("\n")
+    );
 }
 
 #[test]
@@ -92,7 +105,9 @@ fn every_final_error_counts_at_once_and_is_told_by_its_name() {
     let codes = ValueNames::ErrorCodes.all().chain([(UNKNOWN, "an unknown error")]);
     for (code, name) in codes.filter(|(code, _)| client_reaction(19, *code) == ClientReaction::Fatal) {
         let report = report(&creates(code as i16, None));
-        let [entry] = &report.troubles[..] else { panic!("{name}: {report}") };
+        let [entry] = &report.troubles[..] else {
+            panic!("{name}: {report}")
+        };
         let meaning = ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).meaning;
         let is_told = entry.text.contains(meaning) && entry.remedy.contains(name) && !entry.remedy.contains('`');
         assert!(is_told || entry.rule != "call_refused", "{name}: {entry}");
@@ -114,7 +129,11 @@ fn creates(code: i16, words: Option<String>) -> Talk {
 #[test]
 fn the_words_of_the_server_are_never_cut() {
     let words = format!("{}the end", "Much comes before ".repeat(1000));
-    assert!(report(&creates(44, Some(words.clone()))).troubles[0].text.ends_with(&words));
+    assert!(
+        report(&creates(44, Some(words.clone()))).troubles[0]
+            .text
+            .ends_with(&words)
+    );
 }
 
 /// A producer gets these errors, each some seconds after the one before.
@@ -154,7 +173,10 @@ fn a_client_that_gives_up_has_a_trouble() {
 #[test]
 fn one_error_in_many_partitions_is_one_entry() {
     let text = &report(&tries(&[6, 6, 6], 15).0).troubles[0].text;
-    assert!(text.ends_with("The same goes for orders-1, orders-2, orders-3 and 996 more"), "{text}");
+    assert!(
+        text.ends_with("The same goes for orders-1, orders-2, orders-3 and 996 more"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -167,11 +189,18 @@ fn advice_has_the_names_of_the_library_of_the_client() {
     ] {
         let mut talk = Talk::new();
         let line = talk.connect(HOST_1);
-        talk.ask(line, 3, &ApiVersionsRequest::default().with_client_software_name(software.into()));
+        talk.ask(
+            line,
+            3,
+            &ApiVersionsRequest::default().with_client_software_name(software.into()),
+        );
         talk.answer(line, &ApiVersionsResponse::default());
         talk.ask(line, 5, &JoinGroupRequest::default());
         talk.answer(line, &JoinGroupResponse::default().with_error_code(26));
         let remedy = &report(&talk).troubles[0].remedy;
-        assert!(remedy.contains(&format!("Set {setting} between group.min.session.timeout.ms")), "{remedy}");
+        assert!(
+            remedy.contains(&format!("Set {setting} between group.min.session.timeout.ms")),
+            "{remedy}"
+        );
     }
 }

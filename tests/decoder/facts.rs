@@ -19,7 +19,11 @@ fn the_facts_do_not_contradict_themselves() {
 fn a_field_that_is_there_twice_is_refused() {
     refused(&["VoteRequest.Topics.Partitions.ReplicaId", "twice"], |all| {
         let fields = fields(all, "VoteRequest", &["Topics", "Partitions"]);
-        let field = fields.iter().find(|field| field["name"] == "ReplicaId").expect("it has the field").clone();
+        let field = fields
+            .iter()
+            .find(|field| field["name"] == "ReplicaId")
+            .expect("it has the field")
+            .clone();
         fields.push(field);
     });
 }
@@ -30,14 +34,23 @@ fn an_unknown_type_is_refused() {
         field(all, "HeartbeatRequest", "GenerationId")["type"] = json!("int24");
     });
     refused(&["FetchResponse.Responses", "FetchableTopicResponse"], |all| {
-        field(all, "FetchResponse", "Responses").as_object_mut().expect("an object").remove("fields");
+        field(all, "FetchResponse", "Responses")
+            .as_object_mut()
+            .expect("an object")
+            .remove("fields");
     });
-    refused(&["HeartbeatRequest", "telegram"], |all| message(all, "HeartbeatRequest")["type"] = json!("telegram"));
+    refused(&["HeartbeatRequest", "telegram"], |all| {
+        message(all, "HeartbeatRequest")["type"] = json!("telegram")
+    });
 }
 
 #[test]
 fn an_undecided_secret_is_refused() {
-    for (name, kind) in [("ClientSecret", "string"), ("TokenHmac", "bytes"), ("SessionKey", "bytes")] {
+    for (name, kind) in [
+        ("ClientSecret", "string"),
+        ("TokenHmac", "bytes"),
+        ("SessionKey", "bytes"),
+    ] {
         refused(&[&format!("HeartbeatRequest.{name}"), "SECRETS", "HARMLESS"], |all| {
             let field = field(all, "HeartbeatRequest", "MemberId");
             (field["name"], field["type"]) = (json!(name), json!(kind));
@@ -61,14 +74,22 @@ fn a_tag_in_a_version_without_tags_is_refused() {
     refused(&["ApiVersionsResponse.SupportedFeatures", "tagged"], |all| {
         field(all, "ApiVersionsResponse", "SupportedFeatures")["tagged"] = json!("4+");
     });
-    refused(&["HeartbeatRequest.GroupId", "tag"], |all| field(all, "HeartbeatRequest", "GroupId")["tag"] = json!(0));
+    refused(&["HeartbeatRequest.GroupId", "tag"], |all| {
+        field(all, "HeartbeatRequest", "GroupId")["tag"] = json!(0)
+    });
 }
 
 #[test]
 fn a_null_that_cannot_be_sent_is_refused() {
     for (name, kind) in [("GenerationId", "int32"), ("MemberEpoch", "int32")] {
-        let of = if name == "GenerationId" { "HeartbeatRequest" } else { "ConsumerGroupHeartbeatRequest" };
-        refused(&[&format!("{of}.{name}"), kind, "null"], |all| field(all, of, name)["nullable"] = json!("0+"));
+        let of = if name == "GenerationId" {
+            "HeartbeatRequest"
+        } else {
+            "ConsumerGroupHeartbeatRequest"
+        };
+        refused(&[&format!("{of}.{name}"), kind, "null"], |all| {
+            field(all, of, name)["nullable"] = json!("0+")
+        });
     }
 }
 
@@ -90,14 +111,22 @@ fn a_gap_in_the_api_keys_is_refused() {
 
 #[test]
 fn an_api_needs_one_request_and_one_response() {
-    refused(&["Heartbeat", "no response"], |all| all.retain(|message| message["name"] != "HeartbeatResponse"));
-    refused(&["LeaveGroupRequest", "taken"], |all| message(all, "LeaveGroupRequest")["apiKey"] = json!(12));
-    refused(&["PartitionRecord", "taken"], |all| message(all, "TopicRecord")["apiKey"] = json!(3));
+    refused(&["Heartbeat", "no response"], |all| {
+        all.retain(|message| message["name"] != "HeartbeatResponse")
+    });
+    refused(&["LeaveGroupRequest", "taken"], |all| {
+        message(all, "LeaveGroupRequest")["apiKey"] = json!(12)
+    });
+    refused(&["PartitionRecord", "taken"], |all| {
+        message(all, "TopicRecord")["apiKey"] = json!(3)
+    });
     refused(&["VoteResponse", "twice"], |all| {
         let again = message(all, "VoteResponse").clone();
         all.push(again);
     });
-    refused(&["Vote", "flexible"], |all| message(all, "VoteResponse")["flexible"] = json!("1+"));
+    refused(&["Vote", "flexible"], |all| {
+        message(all, "VoteResponse")["flexible"] = json!("1+")
+    });
 }
 
 #[test]
@@ -105,7 +134,9 @@ fn an_unknown_property_is_refused() {
     refused(&["HeartbeatRequest.GroupInstanceId", "nulable"], |all| {
         field(all, "HeartbeatRequest", "GroupInstanceId")["nulable"] = json!("3+");
     });
-    refused(&["HeartbeatRequest", "version"], |all| message(all, "HeartbeatRequest")["version"] = json!("0-4"));
+    refused(&["HeartbeatRequest", "version"], |all| {
+        message(all, "HeartbeatRequest")["version"] = json!("0-4")
+    });
 }
 
 /// Names and secrets cannot get lost: a rule for a field that is gone, and a name that gets a second type, end the build.
@@ -126,7 +157,10 @@ fn reason(change: impl Fn(&mut Vec<Value>)) -> Option<String> {
     let messages = Value::from(all).to_string();
     let why = panic::catch_unwind(|| build::tables(AROUND, &messages)).err()?;
     let text = why.downcast_ref::<String>().cloned();
-    Some(text.or_else(|| why.downcast_ref::<&str>().map(|&text| text.to_owned())).expect("a panic says why"))
+    Some(
+        text.or_else(|| why.downcast_ref::<&str>().map(|&text| text.to_owned()))
+            .expect("a panic says why"),
+    )
 }
 
 /// The change ends the build, and the reason names all this.
@@ -140,7 +174,9 @@ fn is_of_api(message: &Value) -> bool {
 }
 
 fn message<'a>(all: &'a mut [Value], name: &str) -> &'a mut Value {
-    all.iter_mut().find(|message| message["name"] == name).unwrap_or_else(|| panic!("no message {name}"))
+    all.iter_mut()
+        .find(|message| message["name"] == name)
+        .unwrap_or_else(|| panic!("no message {name}"))
 }
 
 /// The fields of a message, or of a struct in it.
@@ -148,7 +184,10 @@ fn fields<'a>(all: &'a mut [Value], of: &str, path: &[&str]) -> &'a mut Vec<Valu
     let mut object = message(all, of);
     for name in path {
         let fields = object["fields"].as_array_mut().expect("a list of fields");
-        object = fields.iter_mut().find(|field| field["name"] == *name).unwrap_or_else(|| panic!("no field {name}"));
+        object = fields
+            .iter_mut()
+            .find(|field| field["name"] == *name)
+            .unwrap_or_else(|| panic!("no field {name}"));
     }
     object["fields"].as_array_mut().expect("a list of fields")
 }

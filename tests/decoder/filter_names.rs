@@ -26,15 +26,27 @@ fn every_name_keeps_its_type() {
         let lines: String = now.iter().map(|(name, class)| format!("{name}\t{class}\n")).collect();
         return fs::write(file(), lines).expect("the list can be written");
     }
-    assert!(new.is_empty(), "new names, to be added with UPDATE_EXPECT=1 once they are right: {new:?}");
+    assert!(
+        new.is_empty(),
+        "new names, to be added with UPDATE_EXPECT=1 once they are right: {new:?}"
+    );
 }
 
 /// The names that were promised, and their types.
 fn promised() -> BTreeMap<String, String> {
     let text = fs::read_to_string(file()).expect("the list can be read");
-    let line = |line: &str| line.split_once('\t').map(|(name, class)| (name.to_owned(), class.to_owned()));
-    let lines: Vec<(String, String)> = text.lines().map(|each| line(each).expect("a name, a tab, a type")).collect();
-    assert!(lines.is_sorted_by(|(a, _), (b, _)| a < b), "the list is sorted, and has no name twice");
+    let line = |line: &str| {
+        line.split_once('\t')
+            .map(|(name, class)| (name.to_owned(), class.to_owned()))
+    };
+    let lines: Vec<(String, String)> = text
+        .lines()
+        .map(|each| line(each).expect("a name, a tab, a type"))
+        .collect();
+    assert!(
+        lines.is_sorted_by(|(a, _), (b, _)| a < b),
+        "the list is sorted, and has no name twice"
+    );
     lines.into_iter().collect()
 }
 
@@ -42,7 +54,10 @@ fn promised() -> BTreeMap<String, String> {
 fn names() -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     for filter in &FILTERS {
-        let (name, class) = (filter.name.to_str().expect("a name is ASCII"), type_of(filter.filter_type));
+        let (name, class) = (
+            filter.name.to_str().expect("a name is ASCII"),
+            type_of(filter.filter_type),
+        );
         let before = names.insert(name.to_owned(), class.clone());
         assert!(before.is_none_or(|before| before == class), "{name} has two types");
     }

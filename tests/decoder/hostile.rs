@@ -35,12 +35,24 @@ fn damaged_messages_do_not_break_their_connection() {
         let from = random.below(said.len());
         for Dissected { read, tape, summary } in said[from..].iter().take(1 + random.below(PDUS)) {
             let is_damaged = random.below(3) == 0;
-            let bytes = if is_damaged { damaged(&read.bytes, tape, &mut random).0 } else { read.bytes.clone() };
-            let mut flags = if summary.direction == Direction::Response { connection::FROM_SERVER } else { 0 };
+            let bytes = if is_damaged {
+                damaged(&read.bytes, tape, &mut random).0
+            } else {
+                read.bytes.clone()
+            };
+            let mut flags = if summary.direction == Direction::Response {
+                connection::FROM_SERVER
+            } else {
+                0
+            };
             if random.below(4) == 0 {
                 flags ^= random.below(256) as u8;
             }
-            let (first, second) = bytes.split_at(if random.below(4) == 0 { random.below(bytes.len()) } else { 0 });
+            let (first, second) = bytes.split_at(if random.below(4) == 0 {
+                random.below(bytes.len())
+            } else {
+                0
+            });
             segments.push((flags, first.to_vec()));
             segments.push((flags & !connection::GAP, second.to_vec()));
         }
@@ -90,7 +102,13 @@ const PATIENCE: Duration = Duration::from_secs(20);
 #[test]
 fn large_messages_are_fast_and_their_events_are_limited() {
     let mut bytes = Vec::new();
-    for Flood { what, answers, beginning, pattern } in FLOODS {
+    for Flood {
+        what,
+        answers,
+        beginning,
+        pattern,
+    } in FLOODS
+    {
         write_flood(beginning, pattern, SIZE, &mut bytes);
         let (events, took) = timed(|| dissected(*answers, &bytes));
         println!("{what}: {events} events, {took:?}");
@@ -134,16 +152,25 @@ fn longest_of_each_kind() -> BTreeMap<KindOfMessage, (Vec<u8>, BTreeSet<usize>)>
     let mut kinds: BTreeMap<_, _> = all_kinds().map(|kind| (kind, header_alone(kind))).collect();
     for Dissected { read, tape, summary } in captures().iter().flat_map(|capture| pdus_of(capture)) {
         let Some((key, version)) = summary.api else { continue };
-        let Some(longest) = kinds.get_mut(&(key, version, summary.direction == Direction::Response)) else { continue };
+        let Some(longest) = kinds.get_mut(&(key, version, summary.direction == Direction::Response)) else {
+            continue;
+        };
         if (longest.0.len() + 1..2 * BODY).contains(&read.bytes.len()) {
-            *longest = (read.bytes.clone(), tape.events().iter().filter_map(begins).filter(|at| *at >= 8).collect());
+            *longest = (
+                read.bytes.clone(),
+                tape.events().iter().filter_map(begins).filter(|at| *at >= 8).collect(),
+            );
         }
     }
     kinds
 }
 
 fn header_alone((key, version, is_answer): KindOfMessage) -> (Vec<u8>, BTreeSet<usize>) {
-    let mut body = if is_answer { vec![] } else { [key.to_be_bytes(), version.to_be_bytes()].concat() };
+    let mut body = if is_answer {
+        vec![]
+    } else {
+        [key.to_be_bytes(), version.to_be_bytes()].concat()
+    };
     body.extend(1u32.to_be_bytes());
     if !is_answer {
         body.extend([0, 0]);
@@ -159,7 +186,11 @@ const EVERY: usize = 3;
 
 /// All words of so many of the bytes.
 fn words(len: u32) -> impl Iterator<Item = Vec<u8>> {
-    let word = move |n: usize| (0..len).map(|digit| BYTES[n / BYTES.len().pow(digit) % BYTES.len()]).collect();
+    let word = move |n: usize| {
+        (0..len)
+            .map(|digit| BYTES[n / BYTES.len().pow(digit) % BYTES.len()])
+            .collect()
+    };
     (0..BYTES.len().pow(len)).map(word)
 }
 
@@ -185,9 +216,15 @@ fn all_kinds() -> impl Iterator<Item = KindOfMessage> {
 #[test]
 fn many_different_elements_do_not_take_long() {
     let floods: [(&str, &str, Element); 3] = [
-        ("listeners", BEFORE_LISTENERS_V4, |i| [&[5][..], &name(i), &[1, 0, 0, 0, 0, 0]].concat()),
-        ("features", BEFORE_FEATURES_V4, |i| [&[5][..], &name(i), &[0, 1, 0, 0, 0]].concat()),
-        ("directories", BEFORE_DIRECTORIES_V4, |i| [&[0; 13][..], &[1], &i.to_be_bytes()].concat()),
+        ("listeners", BEFORE_LISTENERS_V4, |i| {
+            [&[5][..], &name(i), &[1, 0, 0, 0, 0, 0]].concat()
+        }),
+        ("features", BEFORE_FEATURES_V4, |i| {
+            [&[5][..], &name(i), &[0, 1, 0, 0, 0]].concat()
+        }),
+        ("directories", BEFORE_DIRECTORIES_V4, |i| {
+            [&[0; 13][..], &[1], &i.to_be_bytes()].concat()
+        }),
     ];
     for (what, beginning, element) in floods {
         // The count, which is the last of the beginning, becomes that of all numbers of 16 bits.
@@ -214,10 +251,20 @@ fn name(i: u16) -> [u8; 4] {
 /// events.
 fn dissected(answers: Option<[u8; 2]>, bytes: &[u8]) -> usize {
     let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
-    let pdu = pdu(bytes, analysis.state.add_connection(None), if answers.is_some() { Side::B } else { Side::A }, 1);
+    let pdu = pdu(
+        bytes,
+        analysis.state.add_connection(None),
+        if answers.is_some() { Side::B } else { Side::A },
+        1,
+    );
     if let (Some([key, version]), Some(id)) = (answers, bytes.get(4..8)) {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version], id, &[0, 0]].concat();
-        let request = Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu };
+        let request = Pdu {
+            captured: &asked,
+            length: 14,
+            sender: Side::A,
+            ..pdu
+        };
         analysis.dissect(&request, Pass::First, &mut tape);
     }
     let summary = analysis.dissect(&pdu, Pass::First, &mut tape);

@@ -33,18 +33,32 @@ const SIZE: usize = 16 << 20;
 
 fn decompressed(form: Form, payload: &[u8]) -> (DecompressOutcome, usize) {
     let mut out = Vec::new();
-    let outcome = decompress(form.codec(), payload, form == Form::OldLz4, &mut DecompressLimits::default(), &mut out);
+    let outcome = decompress(
+        form.codec(),
+        payload,
+        form == Form::OldLz4,
+        &mut DecompressLimits::default(),
+        &mut out,
+    );
     (outcome, out.len())
 }
 
 #[test]
 fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
     for form in FORMS {
-        assert_eq!(decompressed(form, &form.zeros(SIZE)), (DecompressOutcome::Complete, SIZE), "{form:?}");
+        assert_eq!(
+            decompressed(form, &form.zeros(SIZE)),
+            (DecompressOutcome::Complete, SIZE),
+            "{form:?}"
+        );
         let (outcome, size) = decompressed(form, &form.zeros(SIZE + 1));
         assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{form:?}");
         // A raw block is all or nothing.
-        let least = if form == Form::SnappyRaw { 0 } else { SIZE - bombs::BLOCK };
+        let least = if form == Form::SnappyRaw {
+            0
+        } else {
+            SIZE - bombs::BLOCK
+        };
         assert!((least..=SIZE).contains(&size), "{form:?}: {size}");
     }
 }
@@ -52,19 +66,31 @@ fn a_batch_becomes_as_large_as_the_bound_and_no_larger() {
 #[test]
 fn a_byte_becomes_256_and_no_more_above_one_mib() {
     const FREE: usize = DecompressLimits::DEFAULT_RATIO_EXEMPT;
-    assert_eq!(decompressed(Form::Zstd, &bombs::zstd(FREE)), (DecompressOutcome::Complete, FREE));
+    assert_eq!(
+        decompressed(Form::Zstd, &bombs::zstd(FREE)),
+        (DecompressOutcome::Complete, FREE)
+    );
     assert_eq!(
         decompressed(Form::Zstd, &bombs::zstd(FREE + 1)),
         (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE)
     );
     let best = |zeros| bombs::gzip(&vec![0; zeros], flate2::Compression::best());
-    assert_eq!(decompressed(Form::Gzip, &best(FREE)), (DecompressOutcome::Complete, FREE));
-    assert_eq!(decompressed(Form::Gzip, &best(FREE + 1)), (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE));
+    assert_eq!(
+        decompressed(Form::Gzip, &best(FREE)),
+        (DecompressOutcome::Complete, FREE)
+    );
+    assert_eq!(
+        decompressed(Form::Gzip, &best(FREE + 1)),
+        (DecompressOutcome::LimitReached(LimitKind::Ratio), FREE)
+    );
     let of = |len: usize| {
         let frame = bombs::zstd(2 * FREE);
         [bombs::skipped(len - frame.len() - 8), frame].concat()
     };
-    assert_eq!(decompressed(Form::Zstd, &of(2 * FREE / 256)), (DecompressOutcome::Complete, 2 * FREE));
+    assert_eq!(
+        decompressed(Form::Zstd, &of(2 * FREE / 256)),
+        (DecompressOutcome::Complete, 2 * FREE)
+    );
     assert_eq!(
         decompressed(Form::Zstd, &of(2 * FREE / 256 - 1)),
         (DecompressOutcome::LimitReached(LimitKind::Ratio), 2 * FREE - 256)
@@ -84,9 +110,10 @@ fn zstd_windows_are_limited_to_8_mib() {
         assert_eq!(of(larger), (DecompressOutcome::LimitReached(LimitKind::Window), 0));
     }
     // A frame that is its own window says its size in eight bytes.
-    for (size, outcome) in
-        [(1000, DecompressOutcome::Complete), (MAX_ZSTD_WINDOW + 1, DecompressOutcome::LimitReached(LimitKind::Window))]
-    {
+    for (size, outcome) in [
+        (1000, DecompressOutcome::Complete),
+        (MAX_ZSTD_WINDOW + 1, DecompressOutcome::LimitReached(LimitKind::Window)),
+    ] {
         let blocks = &bombs::zstd(1000)[6..];
         let frame = [&[0x28, 0xb5, 0x2f, 0xfd, 0xe0][..], &size.to_le_bytes(), blocks].concat();
         assert_eq!(decompressed(Form::Zstd, &frame).0, outcome, "{size}");
@@ -102,9 +129,24 @@ fn no_payload_of_the_smallest_parts_takes_long() {
     let parts: [(&str, Codec, &[u8], &[u8]); 12] = [
         ("members of nothing", Codec::Gzip, &[], &empty_gzip),
         ("members of a byte", Codec::Gzip, &[], &one_gzip),
-        ("stored blocks of nothing", Codec::Gzip, &empty_gzip[..10], &[0, 0, 0, 0xff, 0xff]),
-        ("blocks of nothing", Codec::Snappy, &bombs::JAVA_HEADER, &[0, 0, 0, 1, 0]),
-        ("blocks of a byte", Codec::Snappy, &bombs::JAVA_HEADER, &[0, 0, 0, 3, 1, 0, 0]),
+        (
+            "stored blocks of nothing",
+            Codec::Gzip,
+            &empty_gzip[..10],
+            &[0, 0, 0, 0xff, 0xff],
+        ),
+        (
+            "blocks of nothing",
+            Codec::Snappy,
+            &bombs::JAVA_HEADER,
+            &[0, 0, 0, 1, 0],
+        ),
+        (
+            "blocks of a byte",
+            Codec::Snappy,
+            &bombs::JAVA_HEADER,
+            &[0, 0, 0, 3, 1, 0, 0],
+        ),
         ("stored blocks of nothing", Codec::Lz4, &lz4_header(), &[0, 0, 0, 0x80]),
         ("blocks of a byte", Codec::Lz4, &lz4_header(), &[2, 0, 0, 0, 0x10, 0]),
         ("blocks of nothing", Codec::Lz4, &lz4_header(), &[1, 0, 0, 0, 0]),
@@ -115,7 +157,12 @@ fn no_payload_of_the_smallest_parts_takes_long() {
             &[],
             &bombs::zstd(0)[..6].iter().copied().chain([1, 0, 0]).collect::<Vec<_>>(),
         ),
-        ("frames of a byte", Codec::Zstd, &[], &[0x28, 0xb5, 0x2f, 0xfd, 0x20, 1, 9, 0, 0, 7]),
+        (
+            "frames of a byte",
+            Codec::Zstd,
+            &[],
+            &[0x28, 0xb5, 0x2f, 0xfd, 0x20, 1, 9, 0, 0, 7],
+        ),
         ("blocks of nothing", Codec::Zstd, &bombs::ZSTD_HEADER, &[0, 0, 0]),
     ];
     for (what, codec, beginning, part) in parts {
@@ -126,7 +173,11 @@ fn no_payload_of_the_smallest_parts_takes_long() {
         // Those that take microseconds each are counted.
         let is_counted = matches!((codec, what), (Codec::Gzip, "members of nothing" | "members of a byte"))
             || (codec == Codec::Zstd && what != "frames that are skipped");
-        assert_eq!(outcome == DecompressOutcome::LimitReached(LimitKind::Parts), is_counted, "{codec:?}, {what}");
+        assert_eq!(
+            outcome == DecompressOutcome::LimitReached(LimitKind::Parts),
+            is_counted,
+            "{codec:?}, {what}"
+        );
         assert!(took < PATIENCE, "{codec:?}, {what}");
     }
 }
@@ -139,17 +190,38 @@ fn lz4_header() -> [u8; 7] {
 
 /// What is read of a Fetch response with these batches, alone or as a chunk of the metadata log.
 fn fetched(holder: u8, records: &[u8]) -> Tape {
-    let message = batches::fetched(if holder == batches::METADATA { b"__cluster_metadata" } else { b"t" }, records);
+    let message = batches::fetched(
+        if holder == batches::METADATA {
+            b"__cluster_metadata"
+        } else {
+            b"t"
+        },
+        records,
+    );
     dissected(&message.bytes, message.answers)
 }
 
 /// A message, read on its own.
 fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
     let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
-    let pdu = pdu(bytes, analysis.state.add_connection(None), if answers.is_some() { Side::B } else { Side::A }, 1);
+    let pdu = pdu(
+        bytes,
+        analysis.state.add_connection(None),
+        if answers.is_some() { Side::B } else { Side::A },
+        1,
+    );
     if let Some([key, version]) = answers {
         let asked = [&[0, 0, 0, 10, 0, key, 0, version][..], &bytes[4..8], &[0xff, 0xff]].concat();
-        analysis.dissect(&Pdu { captured: &asked, length: 14, sender: Side::A, ..pdu }, Pass::First, &mut tape);
+        analysis.dissect(
+            &Pdu {
+                captured: &asked,
+                length: 14,
+                sender: Side::A,
+                ..pdu
+            },
+            Pass::First,
+            &mut tape,
+        );
     }
     analysis.dissect(&pdu, Pass::First, &mut tape);
     sound::sound(&pdu, &tape);
@@ -157,7 +229,13 @@ fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
 }
 
 fn faults(tape: &Tape) -> Vec<Fault> {
-    let fault = |event: &TapeEvent| if let TapeEvent::Fault { fault, .. } = event { Some(*fault) } else { None };
+    let fault = |event: &TapeEvent| {
+        if let TapeEvent::Fault { fault, .. } = event {
+            Some(*fault)
+        } else {
+            None
+        }
+    };
     tape.events().iter().filter_map(fault).collect()
 }
 
@@ -165,7 +243,11 @@ fn faults(tape: &Tape) -> Vec<Fault> {
 fn each_batch(tape: &Tape) -> Vec<&[TapeEvent]> {
     let events = tape.events();
     let of = |(at, event): (usize, &TapeEvent)| match event {
-        TapeEvent::Open { field: RECORD_BATCH, events: count, .. } => Some(&events[at..at + *count as usize]),
+        TapeEvent::Open {
+            field: RECORD_BATCH,
+            events: count,
+            ..
+        } => Some(&events[at..at + *count as usize]),
         _ => None,
     };
     events.iter().enumerate().filter_map(of).collect()
@@ -193,7 +275,10 @@ fn a_changed_batch_is_reported_and_does_not_affect_others() {
             let shown = each_batch(&tape);
             assert_eq!(shown[0], sound[0], "byte {at}");
             let last = shown.last().expect("batches");
-            assert!(matches!(last[0], TapeEvent::Open { count: 2, .. }) && last[1..] == sound[2][1..], "byte {at}");
+            assert!(
+                matches!(last[0], TapeEvent::Open { count: 2, .. }) && last[1..] == sound[2][1..],
+                "byte {at}"
+            );
             // Neither the offset nor the epoch of the leader is covered by the checksum.
             let is_covered = at >= 16;
             let says = |fault: &Fault| matches!(fault, Fault::WrongCrc { .. } | Fault::UnknownMagic { .. });
@@ -212,9 +297,10 @@ fn a_wrong_batch_length_does_not_affect_the_next_partition() {
         let records = [&first[..], &changed, &third].concat();
         let tape = fetched(batches::METADATA, &records);
         assert!(
-            faults(&tape)
-                .iter()
-                .any(|fault| matches!(fault, Fault::BatchLength { .. } | Fault::WrongCrc { .. } | Fault::CutBatch)),
+            faults(&tape).iter().any(|fault| matches!(
+                fault,
+                Fault::BatchLength { .. } | Fault::WrongCrc { .. } | Fault::CutBatch
+            )),
             "{length}: {:?}",
             faults(&tape)
         );
@@ -237,7 +323,10 @@ fn a_cut_batch_is_no_error_wherever_it_is_cut() {
             assert!(faults.contains(&Fault::CutBatch), "{compressed:?}, {cut}: {faults:?}");
             let worst = faults.iter().map(|fault| fault.expert_info().severity).max();
             // What of a compressed payload is missing is missing because of the cut.
-            assert!(worst <= Some(Severity::Note) || compressed.is_some(), "{compressed:?}, {cut}: {faults:?}");
+            assert!(
+                worst <= Some(Severity::Note) || compressed.is_some(),
+                "{compressed:?}, {cut}: {faults:?}"
+            );
         }
     }
 }
@@ -251,7 +340,11 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
         };
         let one = counted(0, form.number().into(), 1, &bomb);
         // Four of them are all that a message may become.
-        let records = [one.repeat(4), counted(0, form.number().into(), 1, &form.packed(&record(0, b"v")))].concat();
+        let records = [
+            one.repeat(4),
+            counted(0, form.number().into(), 1, &form.packed(&record(0, b"v"))),
+        ]
+        .concat();
         let (mut tape, mut peak) = (Tape::new(), 0);
         let (cost, took) = timed(|| {
             allocation_counter::measure(|| {
@@ -259,12 +352,23 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
                 peak = tape.buffered_bytes();
             })
         });
-        println!("{form:?}: {} bytes become {peak}, {} allocated at most, {:?}", records.len(), cost.bytes_max, took);
+        println!(
+            "{form:?}: {} bytes become {peak}, {} allocated at most, {:?}",
+            records.len(),
+            cost.bytes_max,
+            took
+        );
         assert_eq!(peak, 4 * SIZE, "{form:?}");
         let last = *each_batch(&tape).last().expect("batches");
-        let bound = last
-            .iter()
-            .any(|event| matches!(event, TapeEvent::Fault { fault: Fault::CompressionBound { bytes: 0 }, .. }));
+        let bound = last.iter().any(|event| {
+            matches!(
+                event,
+                TapeEvent::Fault {
+                    fault: Fault::CompressionBound { bytes: 0 },
+                    ..
+                }
+            )
+        });
         assert!(bound, "{form:?}: {last:?}");
         // The buffers, as they grow to twice their size, and the events.
         let most = (2 * 4 * SIZE + 3 * BASE_EVENT_LIMIT * size_of::<TapeEvent>()) as u64 + 2 * records.len() as u64;
@@ -278,7 +382,10 @@ fn one_message_reads_only_so_many_members() {
     let member = bombs::gzip(b"", flate2::Compression::best()).repeat(1000);
     let records = counted(0, 1, 1, &member).repeat(70);
     let tape = fetched(batches::FETCHED, &records);
-    let bounded = faults(&tape).iter().filter(|fault| matches!(fault, Fault::CompressionBound { .. })).count();
+    let bounded = faults(&tape)
+        .iter()
+        .filter(|fault| matches!(fault, Fault::CompressionBound { .. }))
+        .count();
     assert_eq!(bounded, 70 - (1 << 15) / 1000, "of the others all was read");
 }
 
@@ -296,7 +403,10 @@ fn random_compressed_data_does_no_harm() {
             let magic_1 = random.below(2) as u8 * codecs::MAGIC_1;
             let legacy = if round % 2 == 0 { codecs::LEGACY | magic_1 } else { 0 };
             let metadata = random.below(2) as u8 * codecs::METADATA;
-            codecs::try_out(&[&[(form.number() - 1) | legacy | metadata], &payload[..]].concat(), round % 50 == 0);
+            codecs::try_out(
+                &[&[(form.number() - 1) | legacy | metadata], &payload[..]].concat(),
+                round % 50 == 0,
+            );
         }
     }
 }
@@ -313,8 +423,12 @@ fn message(magic: u8, codec: u8, value: &[u8]) -> Vec<u8> {
 #[test]
 fn compressed_messages_hold_messages_that_are_not_decompressed_again() {
     const SET: FieldId = MESSAGE_SETS.id_of("RecordSet");
-    let sets =
-        |tape: &Tape| tape.events().iter().filter(|event| matches!(event, TapeEvent::Open { field: SET, .. })).count();
+    let sets = |tape: &Tape| {
+        tape.events()
+            .iter()
+            .filter(|event| matches!(event, TapeEvent::Open { field: SET, .. }))
+            .count()
+    };
     for (magic, form) in [0, 1].into_iter().flat_map(|magic| FORMS.map(|form| (magic, form))) {
         if form == Form::Zstd || form == Form::Lz4 {
             continue;
@@ -340,7 +454,10 @@ fn damaged_batches_do_not_affect_the_next_message() {
     let (mut copies, mut answers) = (0, 0);
     for capture in captures() {
         let talk = pdus_of(&capture);
-        for number in (0..talk.len()).filter(|number| !each_batch(&talk[*number].tape).is_empty()).take(60) {
+        for number in (0..talk.len())
+            .filter(|number| !each_batch(&talk[*number].tape).is_empty())
+            .take(60)
+        {
             let next = next_pair(talk, number);
             for _ in 0..COPIES {
                 let mut analysis = remembering_nothing_of(talk.iter().map(|said| &said.read));
@@ -353,7 +470,13 @@ fn damaged_batches_do_not_affect_the_next_message() {
                 look(&changed, Pass::First, &mut analysis, &mut tape);
                 for next in &next {
                     look(&next.read, Pass::First, &mut analysis, &mut tape);
-                    assert_eq!(tape.events(), next.tape.events(), "{}, frame {}", capture.display(), next.read.frame);
+                    assert_eq!(
+                        tape.events(),
+                        next.tape.events(),
+                        "{}, frame {}",
+                        capture.display(),
+                        next.read.frame
+                    );
                 }
                 copies += 1;
                 answers += next.len() / 2;
@@ -371,10 +494,17 @@ fn request_of<'a>(talk: &'a [Dissected], answer: &Dissected) -> Option<&'a Disse
 
 /// The next request of the same connection, and its answer if that comes. A chunk of a snapshot needs those before it.
 fn next_pair(talk: &[Dissected], number: usize) -> Vec<&Dissected> {
-    let later = || talk[number + 1..].iter().filter(|next| next.read.connection == talk[number].read.connection);
+    let later = || {
+        talk[number + 1..]
+            .iter()
+            .filter(|next| next.read.connection == talk[number].read.connection)
+    };
     let is_request = |next: &&Dissected| {
         next.summary.direction == Direction::Request
-            && next.summary.api.is_some_and(|(key, _)| key != FETCH_SNAPSHOT_REQUEST.key)
+            && next
+                .summary
+                .api
+                .is_some_and(|(key, _)| key != FETCH_SNAPSHOT_REQUEST.key)
     };
     let request = later().find(is_request);
     let answer = later().find(|next| request.is_some_and(|asked| next.summary.request == asked.summary.id));

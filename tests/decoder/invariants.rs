@@ -52,11 +52,28 @@ fn decoding_a_message_again_gives_the_same_tape() {
         let mut tape = Tape::new();
         for Dissected { read, tape: later, .. } in &talk {
             look(read, Pass::First, &mut anew, &mut tape);
-            assert_eq!(tape.events(), later.events(), "{} frame {}, first look", name(&capture), read.frame);
+            assert_eq!(
+                tape.events(),
+                later.events(),
+                "{} frame {}, first look",
+                name(&capture),
+                read.frame
+            );
         }
-        for Dissected { read, tape: before, summary } in talk.iter().rev() {
+        for Dissected {
+            read,
+            tape: before,
+            summary,
+        } in talk.iter().rev()
+        {
             look(read, Pass::Again(summary.id), &mut analysis, &mut tape);
-            assert_eq!(tape.events(), before.events(), "{} frame {}, backwards", name(&capture), read.frame);
+            assert_eq!(
+                tape.events(),
+                before.events(),
+                "{} frame {}, backwards",
+                name(&capture),
+                read.frame
+            );
         }
     }
 }
@@ -70,7 +87,9 @@ fn a_truncated_message_gives_the_beginning_of_its_tape() {
         let Conversation { talk, mut analysis } = conversation(&capture);
         for said in &talk {
             let is_request = said.summary.direction == Direction::Request;
-            let count = alike.entry((said.summary.api, is_request, said.read.length)).or_insert(0);
+            let count = alike
+                .entry((said.summary.api, is_request, said.read.length))
+                .or_insert(0);
             *count += 1;
             if *count > ALIKE {
                 continue;
@@ -78,7 +97,10 @@ fn a_truncated_message_gives_the_beginning_of_its_tape() {
             let again = Pass::Again(said.summary.id);
             for cut in cuts(said.read.bytes.len()) {
                 let whole = as_sent(&said.read);
-                let pdu = Pdu { captured: &whole.captured[..cut], ..whole };
+                let pdu = Pdu {
+                    captured: &whole.captured[..cut],
+                    ..whole
+                };
                 let mut tape = Tape::new();
                 analysis.dissect(&pdu, again, &mut tape);
                 sound(&pdu, &tape);
@@ -95,7 +117,11 @@ fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
     for _ in 0..ROUNDS {
         let said = &originals[random.below(originals.len())];
         let (bytes, length) = damaged(&said.read.bytes, &said.tape, &mut random);
-        let read = Captured { bytes, length, ..said.read.clone() };
+        let read = Captured {
+            bytes,
+            length,
+            ..said.read.clone()
+        };
         let (tape, summary) = alone(&read, &said.summary);
         sound(&as_sent(&read), &tape);
         show(&as_sent(&read), &tape, &summary);
@@ -106,14 +132,22 @@ fn damaged_pdus_give_sound_tapes_and_can_be_shown() {
 fn a_flood_of_tagged_fields_gives_a_limited_number_of_events() {
     // Every pair of zeros is a tagged field: tag 0, size 0.
     let tape = flooded("003e0004 00000000 0000 ffffffff0f");
-    assert!(tape.events().len() > BASE_EVENT_LIMIT, "only {} events", tape.events().len());
+    assert!(
+        tape.events().len() > BASE_EVENT_LIMIT,
+        "only {} events",
+        tape.events().len()
+    );
 }
 
 #[test]
 fn a_flood_of_elements_gives_a_limited_number_of_events() {
     // Seven zeros are a listener: null for its name and host, port 0, protocol 0, no tagged fields.
     let tape = flooded("003e0004 00000000 0000 00 00000001 01 00000000000000000000000000000000 8080801e");
-    assert!(tape.events().len() > BASE_EVENT_LIMIT, "only {} events", tape.events().len());
+    assert!(
+        tape.events().len() > BASE_EVENT_LIMIT,
+        "only {} events",
+        tape.events().len()
+    );
 }
 
 /// Checks all that must hold for the tape of a PDU on its own.
@@ -123,12 +157,21 @@ fn sound(pdu: &Pdu, tape: &Tape) {
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
             assert_eq!(end, at, "what was decoded does not end where it stopped");
-            assert!(at <= captured && captured < at + needs, "{needs} bytes at {at} were captured");
+            assert!(
+                at <= captured && captured < at + needs,
+                "{needs} bytes at {at} were captured"
+            );
         }
         _ => assert_eq!(end, captured, "what was decoded does not end with what was captured"),
     }
     // What was decompressed has bytes of its own.
-    let unpacked = events.iter().map(|event| if let TapeEvent::Buffer { len, .. } = event { *len as usize } else { 0 });
+    let unpacked = events.iter().map(|event| {
+        if let TapeEvent::Buffer { len, .. } = event {
+            *len as usize
+        } else {
+            0
+        }
+    });
     let limit = EVENTS_PER_PDU + EVENTS_PER_BYTE * (captured as usize + unpacked.sum::<usize>());
     let limit = limit.min(BASE_EVENT_LIMIT + EVENTS_OVER_LIMIT);
     assert!(events.len() <= limit, "{} events of {captured} bytes", events.len());
@@ -140,7 +183,10 @@ fn sound(pdu: &Pdu, tape: &Tape) {
             TapeEvent::Buffer { len, .. } => *ends.last_mut().expect("a buffer stands in something") = len,
             TapeEvent::Close => drop(ends.pop()),
             TapeEvent::Fault { at, len, .. } => {
-                assert!(at + len <= ends[ends.len() - 1], "{event:?} is not inside what it is about");
+                assert!(
+                    at + len <= ends[ends.len() - 1],
+                    "{event:?} is not inside what it is about"
+                );
             }
             TapeEvent::Leaf { .. } => {}
         }
@@ -154,26 +200,52 @@ fn cuts(len: usize) -> impl Iterator<Item = usize> {
 }
 
 fn begins(cut: &[TapeEvent], whole: &[TapeEvent], captured: u32) {
-    let same = iter::zip(cut, whole).take_while(|(cut, whole)| lengthless(cut) == lengthless(whole)).count();
+    let same = iter::zip(cut, whole)
+        .take_while(|(cut, whole)| lengthless(cut) == lengthless(whole))
+        .count();
     let is_raw = |event: &TapeEvent| matches!(*event, TapeEvent::Leaf { field: header::UNDECODED, at, len, .. } if at + len == captured);
     let rest = match &cut[same..] {
         [raw, rest @ ..] if is_raw(raw) => rest,
         rest => rest,
     };
-    assert!(rest.iter().all(|event| *event == TapeEvent::Close), "of {captured} bytes: {rest:?}");
+    assert!(
+        rest.iter().all(|event| *event == TapeEvent::Close),
+        "of {captured} bytes: {rest:?}"
+    );
 }
 
 /// An event without what later bytes decide: the length of something opened, whether a message refuses anything, and whether a text
 /// is secret.
 fn lengthless(event: &TapeEvent) -> TapeEvent {
     match *event {
-        TapeEvent::Open { field, at, prefix, count, .. } => {
+        TapeEvent::Open {
+            field,
+            at,
+            prefix,
+            count,
+            ..
+        } => {
             let count = if field.ord == 0 { 0 } else { count };
-            TapeEvent::Open { field, at, len: 0, prefix, count, events: 0 }
+            TapeEvent::Open {
+                field,
+                at,
+                len: 0,
+                prefix,
+                count,
+                events: 0,
+            }
         }
-        TapeEvent::Leaf { field, at, len, value: FieldValue::Text { prefix } } => {
-            TapeEvent::Leaf { field, at, len, value: FieldValue::Hidden { prefix } }
-        }
+        TapeEvent::Leaf {
+            field,
+            at,
+            len,
+            value: FieldValue::Text { prefix },
+        } => TapeEvent::Leaf {
+            field,
+            at,
+            len,
+            value: FieldValue::Hidden { prefix },
+        },
         other => other,
     }
 }
@@ -184,9 +256,22 @@ fn alone(read: &Captured, original: &Summary) -> (Tape, Summary) {
     if let (Direction::Response, Some((key, version)), Some(id)) =
         (original.direction, original.api, read.bytes.get(4..8))
     {
-        let bytes = [&[0, 0, 0, 10][..], &key.to_be_bytes(), &version.to_be_bytes(), id, &[0, 0]].concat();
+        let bytes = [
+            &[0, 0, 0, 10][..],
+            &key.to_be_bytes(),
+            &version.to_be_bytes(),
+            id,
+            &[0, 0],
+        ]
+        .concat();
         let (source, destination, length) = (read.destination, read.source, bytes.len() as u32);
-        let request = Captured { bytes, length, source, destination, ..read.clone() };
+        let request = Captured {
+            bytes,
+            length,
+            source,
+            destination,
+            ..read.clone()
+        };
         look(&request, Pass::First, &mut analysis, &mut tape);
     }
     let summary = look(read, Pass::First, &mut analysis, &mut tape);
@@ -202,7 +287,9 @@ fn show(pdu: &Pdu, tape: &Tape, summary: &Summary) {
 
 /// The tape of a request of 100 MiB, the most that Kafka accepts by default: it begins so, all else is zeros.
 fn flooded(beginning: &str) -> Tape {
-    let beginning = data_encoding::HEXLOWER.decode(beginning.replace(' ', "").as_bytes()).expect("bytes in hex");
+    let beginning = data_encoding::HEXLOWER
+        .decode(beginning.replace(' ', "").as_bytes())
+        .expect("bytes in hex");
     let size = 100 << 20;
     let mut captured = vec![0; 4 + size];
     captured[..4].copy_from_slice(&(size as u32).to_be_bytes());

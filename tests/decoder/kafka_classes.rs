@@ -25,7 +25,11 @@ use crate::support::tiling;
 const SETS: [&str; 3] = ["all-4.4", "log-4.4", "old-3.9"];
 
 /// Versions that the classes of 4.4 and 3.9 do not have, or did not happen to write.
-const NOT_THERE: [&str; 3] = ["AccessControlRecord v0", "RegisterBrokerRecord v3", "ShareGroupHeartbeat v0"];
+const NOT_THERE: [&str; 3] = [
+    "AccessControlRecord v0",
+    "RegisterBrokerRecord v3",
+    "ShareGroupHeartbeat v0",
+];
 /// What a byte is changed by, one after the other.
 const MASKS: [u8; 5] = [0xff, 0x01, 0x80, 0x7f, 0x02];
 
@@ -38,24 +42,42 @@ fn every_message_is_read_as_kafka_reads_it() {
         for (told, said) in iter::zip(&told, &conversation.talk) {
             assert_eq!(told["frame"], said.read.frame, "{set}");
             if let Err(why) = compare(told, said) {
-                wrong.push(format!("{set}, frame {}, {} v{}: {why}", told["frame"], told["name"], told["version"]));
+                wrong.push(format!(
+                    "{set}, frame {}, {} v{}: {why}",
+                    told["frame"], told["name"], told["version"]
+                ));
             }
         }
     }
     let first = wrong.iter().take(10).map(String::as_str).collect::<Vec<_>>().join("\n");
-    assert!(wrong.is_empty(), "{} messages are read otherwise:\n{first}", wrong.len());
+    assert!(
+        wrong.is_empty(),
+        "{} messages are read otherwise:\n{first}",
+        wrong.len()
+    );
 }
 
 /// Nothing is right only because nobody asked.
 #[test]
 fn every_version_of_every_message_is_among_them() {
     let (mut messages, mut records) = (BTreeSet::new(), BTreeSet::new());
-    let number = |value: &Value| value.as_i64().and_then(|number| i16::try_from(number).ok()).expect("a small number");
+    let number = |value: &Value| {
+        value
+            .as_i64()
+            .and_then(|number| i16::try_from(number).ok())
+            .expect("a small number")
+    };
     for told in SETS.iter().flat_map(|set| told(set)) {
-        messages.insert((number(&told["apiKey"]), number(&told["version"]), told["direction"] == "request"));
+        messages.insert((
+            number(&told["apiKey"]),
+            number(&told["version"]),
+            told["direction"] == "request",
+        ));
         let batches = told["batches"].as_array().into_iter().flatten();
         let each = batches.flat_map(|batch| batch["records"].as_array().expect("a batch has records"));
-        let of_log = each.map(|record| &record["record"]).filter(|record| record["type"].is_i64());
+        let of_log = each
+            .map(|record| &record["record"])
+            .filter(|record| record["type"].is_i64());
         records.extend(of_log.map(|record| (number(&record["type"]), number(&record["version"]))));
     }
     let missing_of = |name: &str, versions: Versions, is_there: &dyn Fn(i16) -> bool| {
@@ -63,12 +85,17 @@ fn every_version_of_every_message_is_among_them() {
         missing.map(|version| format!("{name} v{version}")).collect::<Vec<_>>()
     };
     let apis = APIS.iter().flat_map(|api| {
-        let is_there =
-            |version| [true, false].iter().all(|asked| messages.contains(&(api.request.key, version, *asked)));
+        let is_there = |version| {
+            [true, false]
+                .iter()
+                .all(|asked| messages.contains(&(api.request.key, version, *asked)))
+        };
         missing_of(api.name, api.versions(), &is_there)
     });
     let log = METADATA_RECORDS.iter().flatten().flat_map(|message| {
-        missing_of(message.name(), message.versions, &|version| records.contains(&(message.key, version)))
+        missing_of(message.name(), message.versions, &|version| {
+            records.contains(&(message.key, version))
+        })
     });
     let mut missing: Vec<String> = apis.chain(log).collect();
     missing.sort();
@@ -78,7 +105,9 @@ fn every_version_of_every_message_is_among_them() {
 /// What Kafka says of the messages of a set, in the order of the capture.
 fn told(set: &str) -> Vec<Value> {
     let text = fs::read_to_string(file(set, "jsonl")).unwrap_or_else(|error| panic!("{set}: {error}"));
-    text.lines().map(|line| serde_json::from_str(line).expect("every line is JSON")).collect()
+    text.lines()
+        .map(|line| serde_json::from_str(line).expect("every line is JSON"))
+        .collect()
 }
 
 fn file(set: &str, extension: &str) -> PathBuf {
@@ -122,7 +151,10 @@ fn damage_all(masks: fn(usize) -> Vec<u8>) {
         let share = |thread| talk.iter().skip(thread).step_by(threads);
         let start = |thread| scope.spawn(move || share(thread).map(|said| damage(said, masks)).sum::<usize>());
         let workers: Vec<_> = (0..threads).map(start).collect();
-        workers.into_iter().map(|worker| worker.join().expect("every tape is sound")).sum()
+        workers
+            .into_iter()
+            .map(|worker| worker.join().expect("every tape is sound"))
+            .sum()
     });
     println!("{copies} copies");
 }
@@ -131,7 +163,11 @@ fn damage_all(masks: fn(usize) -> Vec<u8>) {
 fn damage(said: &Dissected, masks: fn(usize) -> Vec<u8>) -> usize {
     let bytes = &said.read.bytes;
     let (key, version) = said.summary.api.expect("it is known what it is");
-    let flags = if said.summary.direction == Direction::Response { pdu::RESPONSE } else { 0 };
+    let flags = if said.summary.direction == Direction::Response {
+        pdu::RESPONSE
+    } else {
+        0
+    };
     let mut copies = 0;
     let mut copy = |flags, bytes: &[u8]| {
         let input = [&[key as u8, version as u8, flags], bytes].concat();

@@ -22,7 +22,11 @@ fn read(message: &'static MessageSpec, version: i16, body: &impl Encodable) -> R
     let (mut bytes, mut tape) = (BytesMut::new(), Tape::new());
     body.encode(&mut bytes, version).expect("a message that can be encoded");
     let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
-    assert!(decode(message, version, &mut reader, &mut tape).is_ok(), "{}", message.name());
+    assert!(
+        decode(message, version, &mut reader, &mut tape).is_ok(),
+        "{}",
+        message.name()
+    );
     assert_eq!(reader.remaining(), 0, "{} v{version}", message.name());
     Read { message, bytes, tape }
 }
@@ -81,17 +85,32 @@ mod fetch {
     use fetch_response::{FetchableTopicResponse, LeaderIdAndEpoch, PartitionData, SnapshotId};
 
     fn asks(offset: i64) -> FetchPartition {
-        FetchPartition::default().with_fetch_offset(offset).with_last_fetched_epoch(3)
+        FetchPartition::default()
+            .with_fetch_offset(offset)
+            .with_last_fetched_epoch(3)
     }
 
     #[test]
     fn a_request_says_who_fetches_what_from_where() {
-        let of = |partitions| FetchTopic::default().with_topic_id(METADATA_ID).with_partitions(partitions);
+        let of = |partitions| {
+            FetchTopic::default()
+                .with_topic_id(METADATA_ID)
+                .with_partitions(partitions)
+        };
         let replica = ReplicaState::default().with_replica_id(BrokerId(2));
-        let request = FetchRequest::default().with_replica_state(replica).with_topics(vec![of(vec![asks(4000)])]);
-        assert_eq!(line(&schema::FETCH_REQUEST, 17, &request), ", replica 2, __cluster_metadata-0 at 4000 epoch 3");
-        let old = FetchTopic::default().with_topic(topic("orders")).with_partitions(vec![asks(7), asks(8), asks(9)]);
-        let request = FetchRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![old]);
+        let request = FetchRequest::default()
+            .with_replica_state(replica)
+            .with_topics(vec![of(vec![asks(4000)])]);
+        assert_eq!(
+            line(&schema::FETCH_REQUEST, 17, &request),
+            ", replica 2, __cluster_metadata-0 at 4000 epoch 3"
+        );
+        let old = FetchTopic::default()
+            .with_topic(topic("orders"))
+            .with_partitions(vec![asks(7), asks(8), asks(9)]);
+        let request = FetchRequest::default()
+            .with_replica_id(BrokerId(-1))
+            .with_topics(vec![old]);
         let expected = ", orders-0 at 7 epoch 3 and 2 more partitions";
         assert_eq!(line(&schema::FETCH_REQUEST, 12, &request), expected);
         let request = FetchRequest::default().with_session_id(77).with_session_epoch(5);
@@ -106,20 +125,30 @@ mod fetch {
     }
 
     fn response(partitions: Vec<PartitionData>) -> FetchResponse {
-        let topic = FetchableTopicResponse::default().with_topic_id(METADATA_ID).with_partitions(partitions);
+        let topic = FetchableTopicResponse::default()
+            .with_topic_id(METADATA_ID)
+            .with_partitions(partitions);
         FetchResponse::default().with_responses(vec![topic])
     }
 
     #[test]
     fn a_response_says_how_far_it_goes_or_what_is_wrong() {
         let line = |response| line(&schema::FETCH_RESPONSE, 17, &response);
-        assert_eq!(line(response(vec![answers(0)])), ", __cluster_metadata-0, high watermark 4012, 7 bytes");
+        assert_eq!(
+            line(response(vec![answers(0)])),
+            ", __cluster_metadata-0, high watermark 4012, 7 bytes"
+        );
         let empty = answers(0).with_records(None);
-        assert_eq!(line(response(vec![empty])), ", __cluster_metadata-0, high watermark 4012, no records");
+        assert_eq!(
+            line(response(vec![empty])),
+            ", __cluster_metadata-0, high watermark 4012, no records"
+        );
         let expected = ", 2 of 3 partitions: NOT_LEADER_OR_FOLLOWER (6)";
         assert_eq!(line(response(vec![answers(0), answers(6), answers(6)])), expected);
         assert_eq!(line(response(vec![answers(0), answers(0)])), ", 2 partitions, 14 bytes");
-        let leader = LeaderIdAndEpoch::default().with_leader_id(BrokerId(1)).with_leader_epoch(7);
+        let leader = LeaderIdAndEpoch::default()
+            .with_leader_id(BrokerId(1))
+            .with_leader_epoch(7);
         let fenced = answers(74).with_current_leader(leader);
         let expected = ", FENCED_LEADER_EPOCH (74), __cluster_metadata-0, leader 1 in epoch 7";
         assert_eq!(line(response(vec![fenced])), expected);
@@ -127,15 +156,30 @@ mod fetch {
         let expected = ", __cluster_metadata-0, fetch snapshot 4000-3 first";
         assert_eq!(line(response(vec![answers(0).with_snapshot_id(snapshot)])), expected);
         assert_eq!(line(FetchResponse::default().with_session_id(5)), ", nothing new");
-        assert_eq!(line(FetchResponse::default().with_error_code(70)), ", FETCH_SESSION_ID_NOT_FOUND (70)");
+        assert_eq!(
+            line(FetchResponse::default().with_error_code(70)),
+            ", FETCH_SESSION_ID_NOT_FOUND (70)"
+        );
     }
 
     #[test]
     fn a_partition_is_labelled_with_its_topic() {
         let of = labels(&schema::FETCH_RESPONSE, 17, &response(vec![answers(6)]));
-        assert_eq!(of, ["Response: __cluster_metadata", "Partition: __cluster_metadata-0, NOT_LEADER_OR_FOLLOWER (6)"]);
-        let topic = FetchableTopicResponse::default().with_topic(topic("orders")).with_partitions(vec![answers(0)]);
-        let of = labels(&schema::FETCH_RESPONSE, 12, &FetchResponse::default().with_responses(vec![topic]));
+        assert_eq!(
+            of,
+            [
+                "Response: __cluster_metadata",
+                "Partition: __cluster_metadata-0, NOT_LEADER_OR_FOLLOWER (6)"
+            ]
+        );
+        let topic = FetchableTopicResponse::default()
+            .with_topic(topic("orders"))
+            .with_partitions(vec![answers(0)]);
+        let of = labels(
+            &schema::FETCH_RESPONSE,
+            12,
+            &FetchResponse::default().with_responses(vec![topic]),
+        );
         assert_eq!(of, ["Response: orders", "Partition: orders-0"]);
     }
 }
@@ -149,8 +193,12 @@ mod snapshots {
     fn fetch_snapshot_says_which_and_how_much_of_it() {
         let id = SnapshotId::default().with_end_offset(4000).with_epoch(3);
         let partition = PartitionSnapshot::default().with_snapshot_id(id).with_position(512);
-        let of = TopicSnapshot::default().with_name(topic(METADATA)).with_partitions(vec![partition]);
-        let request = FetchSnapshotRequest::default().with_replica_id(BrokerId(2)).with_topics(vec![of]);
+        let of = TopicSnapshot::default()
+            .with_name(topic(METADATA))
+            .with_partitions(vec![partition]);
+        let request = FetchSnapshotRequest::default()
+            .with_replica_id(BrokerId(2))
+            .with_topics(vec![of]);
         let expected = ", replica 2, __cluster_metadata-0 snapshot 4000-3 from byte 512";
         assert_eq!(line(&schema::FETCH_SNAPSHOT_REQUEST, 1, &request), expected);
         let id = answer::SnapshotId::default().with_end_offset(4000).with_epoch(3);
@@ -159,10 +207,19 @@ mod snapshots {
             .with_size(5678)
             .with_unaligned_records(Bytes::from_static(b"part"));
         let response = |partition| {
-            let of = answer::TopicSnapshot::default().with_name(topic(METADATA)).with_partitions(vec![partition]);
-            line(&schema::FETCH_SNAPSHOT_RESPONSE, 1, &FetchSnapshotResponse::default().with_topics(vec![of]))
+            let of = answer::TopicSnapshot::default()
+                .with_name(topic(METADATA))
+                .with_partitions(vec![partition]);
+            line(
+                &schema::FETCH_SNAPSHOT_RESPONSE,
+                1,
+                &FetchSnapshotResponse::default().with_topics(vec![of]),
+            )
         };
-        assert_eq!(response(partition.clone()), ", __cluster_metadata-0 snapshot 4000-3, 4 of 5678 bytes from 0");
+        assert_eq!(
+            response(partition.clone()),
+            ", __cluster_metadata-0 snapshot 4000-3, 4 of 5678 bytes from 0"
+        );
         let expected = ", SNAPSHOT_NOT_FOUND (98), __cluster_metadata-0 snapshot 4000-3";
         assert_eq!(response(partition.with_error_code(98)), expected);
     }
@@ -180,16 +237,25 @@ mod quorum {
             .with_last_offset(120)
             .with_last_offset_epoch(6)
             .with_pre_vote(true);
-        let of = TopicData::default().with_topic_name(topic(METADATA)).with_partitions(vec![candidate]);
+        let of = TopicData::default()
+            .with_topic_name(topic(METADATA))
+            .with_partitions(vec![candidate]);
         let expected = ", candidate 3, epoch 7, log end 120 (epoch 6), pre-vote";
-        assert_eq!(line(&schema::VOTE_REQUEST, 2, &VoteRequest::default().with_topics(vec![of])), expected);
+        assert_eq!(
+            line(&schema::VOTE_REQUEST, 2, &VoteRequest::default().with_topics(vec![of])),
+            expected
+        );
         let response = |granted, leader| {
             let vote = vote_response::PartitionData::default()
                 .with_vote_granted(granted)
                 .with_leader_id(BrokerId(leader))
                 .with_leader_epoch(7);
             let of = vote_response::TopicData::default().with_partitions(vec![vote]);
-            line(&schema::VOTE_RESPONSE, 2, &VoteResponse::default().with_topics(vec![of]))
+            line(
+                &schema::VOTE_RESPONSE,
+                2,
+                &VoteResponse::default().with_topics(vec![of]),
+            )
         };
         assert_eq!(response(true, -1), ", granted");
         assert_eq!(response(false, 1), ", refused, leader 1 in epoch 7");
@@ -200,12 +266,22 @@ mod quorum {
     fn the_line_names_the_leader_of_an_epoch() {
         use begin_quorum_epoch_request as begin;
         use end_quorum_epoch_request as end;
-        let leads = begin::PartitionData::default().with_leader_id(BrokerId(1)).with_leader_epoch(7);
+        let leads = begin::PartitionData::default()
+            .with_leader_id(BrokerId(1))
+            .with_leader_epoch(7);
         let of = begin::TopicData::default().with_partitions(vec![leads]);
-        let request = BeginQuorumEpochRequest::default().with_voter_id(BrokerId(2)).with_topics(vec![of]);
-        assert_eq!(line(&schema::BEGIN_QUORUM_EPOCH_REQUEST, 1, &request), ", leader 1 in epoch 7, to voter 2");
+        let request = BeginQuorumEpochRequest::default()
+            .with_voter_id(BrokerId(2))
+            .with_topics(vec![of]);
+        assert_eq!(
+            line(&schema::BEGIN_QUORUM_EPOCH_REQUEST, 1, &request),
+            ", leader 1 in epoch 7, to voter 2"
+        );
         let response = BeginQuorumEpochResponse::default().with_error_code(104);
-        assert_eq!(line(&schema::BEGIN_QUORUM_EPOCH_RESPONSE, 1, &response), ", INCONSISTENT_CLUSTER_ID (104)");
+        assert_eq!(
+            line(&schema::BEGIN_QUORUM_EPOCH_RESPONSE, 1, &response),
+            ", INCONSISTENT_CLUSTER_ID (104)"
+        );
         let resigns = end::PartitionData::default()
             .with_leader_id(BrokerId(1))
             .with_leader_epoch(7)
@@ -225,20 +301,36 @@ mod quorum {
     fn describe_quorum_counts_voters_and_observers() {
         use describe_quorum_request as ask;
         use describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
-        let of = ask::TopicData::default().with_topic_name(topic(METADATA)).with_partitions(vec![Default::default()]);
+        let of = ask::TopicData::default()
+            .with_topic_name(topic(METADATA))
+            .with_partitions(vec![Default::default()]);
         let request = DescribeQuorumRequest::default().with_topics(vec![of]);
-        assert_eq!(line(&schema::DESCRIBE_QUORUM_REQUEST, 2, &request), ", __cluster_metadata-0");
-        let voter = |id| ReplicaState::default().with_replica_id(BrokerId(id)).with_log_end_offset(4012);
+        assert_eq!(
+            line(&schema::DESCRIBE_QUORUM_REQUEST, 2, &request),
+            ", __cluster_metadata-0"
+        );
+        let voter = |id| {
+            ReplicaState::default()
+                .with_replica_id(BrokerId(id))
+                .with_log_end_offset(4012)
+        };
         let partition = PartitionData::default()
             .with_leader_id(BrokerId(1))
             .with_leader_epoch(4)
             .with_high_watermark(123)
             .with_current_voters(vec![voter(1), voter(2), voter(3)])
             .with_observers(vec![voter(4), voter(5)]);
-        let of = TopicData::default().with_topic_name(topic(METADATA)).with_partitions(vec![partition]);
-        let listener = Listener::default().with_name(text("CONTROLLER")).with_host(text("host")).with_port(9093);
+        let of = TopicData::default()
+            .with_topic_name(topic(METADATA))
+            .with_partitions(vec![partition]);
+        let listener = Listener::default()
+            .with_name(text("CONTROLLER"))
+            .with_host(text("host"))
+            .with_port(9093);
         let node = Node::default().with_node_id(BrokerId(2)).with_listeners(vec![listener]);
-        let response = DescribeQuorumResponse::default().with_topics(vec![of]).with_nodes(vec![node]);
+        let response = DescribeQuorumResponse::default()
+            .with_topics(vec![of])
+            .with_nodes(vec![node]);
         let expected = ", leader 1 in epoch 4, high watermark 123, 3 voters, 2 observers";
         assert_eq!(line(&schema::DESCRIBE_QUORUM_RESPONSE, 2, &response), expected);
         let labels = labels(&schema::DESCRIBE_QUORUM_RESPONSE, 2, &response);
@@ -266,10 +358,16 @@ mod quorum {
         let voter = ", voter 4 (directory kqCUtTXAR5Gh7VKPMDLZLQ)";
         let expected = format!("{voter}, CONTROLLER://host:9093");
         assert_eq!(line(&schema::ADD_RAFT_VOTER_REQUEST, 0, &request), expected);
-        let response =
-            AddRaftVoterResponse::default().with_error_code(126).with_error_message(Some(text("is a voter")));
-        assert_eq!(line(&schema::ADD_RAFT_VOTER_RESPONSE, 0, &response), ", DUPLICATE_VOTER (126): is a voter");
-        let request = RemoveRaftVoterRequest::default().with_voter_id(4).with_voter_directory_id(DIRECTORY);
+        let response = AddRaftVoterResponse::default()
+            .with_error_code(126)
+            .with_error_message(Some(text("is a voter")));
+        assert_eq!(
+            line(&schema::ADD_RAFT_VOTER_RESPONSE, 0, &response),
+            ", DUPLICATE_VOTER (126): is a voter"
+        );
+        let request = RemoveRaftVoterRequest::default()
+            .with_voter_id(4)
+            .with_voter_directory_id(DIRECTORY);
         assert_eq!(line(&schema::REMOVE_RAFT_VOTER_REQUEST, 0, &request), voter);
         let range = update_raft_voter_request::KRaftVersionFeature::default().with_max_supported_version(1);
         let request = UpdateRaftVoterRequest::default()
@@ -282,7 +380,9 @@ mod quorum {
             .with_leader_id(BrokerId(1))
             .with_leader_epoch(7)
             .with_host(text("host"));
-        let response = UpdateRaftVoterResponse::default().with_error_code(41).with_current_leader(leader);
+        let response = UpdateRaftVoterResponse::default()
+            .with_error_code(41)
+            .with_current_leader(leader);
         let expected = ", NOT_CONTROLLER (41), leader 1 in epoch 7";
         assert_eq!(line(&schema::UPDATE_RAFT_VOTER_RESPONSE, 0, &response), expected);
     }
@@ -290,10 +390,20 @@ mod quorum {
     #[test]
     fn voters_in_records_have_an_id_and_a_place() {
         use voters_record::{Endpoint, Voter};
-        let place = Endpoint::default().with_name(text("CONTROLLER")).with_host(text("host")).with_port(9093);
+        let place = Endpoint::default()
+            .with_name(text("CONTROLLER"))
+            .with_host(text("host"))
+            .with_port(9093);
         let voter = Voter::default().with_voter_id(BrokerId(2)).with_endpoints(vec![place]);
-        let labels = labels(&schema::VOTERS_RECORD, 0, &VotersRecord::default().with_voters(vec![voter]));
-        assert_eq!(labels[..2], ["Voter: 2 (host:9093)", "Endpoint: CONTROLLER://host:9093"]);
+        let labels = labels(
+            &schema::VOTERS_RECORD,
+            0,
+            &VotersRecord::default().with_voters(vec![voter]),
+        );
+        assert_eq!(
+            labels[..2],
+            ["Voter: 2 (host:9093)", "Endpoint: CONTROLLER://host:9093"]
+        );
     }
 }
 
@@ -306,15 +416,23 @@ mod cluster {
             .with_name(text("CONTROLLER"))
             .with_host(text("host"))
             .with_port(9093);
-        let request = ControllerRegistrationRequest::default().with_controller_id(2).with_listeners(vec![listener]);
+        let request = ControllerRegistrationRequest::default()
+            .with_controller_id(2)
+            .with_listeners(vec![listener]);
         let expected = ", controller 2, CONTROLLER://host:9093 (PLAINTEXT)";
         assert_eq!(line(&schema::CONTROLLER_REGISTRATION_REQUEST, 0, &request), expected);
         let response = ControllerRegistrationResponse::default().with_error_code(35);
-        assert_eq!(line(&schema::CONTROLLER_REGISTRATION_RESPONSE, 0, &response), ", UNSUPPORTED_VERSION (35)");
+        assert_eq!(
+            line(&schema::CONTROLLER_REGISTRATION_RESPONSE, 0, &response),
+            ", UNSUPPORTED_VERSION (35)"
+        );
         let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(3));
         assert_eq!(line(&schema::UNREGISTER_BROKER_REQUEST, 0, &request), ", broker 3");
         let response = UnregisterBrokerResponse::default().with_error_code(102);
-        assert_eq!(line(&schema::UNREGISTER_BROKER_RESPONSE, 0, &response), ", BROKER_ID_NOT_REGISTERED (102)");
+        assert_eq!(
+            line(&schema::UNREGISTER_BROKER_RESPONSE, 0, &response),
+            ", BROKER_ID_NOT_REGISTERED (102)"
+        );
     }
 
     #[test]
@@ -322,9 +440,12 @@ mod cluster {
         use alter_partition_request::{BrokerState, PartitionData, TopicData};
         let isr = [1, 2].map(|id| BrokerState::default().with_broker_id(BrokerId(id)));
         let partition = PartitionData::default().with_new_isr_with_epochs(isr.to_vec());
-        let of =
-            TopicData::default().with_topic_id(Uuid::from_u128(7)).with_partitions(vec![partition.clone(), partition]);
-        let request = AlterPartitionRequest::default().with_broker_id(BrokerId(3)).with_topics(vec![of]);
+        let of = TopicData::default()
+            .with_topic_id(Uuid::from_u128(7))
+            .with_partitions(vec![partition.clone(), partition]);
+        let request = AlterPartitionRequest::default()
+            .with_broker_id(BrokerId(3))
+            .with_topics(vec![of]);
         let expected = ", broker 3, AAAAAAAAAAAAAAAAAAAABw-0 ISR 1, 2 and 1 more partition";
         assert_eq!(line(&schema::ALTER_PARTITION_REQUEST, 3, &request), expected);
         let partition = alter_partition_response::PartitionData::default()
@@ -335,7 +456,11 @@ mod cluster {
             let of = alter_partition_response::TopicData::default()
                 .with_topic_id(Uuid::from_u128(7))
                 .with_partitions(vec![partition]);
-            line(&schema::ALTER_PARTITION_RESPONSE, 3, &AlterPartitionResponse::default().with_topics(vec![of]))
+            line(
+                &schema::ALTER_PARTITION_RESPONSE,
+                3,
+                &AlterPartitionResponse::default().with_topics(vec![of]),
+            )
         };
         let expected = ", AAAAAAAAAAAAAAAAAAAABw-0 ISR 1, 2, leader 1 in epoch 7";
         assert_eq!(response(partition.clone()), expected);
@@ -345,13 +470,25 @@ mod cluster {
 
     #[test]
     fn producer_ids_are_a_range() {
-        let request = AllocateProducerIdsRequest::default().with_broker_id(BrokerId(3)).with_broker_epoch(6001);
-        assert_eq!(line(&schema::ALLOCATE_PRODUCER_IDS_REQUEST, 0, &request), ", broker 3, epoch 6001");
-        let response =
-            AllocateProducerIdsResponse::default().with_producer_id_start(ProducerId(1000)).with_producer_id_len(1000);
-        assert_eq!(line(&schema::ALLOCATE_PRODUCER_IDS_RESPONSE, 0, &response), ", producer ids 1000-1999");
+        let request = AllocateProducerIdsRequest::default()
+            .with_broker_id(BrokerId(3))
+            .with_broker_epoch(6001);
+        assert_eq!(
+            line(&schema::ALLOCATE_PRODUCER_IDS_REQUEST, 0, &request),
+            ", broker 3, epoch 6001"
+        );
+        let response = AllocateProducerIdsResponse::default()
+            .with_producer_id_start(ProducerId(1000))
+            .with_producer_id_len(1000);
+        assert_eq!(
+            line(&schema::ALLOCATE_PRODUCER_IDS_RESPONSE, 0, &response),
+            ", producer ids 1000-1999"
+        );
         let response = AllocateProducerIdsResponse::default().with_error_code(77);
-        assert_eq!(line(&schema::ALLOCATE_PRODUCER_IDS_RESPONSE, 0, &response), ", STALE_BROKER_EPOCH (77)");
+        assert_eq!(
+            line(&schema::ALLOCATE_PRODUCER_IDS_RESPONSE, 0, &response),
+            ", STALE_BROKER_EPOCH (77)"
+        );
     }
 
     #[test]
@@ -362,11 +499,21 @@ mod cluster {
             .with_feature(text("metadata.version"))
             .with_max_version_level(25)
             .with_upgrade_type(1);
-        let request = UpdateFeaturesRequest::default().with_feature_updates(vec![update]).with_validate_only(true);
+        let request = UpdateFeaturesRequest::default()
+            .with_feature_updates(vec![update])
+            .with_validate_only(true);
         let level = "metadata.version 25 (4.0-IV3), UPGRADE";
-        assert_eq!(line(&schema::UPDATE_FEATURES_REQUEST, 1, &request), format!(", {level}, validate only"));
-        assert_eq!(labels(&schema::UPDATE_FEATURES_REQUEST, 1, &request), [format!("Feature Update: {level}")]);
-        let result = UpdatableFeatureResult::default().with_feature(text("metadata.version")).with_error_code(95);
+        assert_eq!(
+            line(&schema::UPDATE_FEATURES_REQUEST, 1, &request),
+            format!(", {level}, validate only")
+        );
+        assert_eq!(
+            labels(&schema::UPDATE_FEATURES_REQUEST, 1, &request),
+            [format!("Feature Update: {level}")]
+        );
+        let result = UpdatableFeatureResult::default()
+            .with_feature(text("metadata.version"))
+            .with_error_code(95);
         let response = UpdateFeaturesResponse::default().with_results(vec![result]);
         let expected = ", INVALID_UPDATE_VERSION (95), metadata.version";
         assert_eq!(line(&schema::UPDATE_FEATURES_RESPONSE, 1, &response), expected);
@@ -380,8 +527,10 @@ mod topics {
     fn the_line_names_created_and_deleted_topics() {
         use create_topics_request::CreatableTopic;
         use create_topics_response::CreatableTopicResult;
-        let orders =
-            CreatableTopic::default().with_name(topic("orders")).with_num_partitions(3).with_replication_factor(2);
+        let orders = CreatableTopic::default()
+            .with_name(topic("orders"))
+            .with_num_partitions(3)
+            .with_replication_factor(2);
         let request = CreateTopicsRequest::default()
             .with_topics(vec![orders, CreatableTopic::default()])
             .with_validate_only(true);
@@ -392,15 +541,29 @@ mod topics {
             "Topic: orders (3 partitions, replication 2)"
         );
         let made = |error| {
-            let result = CreatableTopicResult::default().with_name(topic("orders")).with_error_code(error);
-            line(&schema::CREATE_TOPICS_RESPONSE, 7, &CreateTopicsResponse::default().with_topics(vec![result]))
+            let result = CreatableTopicResult::default()
+                .with_name(topic("orders"))
+                .with_error_code(error);
+            line(
+                &schema::CREATE_TOPICS_RESPONSE,
+                7,
+                &CreateTopicsResponse::default().with_topics(vec![result]),
+            )
         };
         assert_eq!([made(0), made(36)], [", orders", ", TOPIC_ALREADY_EXISTS (36), orders"]);
         let old = DeleteTopicsRequest::default().with_topic_names(vec![topic("orders"), topic("bills")]);
-        assert_eq!(line(&schema::DELETE_TOPICS_REQUEST, 5, &old), ", orders and 1 more topic");
-        let by_id = delete_topics_request::DeleteTopicState::default().with_name(None).with_topic_id(DIRECTORY);
+        assert_eq!(
+            line(&schema::DELETE_TOPICS_REQUEST, 5, &old),
+            ", orders and 1 more topic"
+        );
+        let by_id = delete_topics_request::DeleteTopicState::default()
+            .with_name(None)
+            .with_topic_id(DIRECTORY);
         let request = DeleteTopicsRequest::default().with_topics(vec![by_id]);
-        assert_eq!(line(&schema::DELETE_TOPICS_REQUEST, 6, &request), ", kqCUtTXAR5Gh7VKPMDLZLQ");
+        assert_eq!(
+            line(&schema::DELETE_TOPICS_REQUEST, 6, &request),
+            ", kqCUtTXAR5Gh7VKPMDLZLQ"
+        );
         let gone = delete_topics_response::DeletableTopicResult::default().with_name(Some(topic("orders")));
         let refused = gone.clone().with_error_code(73);
         let response = DeleteTopicsResponse::default().with_responses(vec![gone, refused]);
@@ -411,7 +574,13 @@ mod topics {
     #[test]
     fn metadata_says_what_was_asked_and_what_there_is() {
         use metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
-        let line_of = |topics| line(&schema::METADATA_REQUEST, 12, &MetadataRequest::default().with_topics(topics));
+        let line_of = |topics| {
+            line(
+                &schema::METADATA_REQUEST,
+                12,
+                &MetadataRequest::default().with_topics(topics),
+            )
+        };
         let named = metadata_request::MetadataRequestTopic::default().with_name(Some(topic("orders")));
         assert_eq!(line_of(None), ", all topics");
         assert_eq!(line_of(Some(Vec::new())), ", no topics");
@@ -419,12 +588,20 @@ mod topics {
         let orders = MetadataResponseTopic::default().with_name(Some(topic("orders")));
         let broker = |id: i32| {
             let host = StrBytes::from_string(format!("kafka-{id}"));
-            MetadataResponseBroker::default().with_node_id(BrokerId(id)).with_host(host).with_port(9092)
+            MetadataResponseBroker::default()
+                .with_node_id(BrokerId(id))
+                .with_host(host)
+                .with_port(9092)
         };
         let brokers = vec![broker(1), broker(2)];
-        let response = MetadataResponse::default().with_brokers(brokers).with_controller_id(BrokerId(1));
+        let response = MetadataResponse::default()
+            .with_brokers(brokers)
+            .with_controller_id(BrokerId(1));
         let of = |topics| line(&schema::METADATA_RESPONSE, 12, &response.clone().with_topics(topics));
-        assert_eq!(of(vec![orders.clone()]), ", orders, brokers 1 (kafka-1:9092), 2 (kafka-2:9092)");
+        assert_eq!(
+            of(vec![orders.clone()]),
+            ", orders, brokers 1 (kafka-1:9092), 2 (kafka-2:9092)"
+        );
         let unknown = orders.with_error_code(3);
         assert_eq!(
             of(vec![unknown]),
@@ -438,7 +615,9 @@ mod topics {
         let text = StrBytes::from_static_str;
         let record = BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(text("it has no key")));
         let partition = |code| PartitionProduceResponse::default().with_error_code(code);
-        let refused = partition(87).with_record_errors(vec![record]).with_error_message(Some(text("rejected")));
+        let refused = partition(87)
+            .with_record_errors(vec![record])
+            .with_error_message(Some(text("rejected")));
         let topics = vec![
             TopicProduceResponse::default()
                 .with_name(topic("orders"))
@@ -455,18 +634,35 @@ mod topics {
     fn produce_says_where_to_and_how_much() {
         use produce_request::{PartitionProduceData, TopicProduceData};
         use produce_response::{PartitionProduceResponse, TopicProduceResponse};
-        let data = PartitionProduceData::default().with_index(3).with_records(Some(Bytes::from_static(b"records")));
-        let of = TopicProduceData::default().with_name(topic("orders")).with_partition_data(vec![data]);
+        let data = PartitionProduceData::default()
+            .with_index(3)
+            .with_records(Some(Bytes::from_static(b"records")));
+        let of = TopicProduceData::default()
+            .with_name(topic("orders"))
+            .with_partition_data(vec![data]);
         let request = ProduceRequest::default().with_acks(-1).with_topic_data(vec![of]);
-        assert_eq!(line(&schema::PRODUCE_REQUEST, 9, &request), ", orders-3, 7 bytes, acks all");
+        assert_eq!(
+            line(&schema::PRODUCE_REQUEST, 9, &request),
+            ", orders-3, 7 bytes, acks all"
+        );
         let response = |error| {
-            let partition =
-                PartitionProduceResponse::default().with_index(3).with_base_offset(17).with_error_code(error);
-            let of =
-                TopicProduceResponse::default().with_name(topic("orders")).with_partition_responses(vec![partition]);
-            line(&schema::PRODUCE_RESPONSE, 9, &ProduceResponse::default().with_responses(vec![of]))
+            let partition = PartitionProduceResponse::default()
+                .with_index(3)
+                .with_base_offset(17)
+                .with_error_code(error);
+            let of = TopicProduceResponse::default()
+                .with_name(topic("orders"))
+                .with_partition_responses(vec![partition]);
+            line(
+                &schema::PRODUCE_RESPONSE,
+                9,
+                &ProduceResponse::default().with_responses(vec![of]),
+            )
         };
-        assert_eq!([response(0), response(6)], [", orders-3 at 17", ", NOT_LEADER_OR_FOLLOWER (6), orders-3"]);
+        assert_eq!(
+            [response(0), response(6)],
+            [", orders-3 at 17", ", NOT_LEADER_OR_FOLLOWER (6), orders-3"]
+        );
     }
 }
 
@@ -481,9 +677,16 @@ mod groups {
     fn a_member_says_why_it_leaves() {
         use leave_group_request::MemberIdentity;
         let text = StrBytes::from_static_str;
-        let member = MemberIdentity::default().with_member_id(text("m-1")).with_reason(Some(text("closing")));
-        let request = LeaveGroupRequest::default().with_group_id(group("billing")).with_members(vec![member]);
-        assert_eq!(line(&schema::LEAVE_GROUP_REQUEST, 5, &request), ", group billing, m-1: closing");
+        let member = MemberIdentity::default()
+            .with_member_id(text("m-1"))
+            .with_reason(Some(text("closing")));
+        let request = LeaveGroupRequest::default()
+            .with_group_id(group("billing"))
+            .with_members(vec![member]);
+        assert_eq!(
+            line(&schema::LEAVE_GROUP_REQUEST, 5, &request),
+            ", group billing, m-1: closing"
+        );
         assert_eq!(
             line(&schema::LEAVE_GROUP_REQUEST, 4, &{
                 let mut request = request;
@@ -497,14 +700,19 @@ mod groups {
     #[test]
     fn a_commit_says_which_offset() {
         use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-        let partition =
-            |index| OffsetCommitRequestPartition::default().with_partition_index(index).with_committed_offset(17);
+        let partition = |index| {
+            OffsetCommitRequestPartition::default()
+                .with_partition_index(index)
+                .with_committed_offset(17)
+        };
         let topics = vec![
             OffsetCommitRequestTopic::default()
                 .with_name(topic("orders"))
                 .with_partitions(vec![partition(3), partition(4)]),
         ];
-        let request = OffsetCommitRequest::default().with_group_id(group("billing")).with_topics(topics);
+        let request = OffsetCommitRequest::default()
+            .with_group_id(group("billing"))
+            .with_topics(topics);
         assert_eq!(
             line(&schema::OFFSET_COMMIT_REQUEST, 8, &request),
             ", group billing, orders-3 at 17 and 1 more partition"
@@ -514,8 +722,9 @@ mod groups {
     #[test]
     fn members_of_the_new_protocol_join_and_leave_by_their_epoch() {
         let of = |epoch| {
-            let request =
-                ConsumerGroupHeartbeatRequest::default().with_group_id(group("billing")).with_member_epoch(epoch);
+            let request = ConsumerGroupHeartbeatRequest::default()
+                .with_group_id(group("billing"))
+                .with_member_epoch(epoch);
             line(&schema::CONSUMER_GROUP_HEARTBEAT_REQUEST, 0, &request)
         };
         let said = [0, 5, -1, -2].map(of);
@@ -532,7 +741,9 @@ mod configs {
 
     fn request() -> IncrementalAlterConfigsRequest {
         let config = |name, value| AlterableConfig::default().with_name(text(name)).with_value(value);
-        let broker = AlterConfigsResource::default().with_resource_type(4).with_resource_name(text("3"));
+        let broker = AlterConfigsResource::default()
+            .with_resource_type(4)
+            .with_resource_name(text("3"));
         IncrementalAlterConfigsRequest::default().with_resources(vec![broker.with_configs(vec![
             config("segment.bytes", Some(text("1073741824"))),
             config("retention.ms", None).with_config_operation(1),
@@ -543,14 +754,20 @@ mod configs {
     #[test]
     fn incremental_alter_configs_says_what_of_which_resource() {
         let expected = ", BROKER 3: SET segment.bytes and 2 more configs";
-        assert_eq!(line(&schema::INCREMENTAL_ALTER_CONFIGS_REQUEST, 1, &request()), expected);
+        assert_eq!(
+            line(&schema::INCREMENTAL_ALTER_CONFIGS_REQUEST, 1, &request()),
+            expected
+        );
         let result = incremental_alter_configs_response::AlterConfigsResourceResponse::default()
             .with_error_code(40)
             .with_resource_type(2)
             .with_resource_name(text("orders"));
         let response = IncrementalAlterConfigsResponse::default().with_responses(vec![result]);
         let expected = ", INVALID_CONFIG (40), TOPIC orders";
-        assert_eq!(line(&schema::INCREMENTAL_ALTER_CONFIGS_RESPONSE, 1, &response), expected);
+        assert_eq!(
+            line(&schema::INCREMENTAL_ALTER_CONFIGS_RESPONSE, 1, &response),
+            expected
+        );
     }
 
     #[test]
@@ -574,14 +791,19 @@ mod security {
     fn the_line_shows_sasl_mechanisms_and_session_lifetimes() {
         let request = SaslHandshakeRequest::default().with_mechanism(text("PLAIN"));
         assert_eq!(line(&schema::SASL_HANDSHAKE_REQUEST, 1, &request), ", mechanism PLAIN");
-        let response =
-            SaslHandshakeResponse::default().with_error_code(33).with_mechanisms(vec![text("SCRAM-SHA-512")]);
+        let response = SaslHandshakeResponse::default()
+            .with_error_code(33)
+            .with_mechanisms(vec![text("SCRAM-SHA-512")]);
         let expected = ", UNSUPPORTED_SASL_MECHANISM (33), server has SCRAM-SHA-512";
         assert_eq!(line(&schema::SASL_HANDSHAKE_RESPONSE, 1, &response), expected);
         let response = SaslAuthenticateResponse::default().with_session_lifetime_ms(3_600_000);
-        assert_eq!(line(&schema::SASL_AUTHENTICATE_RESPONSE, 2, &response), ", session 3600000 ms");
-        let response =
-            SaslAuthenticateResponse::default().with_error_code(58).with_error_message(Some(text("no such user")));
+        assert_eq!(
+            line(&schema::SASL_AUTHENTICATE_RESPONSE, 2, &response),
+            ", session 3600000 ms"
+        );
+        let response = SaslAuthenticateResponse::default()
+            .with_error_code(58)
+            .with_error_message(Some(text("no such user")));
         let expected = ", SASL_AUTHENTICATION_FAILED (58): no such user";
         assert_eq!(line(&schema::SASL_AUTHENTICATE_RESPONSE, 2, &response), expected);
     }
@@ -598,17 +820,26 @@ mod security {
         let request = CreateAclsRequest::default().with_creations(vec![acl]);
         let expected = "TOPIC orders LITERAL User:alice READ ALLOW";
         assert_eq!(line(&schema::CREATE_ACLS_REQUEST, 3, &request), format!(", {expected}"));
-        assert_eq!(labels(&schema::CREATE_ACLS_REQUEST, 3, &request), [format!("Creation: {expected}")]);
+        assert_eq!(
+            labels(&schema::CREATE_ACLS_REQUEST, 3, &request),
+            [format!("Creation: {expected}")]
+        );
         let entity = |kind, name| {
-            alter_client_quotas_request::EntityData::default().with_entity_type(text(kind)).with_entity_name(name)
+            alter_client_quotas_request::EntityData::default()
+                .with_entity_type(text(kind))
+                .with_entity_name(name)
         };
-        let rate =
-            alter_client_quotas_request::OpData::default().with_key(text("producer_byte_rate")).with_value(1024.0);
+        let rate = alter_client_quotas_request::OpData::default()
+            .with_key(text("producer_byte_rate"))
+            .with_value(1024.0);
         let entry = alter_client_quotas_request::EntryData::default()
             .with_entity(vec![entity("user", Some(text("alice"))), entity("client-id", None)])
             .with_ops(vec![rate]);
         let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
-        assert_eq!(line(&schema::ALTER_CLIENT_QUOTAS_REQUEST, 1, &request), ", user alice, client-id default");
+        assert_eq!(
+            line(&schema::ALTER_CLIENT_QUOTAS_REQUEST, 1, &request),
+            ", user alice, client-id default"
+        );
         assert_eq!(
             labels(&schema::ALTER_CLIENT_QUOTAS_REQUEST, 1, &request),
             [
@@ -628,7 +859,10 @@ mod rule {
     fn other_messages_are_described_by_their_fields() {
         let group = |id| GroupId(text(id));
         let request = DescribeGroupsRequest::default().with_groups(vec![group("orders"), group("bills")]);
-        assert_eq!(line(&schema::DESCRIBE_GROUPS_REQUEST, 5, &request), ", orders and 1 more");
+        assert_eq!(
+            line(&schema::DESCRIBE_GROUPS_REQUEST, 5, &request),
+            ", orders and 1 more"
+        );
         let of = offset_commit_request::OffsetCommitRequestTopic::default().with_name(topic("orders"));
         let request = OffsetCommitRequest::default()
             .with_group_id(group("g"))
@@ -636,8 +870,13 @@ mod rule {
             .with_topics(vec![of.clone(), of]);
         let expected = ", group g, member m-1, orders and 1 more topic";
         assert_eq!(line(&schema::OFFSET_COMMIT_REQUEST, 8, &request), expected);
-        let request = FindCoordinatorRequest::default().with_key_type(1).with_coordinator_keys(vec![text("tx")]);
-        assert_eq!(line(&schema::FIND_COORDINATOR_REQUEST, 4, &request), ", TRANSACTION, tx");
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(1)
+            .with_coordinator_keys(vec![text("tx")]);
+        assert_eq!(
+            line(&schema::FIND_COORDINATOR_REQUEST, 4, &request),
+            ", TRANSACTION, tx"
+        );
     }
 
     #[test]

@@ -55,7 +55,9 @@ fn is_converted(name: &str) -> bool {
 fn all_dumps_are_compared() {
     let folder = fs::read_dir(file("")).expect("captures");
     let names = folder.map(|entry| entry.expect("a file").file_name().into_string().expect("a plain name"));
-    let dumps: BTreeSet<_> = names.filter_map(|name| Some(name.strip_suffix(".dump.txt")?.to_owned())).collect();
+    let dumps: BTreeSet<_> = names
+        .filter_map(|name| Some(name.strip_suffix(".dump.txt")?.to_owned()))
+        .collect();
     assert_eq!(dumps, DUMPS.iter().map(|(name, ..)| (*name).to_owned()).collect());
 }
 
@@ -66,7 +68,10 @@ fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
         let mut differences = Vec::new();
         let mut values = 0;
         for batch in &told {
-            let same: Vec<&Shown> = shown.iter().filter(|shown| shown.crc() == batch.fields["crc"]).collect();
+            let same: Vec<&Shown> = shown
+                .iter()
+                .filter(|shown| shown.crc() == batch.fields["crc"])
+                .collect();
             if !same.iter().any(|shown| shown.is_of_log) {
                 differences.push(format!("not fetched: {batch:?}"));
             }
@@ -78,10 +83,19 @@ fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
         }
         let compared = (told.len(), told.iter().map(|batch| batch.records.len()).sum::<usize>());
         println!("{name}: {compared:?} batches and records, {values} values");
-        assert!(differences.is_empty(), "{name}: {} differences:\n{}", differences.len(), differences.join("\n"));
-        let unknown =
-            shown.iter().filter(|shown| shown.is_of_log && !told.iter().any(|told| told.fields["crc"] == shown.crc()));
-        assert!(name.starts_with("snapshot-") || unknown.count() == 0, "{name}: more is shown than the log holds");
+        assert!(
+            differences.is_empty(),
+            "{name}: {} differences:\n{}",
+            differences.len(),
+            differences.join("\n")
+        );
+        let unknown = shown
+            .iter()
+            .filter(|shown| shown.is_of_log && !told.iter().any(|told| told.fields["crc"] == shown.crc()));
+        assert!(
+            name.starts_with("snapshot-") || unknown.count() == 0,
+            "{name}: more is shown than the log holds"
+        );
         assert_eq!(compared, (*batches, *records), "{name}");
     }
 }
@@ -90,7 +104,9 @@ fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
 fn every_record_of_a_dump_is_in_the_messages_that_old_clients_fetched() {
     for (name, batches, records) in DUMPS.iter().filter(|(name, ..)| is_converted(name)) {
         let (told, shown) = (dumped(name), messages(name));
-        let each = told.iter().flat_map(|batch| batch.records.iter().map(|record| record.as_message(batch)));
+        let each = told
+            .iter()
+            .flat_map(|batch| batch.records.iter().map(|record| record.as_message(batch)));
         let records_told: BTreeSet<Told> = each.collect();
         let differences: Vec<_> = records_told.symmetric_difference(&shown).collect();
         assert!(differences.is_empty(), "{name}: {differences:?}");
@@ -104,7 +120,10 @@ fn wrong(pairs: Vec<Pair>, batch: &Batch) -> Vec<String> {
     differ
         .map(|pair| {
             let (topic, offset) = (&batch.topic, &batch.fields["baseOffset"]);
-            format!("{topic}, batch at {offset}: {} is told as {} and shown as {}", pair.what, pair.told, pair.shown)
+            format!(
+                "{topic}, batch at {offset}: {} is told as {} and shown as {}",
+                pair.what, pair.told, pair.shown
+            )
         })
         .collect()
 }
@@ -161,9 +180,17 @@ fn dumped(name: &str) -> Vec<Batch> {
         if let Some(path) = item.strip_prefix("Dumping ") {
             topic = topic_of(path);
         } else if item.starts_with("baseOffset: ") {
-            batches.push(Batch { topic: topic.clone(), fields: fields(&item), records: Vec::new() });
+            batches.push(Batch {
+                topic: topic.clone(),
+                fields: fields(&item),
+                records: Vec::new(),
+            });
         } else if let Some(record) = item.strip_prefix("| ") {
-            batches.last_mut().expect("a record is of a batch").records.push(Record::of_line(record));
+            batches
+                .last_mut()
+                .expect("a record is of a batch")
+                .records
+                .push(Record::of_line(record));
         }
     }
     batches
@@ -172,23 +199,43 @@ fn dumped(name: &str) -> Vec<Batch> {
 /// The topic of a log, by its path.
 fn topic_of(path: &str) -> String {
     let folder = path.rsplit('/').nth(1).expect("a log is in a folder");
-    folder.rsplit_once('-').expect("a folder has topic and partition").0.to_owned()
+    folder
+        .rsplit_once('-')
+        .expect("a folder has topic and partition")
+        .0
+        .to_owned()
 }
 
 /// `name: value name: value ...`
 fn fields(line: &str) -> BTreeMap<String, String> {
     let words: Vec<&str> = line.split(' ').collect();
-    words.chunks_exact(2).map(|pair| (pair[0].trim_end_matches(':').to_owned(), pair[1].to_owned())).collect()
+    words
+        .chunks_exact(2)
+        .map(|pair| (pair[0].trim_end_matches(':').to_owned(), pair[1].to_owned()))
+        .collect()
 }
 
 impl Record {
     fn of_line(line: &str) -> Record {
         let (before, after) = line.split_once(" headerKeys: [").expect("headers are told");
         let (headers, said) = after.split_once(']').expect("headers end");
-        let headers = headers.split(',').filter(|key| !key.is_empty()).map(str::to_owned).collect();
-        let mut record = Record { fields: fields(before), headers, key: None, value: None, control: None };
+        let headers = headers
+            .split(',')
+            .filter(|key| !key.is_empty())
+            .map(str::to_owned)
+            .collect();
+        let mut record = Record {
+            fields: fields(before),
+            headers,
+            key: None,
+            value: None,
+            control: None,
+        };
         if record.of("keySize") == "4" && !said.starts_with(" key: ") {
-            let (what, says) = said.trim_start().split_once(' ').expect("a control record says something");
+            let (what, says) = said
+                .trim_start()
+                .split_once(' ')
+                .expect("a control record says something");
             record.control = Some((what.trim_end_matches(':').to_owned(), says.to_owned()));
             return record;
         }
@@ -261,7 +308,12 @@ impl Part {
 
     /// What stands in something, by the names there.
     fn inside(&self, name: &str) -> Vec<Row> {
-        let within = |row: &Row| Some(Row { path: row.path.strip_prefix(name)?.to_owned(), ..row.clone() });
+        let within = |row: &Row| {
+            Some(Row {
+                path: row.path.strip_prefix(name)?.to_owned(),
+                ..row.clone()
+            })
+        };
         self.0.iter().filter_map(within).collect()
     }
 }
@@ -274,7 +326,10 @@ fn with_records(name: &str) -> Vec<(bool, &'static Dissected)> {
         let is_of_log = is(&FETCH_RESPONSE) || is(&FETCH_SNAPSHOT_RESPONSE);
         (is_of_log || is(&PRODUCE_REQUEST)).then_some((is_of_log, said))
     };
-    pdus_of(&file(&format!("{name}.pcap"))).iter().filter_map(holds).collect()
+    pdus_of(&file(&format!("{name}.pcap")))
+        .iter()
+        .filter_map(holds)
+        .collect()
 }
 
 /// All batches of a capture that are whole.
@@ -282,14 +337,28 @@ fn shown(name: &str) -> Vec<Shown> {
     let mut shown = Vec::new();
     for (is_of_log, said) in with_records(name) {
         let rows = rows(&said.tape, &said.read.bytes);
-        for (at, batch) in rows.iter().enumerate().filter(|(_, row)| row.path.ends_with(".RecordBatch")) {
+        for (at, batch) in rows
+            .iter()
+            .enumerate()
+            .filter(|(_, row)| row.path.ends_with(".RecordBatch"))
+        {
             let of_batch = format!("{}.", batch.path);
             let Part(inside) = within(&of_batch, &rows[at + 1..]);
-            let (header, records) =
-                inside.split_at(inside.iter().position(|row| row.path == "Records").map_or(inside.len(), |at| at + 1));
+            let (header, records) = inside.split_at(
+                inside
+                    .iter()
+                    .position(|row| row.path == "Records")
+                    .map_or(inside.len(), |at| at + 1),
+            );
             let each = records.chunk_by(|one, next| element(&one.path) == element(&next.path));
-            let records = each.map(|rows| Part(rows.iter().map(within_element).collect())).collect();
-            shown.push(Shown { is_of_log, header: Part(header.to_vec()), records });
+            let records = each
+                .map(|rows| Part(rows.iter().map(within_element).collect()))
+                .collect();
+            shown.push(Shown {
+                is_of_log,
+                header: Part(header.to_vec()),
+                records,
+            });
         }
     }
     shown.retain(|shown| is_right(&shown.header));
@@ -307,7 +376,10 @@ fn element(path: &str) -> &str {
 }
 
 fn within_element(row: &Row) -> Row {
-    Row { path: row.path.split_once('.').map_or("", |(_, name)| name).to_owned(), ..row.clone() }
+    Row {
+        path: row.path.split_once('.').map_or("", |(_, name)| name).to_owned(),
+        ..row.clone()
+    }
 }
 
 /// What a message of magic 0 or 1 says: topic, codec, offset and time; key and value.
@@ -323,7 +395,9 @@ fn messages(name: &str) -> BTreeSet<Told> {
             let of_set = format!("{}.", set.path);
             let part = within(&of_set, &rows[at + 1..]);
             let topic = rows[..at].iter().rfind(of_topic).map(|row| row.is.clone());
-            let Some(Is::Text(topic)) = topic else { panic!("{name}: records without a topic") };
+            let Some(Is::Text(topic)) = topic else {
+                panic!("{name}: records without a topic")
+            };
             // The last one may be cut. A broker that converts ends with one that says nothing and is longer than what is left
             // (`LazyDownConversionRecordsSend`).
             if !is_right(&part) {
@@ -339,7 +413,12 @@ fn messages(name: &str) -> BTreeSet<Told> {
 fn within(path: &str, next: &[Row]) -> Part {
     Part(
         next.iter()
-            .map_while(|row| Some(Row { path: row.path.strip_prefix(path)?.to_owned(), ..row.clone() }))
+            .map_while(|row| {
+                Some(Row {
+                    path: row.path.strip_prefix(path)?.to_owned(),
+                    ..row.clone()
+                })
+            })
             .collect(),
     )
 }
@@ -356,8 +435,16 @@ fn told_by(topic: &str, set: &Part) -> Vec<Told> {
         .collect();
     let codec = CODECS[set.int("Compression") as usize].to_owned();
     let last = inside.last().map_or(0, |last| last.int("Offset"));
-    let base = if set.int("Magic") == 1 && !inside.is_empty() { set.int("Offset") - last } else { 0 };
-    let messages = if inside.is_empty() { std::slice::from_ref(set) } else { &inside };
+    let base = if set.int("Magic") == 1 && !inside.is_empty() {
+        set.int("Offset") - last
+    } else {
+        0
+    };
+    let messages = if inside.is_empty() {
+        std::slice::from_ref(set)
+    } else {
+        &inside
+    };
     let told = messages.iter().map(|message| {
         // Magic 0 has no time.
         let time = message.row("Timestamp").map_or(-1, |_| message.int("Timestamp"));
@@ -378,7 +465,11 @@ struct Pair {
 }
 
 fn pair(what: &str, told: impl Display, shown: impl Display) -> Pair {
-    Pair { what: what.to_owned(), told: told.to_string(), shown: shown.to_string() }
+    Pair {
+        what: what.to_owned(),
+        told: told.to_string(),
+        shown: shown.to_string(),
+    }
 }
 
 /// What follows from the first sequence number of a batch.
@@ -398,13 +489,18 @@ impl Batch {
         let header = &shown.header;
         let time = ["CreateTime", "LogAppendTime"][header.int("TimestampType") as usize];
         let first = header.int("BaseSequence");
-        let Some(Is::Array(count)) = header.row("Records").map(|row| row.is.clone()) else { panic!("no records") };
+        let Some(Is::Array(count)) = header.row("Records").map(|row| row.is.clone()) else {
+            panic!("no records")
+        };
         let last = self.number("baseOffset") + header.int("LastOffsetDelta");
         let mut pairs: Vec<Pair> = [
             ("lastOffset", last.to_string()),
             ("count", count.to_string()),
             ("baseSequence", first.to_string()),
-            ("lastSequence", sequence(first, header.int("LastOffsetDelta")).to_string()),
+            (
+                "lastSequence",
+                sequence(first, header.int("LastOffsetDelta")).to_string(),
+            ),
             ("producerId", header.int("ProducerId").to_string()),
             ("producerEpoch", header.int("ProducerEpoch").to_string()),
             ("isTransactional", header.flag("IsTransactional").to_string()),
@@ -427,7 +523,11 @@ impl Batch {
         // A producer knows neither where in the log a batch will stand nor which leader takes it.
         let base = if shown.is_of_log {
             pairs.push(pair("baseOffset", &self.fields["baseOffset"], header.int("BaseOffset")));
-            pairs.push(pair("epoch", &self.fields["partitionLeaderEpoch"], header.int("PartitionLeaderEpoch")));
+            pairs.push(pair(
+                "epoch",
+                &self.fields["partitionLeaderEpoch"],
+                header.int("PartitionLeaderEpoch"),
+            ));
             0
         } else {
             self.number("baseOffset") - header.int("BaseOffset")
@@ -459,10 +559,18 @@ impl Record {
         if let Some((what, says)) = &self.control {
             return pairs.extend(control(what, says, shown));
         }
-        pairs.push(pair("key", format!("{:?}", self.key), format!("{:?}", shown.text("Key"))));
+        pairs.push(pair(
+            "key",
+            format!("{:?}", self.key),
+            format!("{:?}", shown.text("Key")),
+        ));
         match shown.row("Value.MetadataRecord") {
             Some(_) => pairs.extend(metadata(self.value.as_ref().expect("a record of the log"), shown)),
-            None => pairs.push(pair("payload", format!("{:?}", self.value), format!("{:?}", shown.text("Value")))),
+            None => pairs.push(pair(
+                "payload",
+                format!("{:?}", self.value),
+                format!("{:?}", shown.text("Value")),
+            )),
         }
     }
 }
@@ -489,14 +597,29 @@ fn metadata(told: &str, shown: &Part) -> Vec<Pair> {
 /// `FEATURE_LEVEL_RECORD` of `FeatureLevelRecord`.
 fn in_capitals(name: &str) -> String {
     let parts = name.split_inclusive(|_: char| true).enumerate();
-    parts.map(|(at, c)| if at > 0 && c.to_lowercase() != c { format!("_{c}") } else { c.to_uppercase() }).collect()
+    parts
+        .map(|(at, c)| {
+            if at > 0 && c.to_lowercase() != c {
+                format!("_{c}")
+            } else {
+                c.to_uppercase()
+            }
+        })
+        .collect()
 }
 
 /// A control record: in its key is what it is.
 fn control(what: &str, says: &str, shown: &Part) -> Vec<Pair> {
     let kind = shown.int("Key.ControlRecord.Type");
-    let name = ["ABORT", "COMMIT", "LEADER_CHANGE", "SnapshotHeader", "SnapshotFooter", "KRaftVersion", "KRaftVoters"]
-        [kind as usize];
+    let name = [
+        "ABORT",
+        "COMMIT",
+        "LEADER_CHANGE",
+        "SnapshotHeader",
+        "SnapshotFooter",
+        "KRaftVersion",
+        "KRaftVoters",
+    ][kind as usize];
     match what {
         "endTxnMarker" => {
             let marker = format!("{name} coordinatorEpoch: {}", shown.int("Value..CoordinatorEpoch"));
@@ -506,12 +629,21 @@ fn control(what: &str, says: &str, shown: &Part) -> Vec<Pair> {
         _ => {
             let told = serde_json::from_str(says).expect("a control record is told in JSON");
             let told_name = if what == "LeaderChange" { "LEADER_CHANGE" } else { what };
-            vec![pair("controlType", told_name, name), fields_of(&told, shown.inside("Value.."))]
+            vec![
+                pair("controlType", told_name, name),
+                fields_of(&told, shown.inside("Value..")),
+            ]
         }
     }
 }
 
 /// All fields of a record, held against the JSON of it.
 fn fields_of(told: &Value, shown: Vec<Row>) -> Pair {
-    pair("fields", told, kafka_json::compare_fields(told, shown).err().unwrap_or_else(|| told.to_string()))
+    pair(
+        "fields",
+        told,
+        kafka_json::compare_fields(told, shown)
+            .err()
+            .unwrap_or_else(|| told.to_string()),
+    )
 }

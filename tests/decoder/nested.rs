@@ -48,7 +48,11 @@ impl Dissected {
 impl Talk {
     fn new() -> Talk {
         let mut analysis = Analysis::new();
-        Talk { connection: analysis.state.add_connection(None), analysis, frame: 0 }
+        Talk {
+            connection: analysis.state.add_connection(None),
+            analysis,
+            frame: 0,
+        }
     }
 
     fn say(&mut self, sender: Side, captured: &[u8]) -> Dissected {
@@ -62,14 +66,19 @@ impl Talk {
         assert_eq!(again.inner, first.inner);
         again.write_info(captured, &tape, &mut info);
         dump::tree(&pdu, &tape, &again, &mut dump);
-        let rows = rows(&tape, captured).into_iter().map(|row| (row.path, row.is)).collect();
+        let rows = rows(&tape, captured)
+            .into_iter()
+            .map(|row| (row.path, row.is))
+            .collect();
         Dissected { rows, info, dump }
     }
 }
 
 pub fn encoded(message: &impl Encodable, version: i16) -> BytesMut {
     let mut out = BytesMut::new();
-    message.encode(&mut out, version).expect("kafka-protocol encodes what it knows");
+    message
+        .encode(&mut out, version)
+        .expect("kafka-protocol encodes what it knows");
     out
 }
 
@@ -106,7 +115,9 @@ fn envelope(data: Vec<u8>, principal: Bytes) -> Vec<u8> {
 }
 
 pub fn create_topics() -> Vec<u8> {
-    let topic = CreatableTopic::default().with_name(StrBytes::from_static_str("orders").into()).with_num_partitions(3);
+    let topic = CreatableTopic::default()
+        .with_name(StrBytes::from_static_str("orders").into())
+        .with_num_partitions(3);
     let request = CreateTopicsRequest::default().with_topics(vec![topic]);
     [encoded(&header(CREATE_TOPICS, 7, 9), 2), encoded(&request, 7)].concat()
 }
@@ -116,25 +127,52 @@ fn an_envelope_shows_the_request_and_the_response_inside_it() {
     let mut talk = Talk::new();
     let asked = talk.say(Side::A, &envelope(create_topics(), principal("alice")));
     assert_eq!(asked.find("RequestHeader.CorrelationId"), Some(&Is::Int(5)));
-    assert_eq!(asked.find("Topics[0].Name"), Some(&Is::Text(b"orders".to_vec())), "{}", asked.dump);
-    assert!(asked.rows.iter().any(|(_, is)| *is == Is::Text(b"alice".to_vec())), "{}", asked.dump);
+    assert_eq!(
+        asked.find("Topics[0].Name"),
+        Some(&Is::Text(b"orders".to_vec())),
+        "{}",
+        asked.dump
+    );
+    assert!(
+        asked.rows.iter().any(|(_, is)| *is == Is::Text(b"alice".to_vec())),
+        "{}",
+        asked.dump
+    );
     assert!(asked.info.contains(": CreateTopics v7 Request"), "{}", asked.info);
     let created = CreateTopicsResponse::default().with_throttle_time_ms(7);
-    let inner = [encoded(&ResponseHeader::default().with_correlation_id(9), 1), encoded(&created, 7)].concat();
+    let inner = [
+        encoded(&ResponseHeader::default().with_correlation_id(9), 1),
+        encoded(&created, 7),
+    ]
+    .concat();
     let response = EnvelopeResponse::default().with_response_data(Some(inner.into()));
-    let answer = sized(&[&encoded(&ResponseHeader::default().with_correlation_id(5), 1), &encoded(&response, 0)]);
+    let answer = sized(&[
+        &encoded(&ResponseHeader::default().with_correlation_id(5), 1),
+        &encoded(&response, 0),
+    ]);
     let answered = talk.say(Side::B, &answer);
     assert_eq!(answered.find("ThrottleTimeMs"), Some(&Is::Int(7)), "{}", answered.dump);
-    assert!(answered.info.contains(": CreateTopics v7 Response"), "{}", answered.info);
+    assert!(
+        answered.info.contains(": CreateTopics v7 Response"),
+        "{}",
+        answered.info
+    );
 }
 
 #[test]
 fn nested_messages_with_left_over_bytes_are_not_decoded() {
     let whole = create_topics();
-    let damaged: Vec<Vec<u8>> =
-        vec![whole[..whole.len() - 1].to_vec(), [&whole[..], &[0]].concat(), vec![0xff; 40], vec![]];
+    let damaged: Vec<Vec<u8>> = vec![
+        whole[..whole.len() - 1].to_vec(),
+        [&whole[..], &[0]].concat(),
+        vec![0xff; 40],
+        vec![],
+    ];
     for data in damaged {
-        let said = Talk::new().say(Side::A, &envelope(data.clone(), Bytes::from_static(&[0, 9, 1, 1, 0, 0])));
+        let said = Talk::new().say(
+            Side::A,
+            &envelope(data.clone(), Bytes::from_static(&[0, 9, 1, 1, 0, 0])),
+        );
         assert_eq!(said.find("RequestData"), Some(&Is::Bytes(data)), "{}", said.dump);
         assert!(said.find("Name").is_none());
     }
@@ -179,18 +217,25 @@ fn consumer_subscriptions_are_decoded() {
     metadata.put_i16(1);
     metadata.extend(encoded(&subscription, 1));
     for (protocol_type, opened) in [("consumer", true), ("connect", false)] {
-        let protocol =
-            JoinGroupRequestProtocol::default().with_name("range".into()).with_metadata(metadata.clone().freeze());
-        let request =
-            JoinGroupRequest::default().with_protocol_type(protocol_type.into()).with_protocols(vec![protocol]);
-        let said = Talk::new().say(Side::A, &sized(&[&encoded(&header(11, 5, 1), 1), &encoded(&request, 5)]));
+        let protocol = JoinGroupRequestProtocol::default()
+            .with_name("range".into())
+            .with_metadata(metadata.clone().freeze());
+        let request = JoinGroupRequest::default()
+            .with_protocol_type(protocol_type.into())
+            .with_protocols(vec![protocol]);
+        let said = Talk::new().say(
+            Side::A,
+            &sized(&[&encoded(&header(11, 5, 1), 1), &encoded(&request, 5)]),
+        );
         assert_eq!(names_orders(&said), opened, "{}", said.dump);
     }
 }
 
 #[test]
 fn assignments_are_decoded_in_versions_without_a_protocol_type() {
-    let orders = TopicPartition::default().with_topic(StrBytes::from("orders").into()).with_partitions(vec![7]);
+    let orders = TopicPartition::default()
+        .with_topic(StrBytes::from("orders").into())
+        .with_partitions(vec![7]);
     let assignment = ConsumerProtocolAssignment::default().with_assigned_partitions(vec![orders]);
     let of_consumer = [&[0, 0][..], &encoded(&assignment, 0)].concat();
     // A version, no error, the leader, its URL, an offset, and no connectors.
@@ -223,7 +268,10 @@ fn exchange((key, version): (i16, i16), request: &impl Encodable, response: &imp
     let mut talk = Talk::new();
     let answers = ResponseHeader::default().with_correlation_id(1);
     [
-        talk.say(Side::A, &sized(&[&encoded(&header(key, version, 1), 1), &encoded(request, version)])),
+        talk.say(
+            Side::A,
+            &sized(&[&encoded(&header(key, version, 1), 1), &encoded(request, version)]),
+        ),
         talk.say(Side::B, &sized(&[&encoded(&answers, 0), &encoded(response, version)])),
     ]
 }

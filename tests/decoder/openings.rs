@@ -33,12 +33,20 @@ const CLIENT_ID: usize = 12;
 
 #[test]
 fn random_bytes_are_left_alone() {
-    assert_none(RANDOM.iter().map(|&(name, make)| (name, claimed(40_000, make))).collect());
+    assert_none(
+        RANDOM
+            .iter()
+            .map(|&(name, make)| (name, claimed(40_000, make)))
+            .collect(),
+    );
 }
 
 #[test]
 fn other_protocols_are_left_alone() {
-    let wrong: Vec<_> = PROTOCOLS.iter().map(|&(name, make)| (name, claimed(3_000, make))).collect();
+    let wrong: Vec<_> = PROTOCOLS
+        .iter()
+        .map(|&(name, make)| (name, claimed(3_000, make)))
+        .collect();
     assert_none(wrong);
 }
 
@@ -48,15 +56,24 @@ fn other_protocols_are_left_alone() {
 fn responses_do_not_open_connections_for_any_correlation_id() {
     let responses = responses_of_kafkas_classes();
     assert!(responses.len() > 300, "{} responses", responses.len());
-    let versions =
-        |api: &Api| (0..=api.request.versions.last).map(|version| (api.request.key, version)).collect::<Vec<_>>();
+    let versions = |api: &Api| {
+        (0..=api.request.versions.last)
+            .map(|version| (api.request.key, version))
+            .collect::<Vec<_>>()
+    };
     let named: Vec<(i16, i16)> = APIS.iter().flat_map(versions).collect();
     let mut claims = Vec::new();
     for response in &responses {
         for (key, version) in &named {
             let id = [key.to_be_bytes(), version.to_be_bytes()].concat();
             let bytes = [&response[..4], &id, &response[8..]].concat();
-            if is_kafka_connection(&bytes, bytes.len() as u32, MAX_SIZE, SenderRole::Unknown, &mut Tape::new()) {
+            if is_kafka_connection(
+                &bytes,
+                bytes.len() as u32,
+                MAX_SIZE,
+                SenderRole::Unknown,
+                &mut Tape::new(),
+            ) {
                 claims.push(((key, version), bytes));
             }
         }
@@ -75,7 +92,9 @@ fn responses_of_kafkas_classes() -> Vec<Vec<u8>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka");
     let files = ["all-4.4.pcap", "old-3.9.pcap"].map(|file| folder.join(file));
     let pdus = files.iter().flat_map(|file| pdus(file));
-    pdus.filter(|pdu| !is_request(pdu) && pdu.bytes.len() > 8).map(|pdu| pdu.bytes).collect()
+    pdus.filter(|pdu| !is_request(pdu) && pdu.bytes.len() > 8)
+        .map(|pdu| pdu.bytes)
+        .collect()
 }
 
 /// Damage may turn an opening into one of Kafka's, which then nobody can tell apart: nearly never.
@@ -84,7 +103,12 @@ fn damaged_openings_of_other_protocols_are_left_alone() {
     let claims = |make: Opening| claimed(3_000, |random| damaged(make(random), random));
     let claims: Vec<_> = PROTOCOLS.iter().flat_map(|&(_, make)| claims(make)).collect();
     let allowed = PROTOCOLS.len() * 3_000 / 10_000;
-    assert!(claims.len() <= allowed, "{} claimed, such as {:02x?}", claims.len(), claims[0]);
+    assert!(
+        claims.len() <= allowed,
+        "{} claimed, such as {:02x?}",
+        claims.len(),
+        claims[0]
+    );
 }
 
 #[test]
@@ -97,15 +121,24 @@ fn requests_that_kafka_rejects_are_left_alone() {
 #[test]
 fn connections_are_found_wherever_the_first_segment_ends() {
     let missed = |request: &[u8]| cuts(request).filter(|&cut| !opens(&request[..cut])).collect::<Vec<_>>();
-    let missed = first_requests().into_iter().map(|(place, request)| (place, missed(&request)));
+    let missed = first_requests()
+        .into_iter()
+        .map(|(place, request)| (place, missed(&request)));
     let wrong: Vec<_> = missed.filter(|(_, cuts)| !cuts.is_empty()).collect();
-    let text: String = wrong.iter().map(|(place, cuts)| format!("\n{place}: cut after {cuts:?} bytes")).collect();
+    let text: String = wrong
+        .iter()
+        .map(|(place, cuts)| format!("\n{place}: cut after {cuts:?} bytes"))
+        .collect();
     assert!(wrong.is_empty(), "{} requests are left alone{text}", wrong.len());
 }
 
 /// Where the first segment may end. A request without a client id has little to go by: it must be whole.
 fn cuts(request: &[u8]) -> RangeInclusive<usize> {
-    if is_named(request) { HEADER_TO_CLIENT_ID..=request.len() } else { request.len()..=request.len() }
+    if is_named(request) {
+        HEADER_TO_CLIENT_ID..=request.len()
+    } else {
+        request.len()..=request.len()
+    }
 }
 
 fn is_named(request: &[u8]) -> bool {
@@ -118,14 +151,19 @@ fn is_named(request: &[u8]) -> bool {
 fn a_request_is_found_with_a_part_of_the_next_one_behind_it() {
     let mut registrations = registrations();
     registrations.retain(|registration| opens(&registration.bytes));
-    let requests: Vec<Vec<u8>> =
-        ok_pdus().filter(is_request).map(|pdu| pdu.bytes).filter(|bytes| is_named(bytes)).collect();
+    let requests: Vec<Vec<u8>> = ok_pdus()
+        .filter(is_request)
+        .map(|pdu| pdu.bytes)
+        .filter(|bytes| is_named(bytes))
+        .collect();
     let mut random = Random::new();
     for _ in 0..200 {
         let first = &any(&registrations, &mut random).bytes;
         let next = &requests[random.below(requests.len())];
         let both = [&first[..], next].concat();
-        let left_alone: Vec<usize> = (0..=next.len()).filter(|cut| !opens(&both[..first.len() + cut])).collect();
+        let left_alone: Vec<usize> = (0..=next.len())
+            .filter(|cut| !opens(&both[..first.len() + cut]))
+            .collect();
         assert!(
             left_alone.is_empty(),
             "{left_alone:?}, bytes of the next request {:02x?}",
@@ -136,16 +174,28 @@ fn a_request_is_found_with_a_part_of_the_next_one_behind_it() {
 
 /// Whether the first bytes of a long segment open a connection that is older than the capture.
 fn opens_midway(captured: &[u8]) -> bool {
-    is_kafka_connection(captured, LONGEST as u32, MAX_SIZE, SenderRole::Unknown, &mut Tape::new())
+    is_kafka_connection(
+        captured,
+        LONGEST as u32,
+        MAX_SIZE,
+        SenderRole::Unknown,
+        &mut Tape::new(),
+    )
 }
 
 #[test]
 fn a_running_producer_is_found_by_the_beginning_of_a_request() {
     for version in 3..=12 {
         let [named, unnamed] = ["shop", ""].map(|client| produce::request(version, 7, client, 2 << 20));
-        assert!(opens_midway(&named[..LONGEST]) && opens_midway(&unnamed[..LONGEST]), "v{version}");
+        assert!(
+            opens_midway(&named[..LONGEST]) && opens_midway(&unnamed[..LONGEST]),
+            "v{version}"
+        );
         // These bytes end before the version of the batch.
-        assert!(opens_midway(&named[..54]) && !opens_midway(&unnamed[..50]), "v{version}");
+        assert!(
+            opens_midway(&named[..54]) && !opens_midway(&unnamed[..50]),
+            "v{version}"
+        );
     }
 }
 
@@ -163,7 +213,10 @@ fn a_produce_request_that_no_producer_writes_is_left_alone() {
 #[test]
 fn the_first_responses_to_a_producer_are_not_taken_for_requests() {
     for (version, id) in (3..=12).flat_map(|version| (0..=20).map(move |id| (version, id))) {
-        assert!(!opens_midway(&produce::response(version, id, 100)[..LONGEST]), "v{version}, id {id}");
+        assert!(
+            !opens_midway(&produce::response(version, id, 100)[..LONGEST]),
+            "v{version}, id {id}"
+        );
     }
 }
 
@@ -179,11 +232,15 @@ fn the_heuristic_is_rarely_wrong() {
     }
     for (name, make) in PROTOCOLS {
         wrong.push(measured(name, 80_000, make));
-        wrong.push(measured(&format!("{name}, damaged"), 120_000, |random| damaged(make(random), random)));
+        wrong.push(measured(&format!("{name}, damaged"), 120_000, |random| {
+            damaged(make(random), random)
+        }));
     }
     for (name, damage) in DAMAGES {
         let name = format!("BrokerRegistration with {name}");
-        wrong.push(measured(&name, 150_000, |random| broken(&registrations, damage, random)));
+        wrong.push(measured(&name, 150_000, |random| {
+            broken(&registrations, damage, random)
+        }));
     }
     println!("{} wrong claims in all", wrong.iter().sum::<usize>());
     for (name, make) in PROTOCOLS {
@@ -196,7 +253,10 @@ fn the_heuristic_is_rarely_wrong() {
 fn measured(name: &str, count: usize, make: impl Fn(&mut Random) -> Vec<u8>) -> usize {
     let claims = claimed(count, make);
     println!("{count:>8} openings, {:>5} claimed: {name}", claims.len());
-    claims.iter().take(3).for_each(|claim| println!("{:>10}{:02x?}", "", &claim[..claim.len().min(32)]));
+    claims
+        .iter()
+        .take(3)
+        .for_each(|claim| println!("{:>10}{:02x?}", "", &claim[..claim.len().min(32)]));
     claims.len()
 }
 
@@ -218,12 +278,21 @@ fn claimed(count: usize, make: impl Fn(&mut Random) -> Vec<u8>) -> Vec<Vec<u8>> 
 }
 
 fn opens(segment: &[u8]) -> bool {
-    is_kafka_connection(segment, segment.len() as u32, MAX_SIZE, SenderRole::Client, &mut Tape::new())
+    is_kafka_connection(
+        segment,
+        segment.len() as u32,
+        MAX_SIZE,
+        SenderRole::Client,
+        &mut Tape::new(),
+    )
 }
 
 // What is made up of random bytes.
 
-const RANDOM: [(&str, Opening); 2] = [("uniform bytes", uniform), ("uniform bytes behind their size", sized_uniform)];
+const RANDOM: [(&str, Opening); 2] = [
+    ("uniform bytes", uniform),
+    ("uniform bytes behind their size", sized_uniform),
+];
 
 fn uniform(random: &mut Random) -> Vec<u8> {
     let length = 1 + random.below(LONGEST);
@@ -254,8 +323,9 @@ fn alike(random: &mut Random) -> Vec<u8> {
 }
 
 fn bytes(random: &mut Random, count: usize) -> Vec<u8> {
-    let mut bytes: Vec<u8> =
-        (0..count.div_ceil(4)).flat_map(|_| (random.below(1 << 32) as u32).to_le_bytes()).collect();
+    let mut bytes: Vec<u8> = (0..count.div_ceil(4))
+        .flat_map(|_| (random.below(1 << 32) as u32).to_le_bytes())
+        .collect();
     bytes.truncate(count);
     bytes
 }
@@ -269,8 +339,16 @@ fn damaged(mut opening: Vec<u8>, random: &mut Random) -> Vec<u8> {
     for _ in 0..=random.below(4) {
         let at = random.below(opening.len().max(1));
         match random.below(6) {
-            0 => opening.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 1 << random.below(8)),
-            1 => opening.iter_mut().skip(at).take(1).for_each(|byte| *byte = random.below(256) as u8),
+            0 => opening
+                .iter_mut()
+                .skip(at)
+                .take(1)
+                .for_each(|byte| *byte ^= 1 << random.below(8)),
+            1 => opening
+                .iter_mut()
+                .skip(at)
+                .take(1)
+                .for_each(|byte| *byte = random.below(256) as u8),
             2 => opening.iter_mut().skip(at).take(2).for_each(|byte| *byte = 0),
             3 => opening.truncate(at + 1),
             4 => drop(opening.drain(at..(at + 1 + random.below(4)).min(opening.len()))),
@@ -394,7 +472,12 @@ fn null(registration: &Registration, bytes: Vec<u8>, random: &mut Random) -> Opt
     let request = &BROKER_REGISTRATION_REQUEST;
     let rack = request.field_id(request.ord("Rack"));
     let texts = prefixes(registration, |event| match *event {
-        TapeEvent::Leaf { field, at, value: FieldValue::Text { prefix }, .. } if field != rack => Some((at, prefix)),
+        TapeEvent::Leaf {
+            field,
+            at,
+            value: FieldValue::Text { prefix },
+            ..
+        } if field != rack => Some((at, prefix)),
         _ => None,
     });
     replace(bytes, &texts, random, &[0])
@@ -423,7 +506,10 @@ fn replace(mut bytes: Vec<u8>, places: &[(usize, usize)], random: &mut Random, w
 
 /// Every registration in the captures.
 fn registrations() -> Vec<Registration> {
-    let registrations: Vec<_> = ok_pdus().filter(is_request).filter_map(|pdu| registration(pdu.bytes)).collect();
+    let registrations: Vec<_> = ok_pdus()
+        .filter(is_request)
+        .filter_map(|pdu| registration(pdu.bytes))
+        .collect();
     assert!(!registrations.is_empty(), "the captures have registrations");
     registrations
 }
@@ -438,7 +524,13 @@ fn registration(bytes: Vec<u8>) -> Option<Registration> {
     };
     let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
     reader.array::<4>().ok()?;
-    decode(&REQUEST_HEADER, header::request_version(62, version), &mut reader, &mut tape).ok()?;
+    decode(
+        &REQUEST_HEADER,
+        header::request_version(62, version),
+        &mut reader,
+        &mut tape,
+    )
+    .ok()?;
     let body = reader.pos() as usize;
     decode(request, version, &mut reader, &mut tape).ok()?;
     Some(Registration { bytes, body, tape })
@@ -449,7 +541,9 @@ fn first_requests() -> Vec<(String, Vec<u8>)> {
     let mut requests = Vec::new();
     for capture in captures().iter().filter(|capture| is_ok(capture)) {
         let mut seen = HashSet::new();
-        let firsts = pdus(capture).into_iter().filter(|pdu| is_request(pdu) && seen.insert(pdu.connection));
+        let firsts = pdus(capture)
+            .into_iter()
+            .filter(|pdu| is_request(pdu) && seen.insert(pdu.connection));
         requests.extend(firsts.map(|pdu| (format!("{} frame {}", name(capture), pdu.frame), pdu.bytes)));
     }
     assert!(requests.len() > 50, "the captures have connections");
@@ -457,12 +551,17 @@ fn first_requests() -> Vec<(String, Vec<u8>)> {
 }
 
 fn ok_pdus() -> impl Iterator<Item = Captured> {
-    captures().into_iter().filter(|capture| is_ok(capture)).flat_map(|capture| pdus(&capture))
+    captures()
+        .into_iter()
+        .filter(|capture| is_ok(capture))
+        .flat_map(|capture| pdus(&capture))
 }
 
 fn pdus(capture: &Path) -> Vec<Captured> {
     let all = pdus_of(capture).iter().map(|said| &said.read);
-    all.filter(|pdu| is_request(pdu) || pdu.source.port() == 9093).cloned().collect()
+    all.filter(|pdu| is_request(pdu) || pdu.source.port() == 9093)
+        .cloned()
+        .collect()
 }
 
 fn is_ok(capture: &Path) -> bool {

@@ -12,18 +12,33 @@ use crate::support::floods::sized;
 /// Dissects a message in a frame of its own.
 fn say(analysis: &mut Analysis, connection: ConnectionId, sender: Side, message: &[u8]) -> PduId {
     let (bytes, id) = (sized(message.to_vec()), analysis.state.pdus.next_id());
-    analysis.dissect(&pdu(&bytes, connection, sender, id.0 + 1), Pass::First, &mut Tape::new());
+    analysis.dissect(
+        &pdu(&bytes, connection, sender, id.0 + 1),
+        Pass::First,
+        &mut Tape::new(),
+    );
     id
 }
 
 /// A heartbeat of a broker.
 fn asks(analysis: &mut Analysis, connection: ConnectionId, correlation_id: i32, broker: i32) -> PduId {
-    let parts = [&[0, 63, 0, 1][..], &correlation_id.to_be_bytes(), &[0, 1, b'c', 0], &broker.to_be_bytes(), &[0; 19]];
+    let parts = [
+        &[0, 63, 0, 1][..],
+        &correlation_id.to_be_bytes(),
+        &[0, 1, b'c', 0],
+        &broker.to_be_bytes(),
+        &[0; 19],
+    ];
     say(analysis, connection, Side::A, &parts.concat())
 }
 
 fn answers(analysis: &mut Analysis, connection: ConnectionId, correlation_id: i32) -> PduId {
-    say(analysis, connection, Side::B, &[&correlation_id.to_be_bytes()[..], &[0; 11]].concat())
+    say(
+        analysis,
+        connection,
+        Side::B,
+        &[&correlation_id.to_be_bytes()[..], &[0; 11]].concat(),
+    )
 }
 
 #[test]
@@ -54,7 +69,10 @@ fn a_response_is_about_the_broker_of_its_request_if_that_is_among_the_first_thou
     let mut analysis = Analysis::new();
     let connection = analysis.state.add_connection(None);
     let mut named = |broker| {
-        let said = [asks(&mut analysis, connection, broker, broker), answers(&mut analysis, connection, broker)];
+        let said = [
+            asks(&mut analysis, connection, broker, broker),
+            answers(&mut analysis, connection, broker),
+        ];
         said.map(|id| analysis.state.pdus.named_broker(id))
     };
     for _ in 0..2 {

@@ -21,7 +21,12 @@ use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Talk};
 fn found(talk: &Talk) -> Vec<String> {
     let report = report(talk);
     let notes = report.notes.iter().map(|note| format!("({})", note.rule));
-    report.troubles.iter().map(|trouble| trouble.rule.clone()).chain(notes).collect()
+    report
+        .troubles
+        .iter()
+        .map(|trouble| trouble.rule.clone())
+        .chain(notes)
+        .collect()
 }
 
 /// The same after a consumer with one partition has done something.
@@ -32,7 +37,13 @@ fn after(does: impl for<'c, 't> FnOnce(&'c mut Consumer<'t>) -> &'c mut Consumer
 const NOTHING: [&str; 0] = [];
 
 fn records(offsets: Range<i64>) -> Vec<u8> {
-    batch(offsets.start, 0, &(0..offsets.count() as i32).map(|delta| record(delta, b"text")).collect::<Vec<_>>())
+    batch(
+        offsets.start,
+        0,
+        &(0..offsets.count() as i32)
+            .map(|delta| record(delta, b"text"))
+            .collect::<Vec<_>>(),
+    )
 }
 
 /// The producer `shop` writes a record with this timestamp. `place` has its partition and offset, and the first offset there.
@@ -52,13 +63,20 @@ fn writes_at(
     let data = PartitionProduceData::default()
         .with_index(partition as i32)
         .with_records(Some(written(time_ms, 0, 0, 1, &record(0, b"text")).into()));
-    let topic = TopicProduceData::default().with_name(orders()).with_partition_data(vec![data]);
-    let request =
-        ProduceRequest::default().with_acks(-1).with_transactional_id(transaction.map(|id| TransactionalId(id.into())));
+    let topic = TopicProduceData::default()
+        .with_name(orders())
+        .with_partition_data(vec![data]);
+    let request = ProduceRequest::default()
+        .with_acks(-1)
+        .with_transactional_id(transaction.map(|id| TransactionalId(id.into())));
     talk.ask(line, 9, &request.with_topic_data(vec![topic]));
-    let answer = PartitionProduceResponse::default().with_index(partition as i32).with_error_code(error);
+    let answer = PartitionProduceResponse::default()
+        .with_index(partition as i32)
+        .with_error_code(error);
     let answer = answer.with_base_offset(offset).with_log_start_offset(start);
-    let topic = TopicProduceResponse::default().with_name(orders()).with_partition_responses(vec![answer]);
+    let topic = TopicProduceResponse::default()
+        .with_name(orders())
+        .with_partition_responses(vec![answer]);
     talk.answer(line, &ProduceResponse::default().with_responses(vec![topic]));
 }
 
@@ -67,17 +85,25 @@ fn a_group_is_stuck_if_it_commits_the_same_offset_while_records_wait() {
     let commits = |times, offset| {
         after(|it| {
             it.repeats(times, 5, |it, time| {
-                it.fetches(time * 9, records(time * 9..time * 9 + 9), time * 9 + 9).commits(offset)
+                it.fetches(time * 9, records(time * 9..time * 9 + 9), time * 9 + 9)
+                    .commits(offset)
             })
         })
     };
     assert_eq!(commits(7, 3), ["group_stuck"]);
     assert_eq!(commits(6, 3), ["(group_stuck)"]);
     let idles = |batches: Vec<u8>, end| {
-        after(|it| it.fetches(0, batches, end).repeats(9, 5, |it, _| it.fetches(end, Vec::new(), end).commits(9)))
+        after(|it| {
+            it.fetches(0, batches, end)
+                .repeats(9, 5, |it, _| it.fetches(end, Vec::new(), end).commits(9))
+        })
     };
     assert_eq!(idles(records(0..9), 9), NOTHING);
-    assert_eq!(idles([records(0..9), control(9, 1, &[0; 6])].concat(), 10), NOTHING, "a marker is no record");
+    assert_eq!(
+        idles([records(0..9), control(9, 1, &[0; 6])].concat(), 10),
+        NOTHING,
+        "a marker is no record"
+    );
     assert_eq!(idles(records(0..10), 10), ["group_stuck"]);
 }
 
@@ -133,7 +159,8 @@ fn a_consumer_that_fetches_the_same_records_again_and_again_is_stuck() {
         "it means to"
     );
     let recovers = after(|it| {
-        it.repeats(8, 5, |it, _| it.fetches(3, records(3..9), 9)).repeats(3, 5, |it, _| it.fetches(9, Vec::new(), 9))
+        it.repeats(8, 5, |it, _| it.fetches(3, records(3..9), 9))
+            .repeats(3, 5, |it, _| it.fetches(9, Vec::new(), 9))
     });
     assert_eq!(recovers, NOTHING);
 }
@@ -141,22 +168,36 @@ fn a_consumer_that_fetches_the_same_records_again_and_again_is_stuck() {
 #[test]
 fn an_offset_that_goes_back_is_a_trouble_if_it_keeps_doing_so() {
     assert_eq!(after(|it| it.commits(9).commits(0).commits(9)), ["(offset_goes_back)"]);
-    assert_eq!(after(|it| it.repeats(3, 1, |it, time| it.commits(100 + time).commits(time))), ["offset_goes_back"]);
+    assert_eq!(
+        after(|it| it.repeats(3, 1, |it, time| it.commits(100 + time).commits(time))),
+        ["offset_goes_back"]
+    );
 }
 
 #[test]
 fn a_member_that_does_not_fetch_is_idle() {
     assert_eq!(after(|it| it.learns_of(1).waits(30)), ["member_idle"]);
     assert_eq!(after(|it| it.learns_of(1).waits(29)), ["(member_pauses)"]);
-    assert_eq!(after(|it| it.learns_of(3).waits(30)), ["(member_pauses)"], "the capture may lack the other brokers");
-    assert_eq!(after(|it| it.learns_of(3).fetches(0, records(0..9), 9).waits(30)), ["member_idle"]);
     assert_eq!(
-        after(|it| it.fetches(0, records(0..9), 9).repeats(8, 5, |it, time| it.commits(time))),
+        after(|it| it.learns_of(3).waits(30)),
+        ["(member_pauses)"],
+        "the capture may lack the other brokers"
+    );
+    assert_eq!(
+        after(|it| it.learns_of(3).fetches(0, records(0..9), 9).waits(30)),
+        ["member_idle"]
+    );
+    assert_eq!(
+        after(|it| it
+            .fetches(0, records(0..9), 9)
+            .repeats(8, 5, |it, time| it.commits(time))),
         NOTHING,
         "it works off its queue"
     );
     assert_eq!(
-        after(|it| it.repeats(3, 35, |it, time| it.fetches(time, records(time..time + 1), time + 1)).waits(35)),
+        after(|it| it
+            .repeats(3, 35, |it, time| it.fetches(time, records(time..time + 1), time + 1))
+            .waits(35)),
         NOTHING,
         "it always takes long"
     );
@@ -205,7 +246,9 @@ fn an_open_transaction_holds_back_those_who_read_committed_records() {
     let scene = |reads_committed, times| {
         let mut talk = Talk::new();
         let now = talk.time_ms();
-        [20, 21].into_iter().for_each(|offset| writes(&mut talk, Some("pay-1"), now, [0, offset, 0], 0));
+        [20, 21]
+            .into_iter()
+            .for_each(|offset| writes(&mut talk, Some("pay-1"), now, [0, offset, 0], 0));
         let mut consumer = Consumer::joins(&mut talk, 1);
         (consumer.reads_committed, consumer.unstable) = (reads_committed, Some(20));
         consumer.repeats(times, 5, |it, time| {
@@ -229,7 +272,9 @@ fn records_with_old_timestamps_are_deleted_unread() {
         let mut talk = Talk::new();
         let time_ms = time_ms(talk.time_ms());
         writes(&mut talk, None, time_ms, [0, 0, 0], 0);
-        Consumer::joins(&mut talk, 1).resumes(None).fetches_from(start, start, Vec::new(), 1);
+        Consumer::joins(&mut talk, 1)
+            .resumes(None)
+            .fetches_from(start, start, Vec::new(), 1);
         found(&talk)
     };
     assert_eq!(scene(|now| now / 1000, 1), ["records_expired"]);
@@ -241,9 +286,17 @@ fn records_with_old_timestamps_are_deleted_unread() {
 #[test]
 fn records_that_are_refused_do_not_count_as_written() {
     let mut talk = Talk::new();
-    [0, 6, 6, 0].into_iter().for_each(|error| writes(&mut talk, None, 0, [0, 0, 0], error));
+    [0, 6, 6, 0]
+        .into_iter()
+        .for_each(|error| writes(&mut talk, None, 0, [0, 0, 0], error));
     let report = report(&talk);
-    assert_eq!((report.capture.records_written, &*first_cell(&talk, "topics", "Records written")), (2, "2"));
+    assert_eq!(
+        (
+            report.capture.records_written,
+            &*first_cell(&talk, "topics", "Records written")
+        ),
+        (2, "2")
+    );
 }
 
 const TOPIC_ID: Uuid = Uuid::from_u128(1 << 100);
@@ -256,8 +309,9 @@ fn ids(ids: &[i32]) -> Vec<BrokerId> {
 fn is_told(talk: &mut Talk, seconds: i64, in_sync: &[i32]) {
     talk.pause(seconds * 1000);
     let line = talk.connect(HOST_2);
-    let partition =
-        MetadataResponsePartition::default().with_replica_nodes(ids(&[1, 2, 3])).with_isr_nodes(ids(in_sync));
+    let partition = MetadataResponsePartition::default()
+        .with_replica_nodes(ids(&[1, 2, 3]))
+        .with_isr_nodes(ids(in_sync));
     let topic = MetadataResponseTopic::default()
         .with_name(Some(orders()))
         .with_topic_id(TOPIC_ID)
@@ -276,13 +330,27 @@ fn is_told(talk: &mut Talk, seconds: i64, in_sync: &[i32]) {
 fn a_replica_that_leaves_the_isr_has_to_return() {
     let told = |all: &[(i64, &[i32])]| {
         let mut talk = Talk::new();
-        all.iter().for_each(|(seconds, in_sync)| is_told(&mut talk, *seconds, in_sync));
+        all.iter()
+            .for_each(|(seconds, in_sync)| is_told(&mut talk, *seconds, in_sync));
         found(&talk)
     };
-    assert_eq!(told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2])]), ["replica_out_of_sync"]);
-    assert_eq!(told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (29, &[1, 2])]), ["(replica_not_in_sync)"]);
-    assert_eq!(told(&[(0, &[1, 2]), (30, &[1, 2])]), ["(replica_not_in_sync)"], "it may be a new one");
-    assert_eq!(told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2]), (1, &[1, 2, 3])]), NOTHING);
+    assert_eq!(
+        told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2])]),
+        ["replica_out_of_sync"]
+    );
+    assert_eq!(
+        told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (29, &[1, 2])]),
+        ["(replica_not_in_sync)"]
+    );
+    assert_eq!(
+        told(&[(0, &[1, 2]), (30, &[1, 2])]),
+        ["(replica_not_in_sync)"],
+        "it may be a new one"
+    );
+    assert_eq!(
+        told(&[(0, &[1, 2, 3]), (1, &[1, 2]), (30, &[1, 2]), (1, &[1, 2, 3])]),
+        NOTHING
+    );
 }
 
 #[test]
@@ -302,7 +370,10 @@ fn a_follower_that_its_leader_removes_has_been_behind_for_long() {
 
 #[test]
 fn a_partition_that_ends_before_what_was_read_has_lost_records() {
-    assert_eq!(after(|it| it.fetches(0, records(0..9), 9).fetches(4, Vec::new(), 4)), ["log_truncated"]);
+    assert_eq!(
+        after(|it| it.fetches(0, records(0..9), 9).fetches(4, Vec::new(), 4)),
+        ["log_truncated"]
+    );
     assert_eq!(
         after(|it| it.fetches(0, records(0..9), 9).fetches(9, Vec::new(), 4)),
         NOTHING,
@@ -331,7 +402,11 @@ fn a_wrong_checksum_at_which_a_consumer_stands_is_named() {
     let (mut talk, mut batches) = (Talk::new(), records(5..9));
     *batches.last_mut().expect("it has bytes") ^= 1;
     Consumer::joins(&mut talk, 1).repeats(3, 2, |it, _| it.resumes(Some(5)).fetches(5, batches.clone(), 9));
-    assert!(report(&talk).troubles[0].text.ends_with("The batch at offset 5 has a wrong checksum"));
+    assert!(
+        report(&talk).troubles[0]
+            .text
+            .ends_with("The batch at offset 5 has a wrong checksum")
+    );
 }
 
 #[test]
@@ -345,7 +420,11 @@ fn a_group_that_fetches_and_no_longer_commits_is_stuck() {
         })
     };
     assert_eq!(fetches(3), ["commits_stop"]);
-    assert_eq!([0, 1, 12].map(fetches), [NOTHING; 3], "it may commit never, rarely, or always");
+    assert_eq!(
+        [0, 1, 12].map(fetches),
+        [NOTHING; 3],
+        "it may commit never, rarely, or always"
+    );
 }
 
 #[test]
@@ -353,7 +432,8 @@ fn a_group_that_commits_ever_further_behind_falls_behind() {
     let handles = |each| {
         after(|it| {
             it.repeats(8, 5, |it, time| {
-                it.fetches(time * 9, records(time * 9..time * 9 + 9), time * 9 + 9).commits((time + 1) * each)
+                it.fetches(time * 9, records(time * 9..time * 9 + 9), time * 9 + 9)
+                    .commits((time + 1) * each)
             })
         })
     };
@@ -365,7 +445,11 @@ fn a_group_that_commits_ever_further_behind_falls_behind() {
 fn a_group_whose_last_consumer_has_died_is_a_trouble_if_records_are_written() {
     for (by, rules) in [(Side::A, &["group_deserted"][..]), (Side::B, &[])] {
         let mut talk = Talk::new();
-        Consumer::joins(&mut talk, 1).fetches(0, records(0..9), 9).is_closed_by(by).talk.pause(45_000);
+        Consumer::joins(&mut talk, 1)
+            .fetches(0, records(0..9), 9)
+            .is_closed_by(by)
+            .talk
+            .pause(45_000);
         writes(&mut talk, None, 0, [0, 9, 0], 0);
         assert_eq!(found(&talk), rules);
     }

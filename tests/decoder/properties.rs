@@ -107,7 +107,9 @@ fn every_api_has_its_name_and_the_versions_that_kafka_gives_it() {
 
 /// The newest version that kafka-protocol encodes. What is newer is held against real brokers (`captures.rs`).
 fn known_to_the_encoder(api: &Api, message: &MessageSpec) -> i16 {
-    let encoder = ApiKey::try_from(api.request.key).expect("a key that kafka-protocol knows").valid_versions();
+    let encoder = ApiKey::try_from(api.request.key)
+        .expect("a key that kafka-protocol knows")
+        .valid_versions();
     message.versions.last.min(encoder.max)
 }
 
@@ -115,17 +117,30 @@ fn known_to_the_encoder(api: &Api, message: &MessageSpec) -> i16 {
 fn reads_to_the_last_byte(message: &'static MessageSpec, version: i16, bytes: &[u8]) {
     let mut tape = Tape::new();
     let mut reader = ByteReader::new(bytes, bytes.len() as u32);
-    assert_eq!(decode(message, version, &mut reader, &mut tape), Ok(()), "{} v{version}", message.root.name);
+    assert_eq!(
+        decode(message, version, &mut reader, &mut tape),
+        Ok(()),
+        "{} v{version}",
+        message.root.name
+    );
     assert_eq!(reader.remaining(), 0, "{} v{version}", message.root.name);
     message.walk(&mut |ord, above, field| {
-        let is_there = above.iter().chain([&field]).all(|field| field.versions.contains(version));
+        let is_there = above
+            .iter()
+            .chain([&field])
+            .all(|field| field.versions.contains(version));
         let is_met = tape.events().iter().any(|event| is_about(event, message.field_id(ord)));
         assert_eq!(is_met, is_there, "{} v{version}: {}", message.root.name, field.name);
     });
     for len in 0..bytes.len() {
         let mut reader = ByteReader::new(&bytes[..len], len as u32);
         tape.clear();
-        assert_eq!(decode(message, version, &mut reader, &mut tape), Err(Stopped), "{} v{version}", message.root.name);
+        assert_eq!(
+            decode(message, version, &mut reader, &mut tape),
+            Err(Stopped),
+            "{} v{version}",
+            message.root.name
+        );
     }
 }
 
@@ -139,17 +154,23 @@ fn filled(api: &Api, direction: Direction, version: i16) -> Bytes {
     match (api.request.key, direction) {
         (KEY, Direction::Request) => in_version(filled_registration(), version).encode(&mut out, version),
         (KEY, Direction::Response) => {
-            let response = BrokerRegistrationResponse::default().with_error_code(101).with_broker_epoch(7);
+            let response = BrokerRegistrationResponse::default()
+                .with_error_code(101)
+                .with_broker_epoch(7);
             response.encode(&mut out, version)
         }
         (63, Direction::Request) => filled_heartbeat(version).encode(&mut out, version),
-        (63, Direction::Response) => BrokerHeartbeatResponse::default().with_error_code(77).encode(&mut out, version),
+        (63, Direction::Response) => BrokerHeartbeatResponse::default()
+            .with_error_code(77)
+            .encode(&mut out, version),
         (18, Direction::Request) => {
             let request = ApiVersionsRequest::default();
             if version < 3 {
                 request
             } else {
-                request.with_client_software_name("kafka".into()).with_client_software_version("4".into())
+                request
+                    .with_client_software_name("kafka".into())
+                    .with_client_software_version("4".into())
             }
             .encode(&mut out, version)
         }
@@ -161,24 +182,39 @@ fn filled(api: &Api, direction: Direction, version: i16) -> Bytes {
 }
 
 fn filled_heartbeat(version: i16) -> BrokerHeartbeatRequest {
-    let heartbeat =
-        BrokerHeartbeatRequest::default().with_broker_id(BrokerId(1)).with_broker_epoch(7).with_want_fence(true);
-    if version < 1 { heartbeat } else { heartbeat.with_offline_log_dirs(vec![uuid::Uuid::from_u128(3)]) }
+    let heartbeat = BrokerHeartbeatRequest::default()
+        .with_broker_id(BrokerId(1))
+        .with_broker_epoch(7)
+        .with_want_fence(true);
+    if version < 1 {
+        heartbeat
+    } else {
+        heartbeat.with_offline_log_dirs(vec![uuid::Uuid::from_u128(3)])
+    }
 }
 
 fn filled_api_versions(version: i16) -> ApiVersionsResponse {
     let offered = ApiVersion::default().with_api_key(62).with_max_version(4);
-    let response = ApiVersionsResponse::default().with_error_code(0).with_api_keys(vec![offered]);
+    let response = ApiVersionsResponse::default()
+        .with_error_code(0)
+        .with_api_keys(vec![offered]);
     if version < 3 {
         return response;
     }
     let (supported, finalized) = (SupportedFeatureKey::default(), FinalizedFeatureKey::default());
     response
         .with_supported_features(vec![
-            supported.with_name("metadata.version".into()).with_min_version(1).with_max_version(25),
+            supported
+                .with_name("metadata.version".into())
+                .with_min_version(1)
+                .with_max_version(25),
         ])
         .with_finalized_features_epoch(7)
-        .with_finalized_features(vec![finalized.with_name("metadata.version".into()).with_max_version_level(21)])
+        .with_finalized_features(vec![
+            finalized
+                .with_name("metadata.version".into())
+                .with_max_version_level(21),
+        ])
         .with_zk_migration_ready(true)
 }
 
@@ -214,30 +250,55 @@ struct Talk {
 impl Talk {
     fn new() -> Talk {
         let mut analysis = Analysis::new();
-        let mut talk = Talk { connection: analysis.state.add_connection(None), analysis, frame: 0 };
-        let hello = RequestHeader::default().with_request_api_key(KEY).with_client_id(Some("client".into()));
-        talk.said(Side::A, &frame(&hello, REQUEST_HEADER, &BrokerRegistrationRequest::default(), 0));
+        let mut talk = Talk {
+            connection: analysis.state.add_connection(None),
+            analysis,
+            frame: 0,
+        };
+        let hello = RequestHeader::default()
+            .with_request_api_key(KEY)
+            .with_client_id(Some("client".into()));
+        talk.said(
+            Side::A,
+            &frame(&hello, REQUEST_HEADER, &BrokerRegistrationRequest::default(), 0),
+        );
         talk
     }
 
     /// The rows of a PDU; all of it is decoded, end to end, and nothing is wrong or odd.
     fn said(&mut self, sender: Side, captured: &[u8]) -> Expected {
         self.frame += 1;
-        let pdu = Pdu { server: None, ..pdu(captured, self.connection, sender, self.frame) };
+        let pdu = Pdu {
+            server: None,
+            ..pdu(captured, self.connection, sender, self.frame)
+        };
         let mut tape = Tape::new();
         self.analysis.dissect(&pdu, Pass::First, &mut tape);
         assert_eq!(tiled(tape.events()), pdu.length);
         assert_eq!(tape.stop(), None);
-        assert!(!tape.events().iter().any(|event| matches!(event, TapeEvent::Fault { .. })), "{:?}", tape.events());
-        rows(&tape, captured).into_iter().map(|Row { path, is, .. }| (path, is)).collect()
+        assert!(
+            !tape
+                .events()
+                .iter()
+                .any(|event| matches!(event, TapeEvent::Fault { .. })),
+            "{:?}",
+            tape.events()
+        );
+        rows(&tape, captured)
+            .into_iter()
+            .map(|Row { path, is, .. }| (path, is))
+            .collect()
     }
 }
 
 /// A header and a body as one PDU.
 fn frame(header: &impl Encodable, header_version: i16, body: &impl Encodable, version: i16) -> Bytes {
     let mut message = BytesMut::new();
-    header.encode(&mut message, header_version).expect("kafka-protocol encodes every header");
-    body.encode(&mut message, version).expect("kafka-protocol encodes every message of its version");
+    header
+        .encode(&mut message, header_version)
+        .expect("kafka-protocol encodes every header");
+    body.encode(&mut message, version)
+        .expect("kafka-protocol encodes every message of its version");
     let size = message.len() as u32;
     [&size.to_be_bytes()[..], &message].concat().into()
 }
@@ -272,16 +333,24 @@ fn request_rows(request: &BrokerRegistrationRequest, version: i16) -> Expected {
     let mut rows = vec![
         int("BrokerId", request.broker_id.0),
         text("ClusterId", Some(&request.cluster_id)),
-        ("IncarnationId".to_owned(), Is::Uuid(request.incarnation_id.into_bytes())),
+        (
+            "IncarnationId".to_owned(),
+            Is::Uuid(request.incarnation_id.into_bytes()),
+        ),
     ];
     rows.extend(array_rows("Listeners", &request.listeners, listener_rows));
     rows.extend(array_rows("Features", &request.features, feature_rows));
     rows.push(text("Rack", request.rack.as_ref()));
     if version >= 1 {
-        rows.push(("IsMigratingZkBroker".to_owned(), Is::Bool(request.is_migrating_zk_broker.into())));
+        rows.push((
+            "IsMigratingZkBroker".to_owned(),
+            Is::Bool(request.is_migrating_zk_broker.into()),
+        ));
     }
     if version >= 2 {
-        rows.extend(array_rows("LogDirs", &request.log_dirs, |path, id| vec![(path, Is::Uuid(id.into_bytes()))]));
+        rows.extend(array_rows("LogDirs", &request.log_dirs, |path, id| {
+            vec![(path, Is::Uuid(id.into_bytes()))]
+        }));
     }
     if version >= 3 {
         rows.push(int("PreviousBrokerEpoch", request.previous_broker_epoch));
@@ -322,7 +391,10 @@ fn response_rows(response: &BrokerRegistrationResponse) -> Expected {
 
 fn array_rows<T>(name: &str, elements: &[T], rows: impl Fn(String, &T) -> Expected) -> Expected {
     let array = vec![(name.to_owned(), Is::Array(elements.len() as u32))];
-    let elements = elements.iter().enumerate().flat_map(|(i, element)| rows(format!("{name}[{i}]"), element));
+    let elements = elements
+        .iter()
+        .enumerate()
+        .flat_map(|(i, element)| rows(format!("{name}[{i}]"), element));
     array.into_iter().chain(elements).collect()
 }
 
@@ -331,10 +403,16 @@ fn tag_rows(above: &str, tags: &Tags) -> Expected {
     let field = |(i, (tag, data)): (usize, (&i32, &Bytes))| {
         let path = format!("{above}TaggedFields[{i}]");
         let value = (format!("{path}.Data"), Is::Bytes(data.to_vec()));
-        let (tag, size) = (int(&format!("{path}.Tag"), *tag), int(&format!("{path}.Size"), data.len() as i64));
+        let (tag, size) = (
+            int(&format!("{path}.Tag"), *tag),
+            int(&format!("{path}.Size"), data.len() as i64),
+        );
         [(path, Is::Struct), tag, size, value]
     };
-    section.into_iter().chain(tags.iter().enumerate().flat_map(field)).collect()
+    section
+        .into_iter()
+        .chain(tags.iter().enumerate().flat_map(field))
+        .collect()
 }
 
 fn int(path: &str, value: impl Into<i64>) -> (String, Is) {
@@ -342,7 +420,10 @@ fn int(path: &str, value: impl Into<i64>) -> (String, Is) {
 }
 
 fn text(path: &str, value: Option<&StrBytes>) -> (String, Is) {
-    (path.to_owned(), value.map_or(Is::Null, |text| Is::Text(text.as_bytes().to_vec())))
+    (
+        path.to_owned(),
+        value.map_or(Is::Null, |text| Is::Text(text.as_bytes().to_vec())),
+    )
 }
 
 fn request_header() -> impl Strategy<Value = RequestHeader> {

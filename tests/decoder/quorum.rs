@@ -10,16 +10,26 @@ type Node = (i32, QuorumRole, Option<i64>, Option<i64>);
 
 /// What is known of the only cluster of a capture: leaders by epoch, voters, nodes.
 fn known(capture: &str) -> (Vec<(i32, i32)>, Vec<i32>, Vec<Node>) {
-    let path = captures().into_iter().find(|path| name(path) == capture).expect("the capture is there");
+    let path = captures()
+        .into_iter()
+        .find(|path| name(path) == capture)
+        .expect("the capture is there");
     let Conversation { analysis, .. } = conversation(&path);
     let quorums = &analysis.state.quorums;
     let cluster = quorums.only_cluster().expect("there is one cluster");
-    assert_eq!(analysis.state.names.bytes(cluster).len(), 22, "{capture} names its cluster");
+    assert_eq!(
+        analysis.state.names.bytes(cluster).len(),
+        22,
+        "{capture} names its cluster"
+    );
     let quorum = quorums.get(cluster).expect("it is known");
     let node = |(id, node): (i32, &kraft::internals::state::quorum::NodeState)| {
         (id, quorums.role(cluster, id), node.log_end_offset, node.lag())
     };
-    let nodes = (0..4000).filter_map(|id| Some((id, quorums.node(cluster, id)?))).map(node).collect();
+    let nodes = (0..4000)
+        .filter_map(|id| Some((id, quorums.node(cluster, id)?)))
+        .map(node)
+        .collect();
     let leaders = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     (leaders, quorum.voters().0.to_vec(), nodes)
 }
@@ -49,9 +59,16 @@ fn nobody_leads_without_a_majority() {
         ("trouble-no-majority-3.3.pcap", QuorumRole::Voter),
     ] {
         let (.., nodes) = known(capture);
-        let voters: Vec<(i32, QuorumRole)> =
-            nodes.iter().map(|node| (node.0, node.1)).filter(|(id, _)| *id >= 3000).collect();
-        assert_eq!(voters, [(3000, of_leader), (3001, QuorumRole::Voter), (3002, QuorumRole::Voter)], "{capture}");
+        let voters: Vec<(i32, QuorumRole)> = nodes
+            .iter()
+            .map(|node| (node.0, node.1))
+            .filter(|(id, _)| *id >= 3000)
+            .collect();
+        assert_eq!(
+            voters,
+            [(3000, of_leader), (3001, QuorumRole::Voter), (3002, QuorumRole::Voter)],
+            "{capture}"
+        );
     }
 }
 
@@ -60,7 +77,14 @@ fn a_removed_voter_is_no_voter() {
     let (leaders, voters, nodes) = known("controllers-kafka-4.4.pcap");
     assert_eq!((leaders, voters), (vec![(1, 3000)], vec![3000]));
     let roles: Vec<(i32, QuorumRole)> = nodes.iter().map(|node| (node.0, node.1)).collect();
-    assert_eq!(roles, [(1, QuorumRole::Observer), (3000, QuorumRole::Leader), (3001, QuorumRole::Observer)]);
+    assert_eq!(
+        roles,
+        [
+            (1, QuorumRole::Observer),
+            (3000, QuorumRole::Leader),
+            (3001, QuorumRole::Observer)
+        ]
+    );
 }
 
 #[test]
@@ -69,5 +93,8 @@ fn nodes_that_cannot_fetch_lag_behind() {
     let lags: Vec<(i32, Option<i64>)> = nodes.iter().map(|node| (node.0, node.3)).collect();
     let zero = Some(0);
     // The leader does not fetch.
-    assert_eq!(lags, [(1, zero), (2, Some(16)), (3000, None), (3001, zero), (3002, zero)]);
+    assert_eq!(
+        lags,
+        [(1, zero), (2, Some(16)), (3000, None), (3001, zero), (3002, zero)]
+    );
 }

@@ -98,8 +98,17 @@ impl Filling<'_> {
             "RequestApiVersion" => Some(version.to_be_bytes().to_vec()),
             _ => None,
         };
-        let body = encoded(api.message(direction), version, &|field| self.choose(field), self.unknown.as_bytes());
-        [encoded(header, header_version, &of_header, self.unknown.as_bytes()), body].concat()
+        let body = encoded(
+            api.message(direction),
+            version,
+            &|field| self.choose(field),
+            self.unknown.as_bytes(),
+        );
+        [
+            encoded(header, header_version, &of_header, self.unknown.as_bytes()),
+            body,
+        ]
+        .concat()
     }
 }
 
@@ -119,10 +128,18 @@ fn framed(bytes: &[u8]) -> Vec<u8> {
 /// The message, whole and damaged in all ways.
 fn cases(filling: &Filling, api: &'static Api, direction: Direction, version: i16, out: &mut Vec<Case>) {
     let message = filling.message(api, direction, version);
-    let Some(at) = message.windows(SECRET.len()).position(|part| part == SECRET.as_bytes()) else { return };
+    let Some(at) = message.windows(SECRET.len()).position(|part| part == SECRET.as_bytes()) else {
+        return;
+    };
     let behind = at + SECRET.len();
     let about = |what: &str| format!("{} v{version}, {what}", api.message(direction).name());
-    let asked = framed(&Filling { config: PASSWORD, ..*filling }.message(api, Direction::Request, version));
+    let asked = framed(
+        &Filling {
+            config: PASSWORD,
+            ..*filling
+        }
+        .message(api, Direction::Request, version),
+    );
     // Key and version of a request are at its start.
     let other = |bytes: &[u8], key: i16, version: i16| {
         [&bytes[..4], &key.to_be_bytes(), &version.to_be_bytes(), &bytes[8..]].concat()
@@ -131,7 +148,14 @@ fn cases(filling: &Filling, api: &'static Api, direction: Direction, version: i1
     let sized = |more: i32| [&(message.len() as i32 + more).to_be_bytes()[..], &message].concat();
     let trailing = [&message, &b"\0\0"[..], SECRET.as_bytes()].concat();
     let damaged = [
-        (if filling.lack == 0 { "whole" } else { "with a damaged message inside" }, whole.clone()),
+        (
+            if filling.lack == 0 {
+                "whole"
+            } else {
+                "with a damaged message inside"
+            },
+            whole.clone(),
+        ),
         ("cut inside the secret", framed(&message[..behind - 1])),
         ("cut behind the secret", framed(&message[..behind])),
         ("cut a byte later", framed(&message[..(behind + 1).min(message.len())])),
@@ -139,19 +163,36 @@ fn cases(filling: &Filling, api: &'static Api, direction: Direction, version: i1
         ("with bytes behind it", framed(&trailing)),
         ("with a size that is too small", sized(-3)),
         ("with a size that is too large", sized(3)),
-        ("with unknown fields", framed(&Filling { unknown: SECRET, ..*filling }.message(api, direction, version))),
+        (
+            "with unknown fields",
+            framed(
+                &Filling {
+                    unknown: SECRET,
+                    ..*filling
+                }
+                .message(api, direction, version),
+            ),
+        ),
         ("with an impossible size", [&[0x7f; 4], &message[..]].concat()),
     ];
     let is_request = direction == Direction::Request;
     let mut add = |what, asked: Option<&Vec<u8>>, bytes| {
         let sender = if is_request { Side::A } else { Side::B };
-        out.push(Case { about: about(what), asked: asked.cloned(), sender, bytes });
+        out.push(Case {
+            about: about(what),
+            asked: asked.cloned(),
+            sender,
+            bytes,
+        });
     };
     let before = (!is_request).then_some(&asked);
     for (what, bytes) in damaged {
         add(what, before, bytes);
     }
-    for (what, key, version) in [("of an unknown version", api.request.key, 99), ("of an unknown API", 999, 0)] {
+    for (what, key, version) in [
+        ("of an unknown version", api.request.key, 99),
+        ("of an unknown API", 999, 0),
+    ] {
         match is_request {
             true => add(what, None, other(&whole, key, version)),
             false => add(what, Some(&other(&asked, key, version)), whole.clone()),
@@ -160,7 +201,11 @@ fn cases(filling: &Filling, api: &'static Api, direction: Direction, version: i1
     if is_request {
         // The length of the client id follows key, version and correlation id.
         let length = (behind as i16 - 10).to_be_bytes();
-        add("with a client id that goes on too long", None, framed(&[&message[..8], &length, &message[10..]].concat()));
+        add(
+            "with a client id that goes on too long",
+            None,
+            framed(&[&message[..8], &length, &message[10..]].concat()),
+        );
     } else {
         add("without its request", None, whole);
     }
@@ -181,13 +226,25 @@ fn all(filling: &Filling, out: &mut Vec<Case>) {
 
 /// Values of the metadata log with secrets: records as Kafka writes them, newer ones and damaged ones.
 fn values() -> Vec<Vec<u8>> {
-    let filling = Filling { config: PASSWORD, inside: 0, lack: 0, records: &[], unknown: "" };
+    let filling = Filling {
+        config: PASSWORD,
+        inside: 0,
+        lack: 0,
+        records: &[],
+        unknown: "",
+    };
     let mut values = Vec::new();
     for message in METADATA_RECORDS.iter().flatten() {
         for version in message.versions.first..=message.versions.last {
             let fields = |unknown: &str| encoded(message, version, &|field| filling.choose(field), unknown.as_bytes());
             let record = |frame: u8, kind: i16, version: i16, fields: &[u8]| {
-                [&varint(frame.into()), &varint(kind as u32), &varint(version as u32), fields].concat()
+                [
+                    &varint(frame.into()),
+                    &varint(kind as u32),
+                    &varint(version as u32),
+                    fields,
+                ]
+                .concat()
             };
             if version == message.versions.last {
                 values.push(record(1, message.key, version, &fields(SECRET)));
@@ -219,8 +276,11 @@ fn damaged_batches() -> Vec<Vec<u8>> {
     const MAGIC: usize = 16;
     const CRC: usize = 17;
     const COUNT: usize = 57;
-    let records: Vec<Vec<u8>> =
-        values().iter().enumerate().map(|(i, value)| batches::record(i as i32, value)).collect();
+    let records: Vec<Vec<u8>> = values()
+        .iter()
+        .enumerate()
+        .map(|(i, value)| batches::record(i as i32, value))
+        .collect();
     let (count, plain) = (records.len() as i32, records.concat());
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&plain).expect("a vector takes all");
@@ -232,7 +292,15 @@ fn damaged_batches() -> Vec<Vec<u8>> {
         batch
     };
     // An old message: checksum, magic 1, attributes, timestamp, no key, the value.
-    let old = [&[0; 4][..], &[1, 0], &[0; 8], &[0xff; 4], &(plain.len() as u32).to_be_bytes(), &plain].concat();
+    let old = [
+        &[0; 4][..],
+        &[1, 0],
+        &[0; 8],
+        &[0xff; 4],
+        &(plain.len() as u32).to_be_bytes(),
+        &plain,
+    ]
+    .concat();
     vec![
         batches::counted(0, 1, count, &gzip),
         batches::counted(0, 1, count, &gzip[..gzip.len() / 2]),
@@ -262,15 +330,40 @@ pub fn everything() -> Vec<Case> {
     let mut out = Vec::new();
     let credential = batches::record(0, values().last().expect("there are some"));
     let batch = batches::batch(0, 0, &[credential]);
-    let filling = Filling { config: PASSWORD, inside: 51, lack: 0, records: &batch, unknown: "" };
+    let filling = Filling {
+        config: PASSWORD,
+        inside: 51,
+        lack: 0,
+        records: &batch,
+        unknown: "",
+    };
     all(&filling, &mut out);
     // Configs that only the message calls sensitive. Other messages inside an Envelope.
     for (key, version) in [(19, 5), (19, 7), (32, 0), (32, 4)] {
-        cases(&Filling { config: ORDINARY, ..filling }, &APIS[key], Direction::Response, version, &mut out);
+        cases(
+            &Filling {
+                config: ORDINARY,
+                ..filling
+            },
+            &APIS[key],
+            Direction::Response,
+            version,
+            &mut out,
+        );
     }
     for (inside, lack) in [(32, 0), (38, 0), (44, 0), (32, 1), (38, 1), (44, 1), (51, 1)] {
         for direction in [Direction::Request, Direction::Response] {
-            cases(&Filling { inside, lack, ..filling }, &APIS[58], direction, 0, &mut out);
+            cases(
+                &Filling {
+                    inside,
+                    lack,
+                    ..filling
+                },
+                &APIS[58],
+                direction,
+                0,
+                &mut out,
+            );
         }
     }
     let names: BTreeSet<&str> = out.iter().filter_map(|case| case.about.split(' ').next()).collect();
@@ -279,7 +372,13 @@ pub fn everything() -> Vec<Case> {
     for records in &damaged_batches() {
         for (key, version) in [(1, 4), (1, 17), (59, 0)] {
             let before = out.len();
-            cases(&Filling { records, ..filling }, &APIS[key], Direction::Response, version, &mut out);
+            cases(
+                &Filling { records, ..filling },
+                &APIS[key],
+                Direction::Response,
+                version,
+                &mut out,
+            );
             out.truncate(before + 1);
         }
     }
@@ -290,7 +389,11 @@ pub fn everything() -> Vec<Case> {
 const CONNECTION: ConnectionId = ConnectionId(0);
 
 fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> RecordsWanted) -> Pdu<'_> {
-    Pdu { length: length as u32, wanted_records: records, ..alone::pdu(bytes, CONNECTION, sender, frame) }
+    Pdu {
+        length: length as u32,
+        wanted_records: records,
+        ..alone::pdu(bytes, CONNECTION, sender, frame)
+    }
 }
 
 /// All texts about a message: the object tree, the Info column, the labels and values in the tree, the findings, and
@@ -335,7 +438,12 @@ fn items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
             }
             TapeEvent::Buffer { number, .. } => *bytes.last_mut().expect("the PDU is open") = tape.buffer(number),
             TapeEvent::Close => drop(bytes.pop()),
-            TapeEvent::Leaf { at, len, value: FieldValue::Text { .. } | FieldValue::Bytes { .. }, .. } => {
+            TapeEvent::Leaf {
+                at,
+                len,
+                value: FieldValue::Text { .. } | FieldValue::Bytes { .. },
+                ..
+            } => {
                 out.push_str(&hex(bytes.last().expect("the PDU is open"), at, len));
                 out.push('\n');
             }
@@ -347,7 +455,8 @@ fn items(tape: &Tape, pdu: &[u8], analysis: &Analysis, out: &mut String) {
 /// Where the secret is in a text, as text or in hex.
 pub fn leak(text: &str) -> Option<&str> {
     let hex = HEXLOWER.encode(SECRET.as_bytes());
-    text.lines().find(|line| line.contains(SECRET) || line.replace(':', "").contains(&hex))
+    text.lines()
+        .find(|line| line.contains(SECRET) || line.replace(':', "").contains(&hex))
 }
 
 #[test]
@@ -363,7 +472,12 @@ fn no_text_contains_a_secret() {
         ];
         for (captured, records) in looks {
             let text = texts(&case, captured, records);
-            assert!(leak(&text).is_none(), "{}, {captured} bytes: {:?}\n{text}", case.about, leak(&text));
+            assert!(
+                leak(&text).is_none(),
+                "{}, {captured} bytes: {:?}\n{text}",
+                case.about,
+                leak(&text)
+            );
         }
     }
 }
@@ -371,9 +485,20 @@ fn no_text_contains_a_secret() {
 /// Otherwise, the other tests would prove nothing.
 #[test]
 fn whole_messages_are_decoded_to_their_end() {
-    for case in everything().iter().filter(|case| case.about.ends_with("whole") && !case.about.contains("Fetch")) {
+    for case in everything()
+        .iter()
+        .filter(|case| case.about.ends_with("whole") && !case.about.contains("Fetch"))
+    {
         let text = texts(case, case.bytes.len(), || RecordsWanted::All);
-        assert!(!text.contains("! ") && !text.contains("undecoded"), "{}\n{text}", case.about);
-        assert!(text.contains(&format!("{} bytes, not shown", SECRET.len())), "{}\n{text}", case.about);
+        assert!(
+            !text.contains("! ") && !text.contains("undecoded"),
+            "{}\n{text}",
+            case.about
+        );
+        assert!(
+            text.contains(&format!("{} bytes, not shown", SECRET.len())),
+            "{}\n{text}",
+            case.about
+        );
     }
 }

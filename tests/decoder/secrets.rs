@@ -26,7 +26,9 @@ fn frame<R: Request>(version: i16, request: &R) -> Vec<u8> {
         .with_client_id(Some(StrBytes::from_static_str("admin")))
         .encode(&mut body, R::header_version(version))
         .expect("a header that can be encoded");
-    request.encode(&mut body, version).expect("a request that can be encoded");
+    request
+        .encode(&mut body, version)
+        .expect("a request that can be encoded");
     let mut framed = BytesMut::new();
     framed.put_u32(body.len() as u32);
     framed.extend_from_slice(&body);
@@ -38,15 +40,28 @@ fn text(text: &'static str) -> StrBytes {
 }
 
 pub fn alter_configs(version: i16) -> Vec<u8> {
-    let config = |name, value| AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)));
-    let configs = vec![config("segment.bytes", SIZE), config("listener.name.in.ssl.key.password", PASSWORD)];
-    let broker = AlterConfigsResource::default().with_resource_type(4).with_resource_name(text("3"));
+    let config = |name, value| {
+        AlterableConfig::default()
+            .with_name(text(name))
+            .with_value(Some(text(value)))
+    };
+    let configs = vec![
+        config("segment.bytes", SIZE),
+        config("listener.name.in.ssl.key.password", PASSWORD),
+    ];
+    let broker = AlterConfigsResource::default()
+        .with_resource_type(4)
+        .with_resource_name(text("3"));
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![broker.with_configs(configs)]);
     frame(version, &request)
 }
 
 pub fn create_topics() -> Vec<u8> {
-    let config = |name, value| CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)));
+    let config = |name, value| {
+        CreatableTopicConfig::default()
+            .with_name(text(name))
+            .with_value(Some(text(value)))
+    };
     let topic = CreatableTopic::default()
         .with_name(TopicName(text("orders")))
         .with_configs(vec![config("segment.bytes", SIZE), config("my.own.secret", PASSWORD)]);
@@ -81,7 +96,10 @@ fn the_text_of_a_message_has_no_password() {
         assert!(!text.contains(PASSWORD), "{text}");
     }
     let raw = dumped(&pdu(&of_an_unknown_version()));
-    assert!(raw.contains("bytes, not shown") && !raw.contains(&hex(PASSWORD)), "{raw}");
+    assert!(
+        raw.contains("bytes, not shown") && !raw.contains(&hex(PASSWORD)),
+        "{raw}"
+    );
 }
 
 /// The end of a message whose beginning was lost, one behind a size that cannot be right, and an answer to nobody knows what.
@@ -90,9 +108,22 @@ fn bytes_of_no_known_message_are_not_shown() {
     let behind = |beginning: &[u8]| [beginning, PASSWORD.as_bytes()].concat();
     let (rest, unframed) = (behind(b"r\0"), behind(&[0x7f; 8]));
     let answer = behind(&[0, 0, 0, 4 + PASSWORD.len() as u8, 0, 0, 0, 1]);
-    for pdu in [Pdu { is_stray: true, ..pdu(&rest) }, pdu(&unframed), Pdu { sender: Side::B, ..pdu(&answer) }] {
+    for pdu in [
+        Pdu {
+            is_stray: true,
+            ..pdu(&rest)
+        },
+        pdu(&unframed),
+        Pdu {
+            sender: Side::B,
+            ..pdu(&answer)
+        },
+    ] {
         let text = dumped(&pdu);
-        assert!(text.contains("bytes, not shown") && !text.contains(&hex(PASSWORD)), "{text}");
+        assert!(
+            text.contains("bytes, not shown") && !text.contains(&hex(PASSWORD)),
+            "{text}"
+        );
     }
 }
 

@@ -43,7 +43,11 @@ fn every_field_is_decoded_at_its_place_with_its_value() {
         for (want, got) in iter::zip(&wanted, &decoded) {
             same_row(want, got)?;
         }
-        let missing = wanted.get(decoded.len()..).unwrap_or_default().iter().find(|want| is_due(want, said));
+        let missing = wanted
+            .get(decoded.len()..)
+            .unwrap_or_default()
+            .iter()
+            .find(|want| is_due(want, said));
         let beyond = decoded.get(wanted.len()).filter(|_| want.get("stopped").is_none());
         match (missing, beyond) {
             (Some(missing), _) => Err(format!("{} is not decoded", missing.row.path)),
@@ -63,9 +67,16 @@ fn decoding_stops_where_an_independent_decoder_stops() {
         let fault = *errors(said).first().ok_or("no error is noted")?;
         // Of a value with a fault inside, what comes before the fault is decoded: tag and size of a tagged field, a count.
         let is_between = |row: &&Row| offset <= row.at && row.at < fault && row.len > 0 && row.is != Is::Struct;
-        match decoded_rows(said).iter().filter(is_between).find(|row| !row.path.starts_with(path)) {
+        match decoded_rows(said)
+            .iter()
+            .filter(is_between)
+            .find(|row| !row.path.starts_with(path))
+        {
             _ if fault < offset => Err(format!("an error is noted at {fault}, before {path} at {offset}")),
-            Some(row) => Err(format!("{} is decoded before the error at {fault}, after {path} at {offset}", row.path)),
+            Some(row) => Err(format!(
+                "{} is decoded before the error at {fault}, after {path} at {offset}",
+                row.path
+            )),
             None => Ok(()),
         }
     });
@@ -81,7 +92,11 @@ fn errors_are_reported_only_where_kafka_rejects_a_message() {
             // Kafka reads this value, an independent reader does not: the sidecar says nothing about what comes after it.
             Some("lenient") if want.get("stopped").is_some() => {
                 let at = number(&want["stopped"]["offset"]);
-                if errors.contains(&at) { Err(format!("an error is noted at {at}")) } else { Ok(()) }
+                if errors.contains(&at) {
+                    Err(format!("an error is noted at {at}"))
+                } else {
+                    Ok(())
+                }
             }
             None | Some("lenient") if !errors.is_empty() => Err(format!("errors are noted at {errors:?}")),
             _ => Ok(()),
@@ -93,10 +108,15 @@ fn errors_are_reported_only_where_kafka_rejects_a_message() {
 fn bytes_after_the_end_of_a_message_are_counted() {
     hold(|&Case { want, said, .. }| {
         let count = said.tape.events().iter().find_map(|event| match event {
-            TapeEvent::Fault { fault: Fault::TrailingBytes { count }, .. } => Some(*count),
+            TapeEvent::Fault {
+                fault: Fault::TrailingBytes { count },
+                ..
+            } => Some(*count),
             _ => None,
         });
-        let wanted = want.get("trailing").map(|_| number(&want["pdu_length"]) - end_of_fields(want));
+        let wanted = want
+            .get("trailing")
+            .map(|_| number(&want["pdu_length"]) - end_of_fields(want));
         same("trailing bytes", &wanted, &count)
     });
 }
@@ -111,9 +131,15 @@ fn requests_and_responses_know_each_other() {
         let is_read = talk.iter().any(|said| *partner == said.read.frame);
         let partner = if is_read { partner } else { &Value::Null };
         // A sidecar does not list a message that has a hole.
-        let has_hole =
-            |frame| talk.iter().any(|it| it.read.frame == frame && it.read.bytes.len() < it.read.length as usize);
-        let found = said.summary.partner.map(|found| found.frame).filter(|frame| is_read || !has_hole(*frame));
+        let has_hole = |frame| {
+            talk.iter()
+                .any(|it| it.read.frame == frame && it.read.bytes.len() < it.read.length as usize)
+        };
+        let found = said
+            .summary
+            .partner
+            .map(|found| found.frame)
+            .filter(|frame| is_read || !has_hole(*frame));
         same("direction", &direction, &said.summary.direction)?;
         same("partner", partner, &found.into())
     });
@@ -145,7 +171,11 @@ fn hold(check: impl Fn(&Case) -> Result<(), String>) {
         }
     }
     let shown = wrong[..wrong.len().min(SHOWN)].concat();
-    assert!(wrong.is_empty(), "{} PDUs are not as their sidecars say{shown}", wrong.len());
+    assert!(
+        wrong.is_empty(),
+        "{} PDUs are not as their sidecars say{shown}",
+        wrong.len()
+    );
 }
 
 fn sidecars() -> Vec<(PathBuf, Value)> {
@@ -175,7 +205,8 @@ fn is_before(one: &Value, other: &Value) -> bool {
 /// A PDU is not there for the reader if the capture has not all of it, or if it comes after one with a wrong size.
 fn may_be_missing(want: &Value, all: &[Value]) -> bool {
     let has_wrong_size = |pdu: &Value| {
-        pdu.get("hex").is_some_and(|hex| !bytes(hex).starts_with(&(number(&pdu["pdu_length"]) - 4).to_be_bytes()))
+        pdu.get("hex")
+            .is_some_and(|hex| !bytes(hex).starts_with(&(number(&pdu["pdu_length"]) - 4).to_be_bytes()))
     };
     want["incomplete"] == true || all.iter().any(|other| is_before(other, want) && has_wrong_size(other))
 }
@@ -189,7 +220,13 @@ struct Wanted {
 /// Whether a row can be decoded: its own bytes are captured, and the version of its message is known. A struct has no byte of
 /// its own, so none begins where the bytes end.
 fn is_due(want: &Wanted, said: &Dissected) -> bool {
-    let Row { at, len, prefix, ref is, .. } = want.row;
+    let Row {
+        at,
+        len,
+        prefix,
+        ref is,
+        ..
+    } = want.row;
     let own = match is {
         Is::Struct => 1,
         Is::Array(_) | Is::Tags(_) => u32::from(prefix),
@@ -202,8 +239,16 @@ fn is_due(want: &Wanted, said: &Dissected) -> bool {
 fn wanted_rows(want: &Value, said: &Dissected) -> Vec<Wanted> {
     let is_header =
         |path: &str| path == "Size" || path.starts_with("RequestHeader") || path.starts_with("ResponseHeader");
-    let rows = array(&want["fields"]).iter().filter(|row| said.summary.body.is_some() || is_header(text(&row[0])));
-    let wanted = rows.flat_map(|row| if row[1] == "tagged_field" { tagged_field(row) } else { vec![wanted(row)] });
+    let rows = array(&want["fields"])
+        .iter()
+        .filter(|row| said.summary.body.is_some() || is_header(text(&row[0])));
+    let wanted = rows.flat_map(|row| {
+        if row[1] == "tagged_field" {
+            tagged_field(row)
+        } else {
+            vec![wanted(row)]
+        }
+    });
     wanted.map(|wanted| as_captured(wanted, said)).collect()
 }
 
@@ -219,8 +264,17 @@ fn as_captured(mut wanted: Wanted, said: &Dissected) -> Wanted {
 fn wanted(row: &Value) -> Wanted {
     let prefix = row.get(5).and_then(Value::as_u64).unwrap_or(0) as u8;
     let (at, len) = (number(&row[2]), row[3].as_u64());
-    let row = Row { path: text(&row[0]).to_owned(), at, len: len.unwrap_or(0) as u32, prefix, is: is(row) };
-    Wanted { row, is_whole: len.is_some() }
+    let row = Row {
+        path: text(&row[0]).to_owned(),
+        at,
+        len: len.unwrap_or(0) as u32,
+        prefix,
+        is: is(row),
+    };
+    Wanted {
+        row,
+        is_whole: len.is_some(),
+    }
 }
 
 fn is(row: &Value) -> Is {
@@ -242,7 +296,13 @@ fn is(row: &Value) -> Is {
 fn tagged_field(row: &Value) -> Vec<Wanted> {
     let (path, at, more) = (text(&row[0]), number(&row[2]), &row[6]);
     let part = |name: &str, at, len, is| Wanted {
-        row: Row { path: format!("{path}{name}"), at, len, prefix: 0, is },
+        row: Row {
+            path: format!("{path}{name}"),
+            at,
+            len,
+            prefix: 0,
+            is,
+        },
         is_whole: true,
     };
     let int = |key: &str| Is::Int(number(&more[key]).into());
@@ -253,12 +313,20 @@ fn tagged_field(row: &Value) -> Vec<Wanted> {
         return vec![tag, size];
     }
     let data = bytes(&row[4]);
-    let data = part(".Data", number(&more["data_offset"]), data.len() as u32, Is::Bytes(data));
+    let data = part(
+        ".Data",
+        number(&more["data_offset"]),
+        data.len() as u32,
+        Is::Bytes(data),
+    );
     vec![part("", at, number(&row[3]), Is::Struct), tag, size, data]
 }
 
 fn decoded_rows(said: &Dissected) -> Vec<Row> {
-    rows(&said.tape, &said.read.bytes).into_iter().filter(|row| !row.path.ends_with("Undecoded")).collect()
+    rows(&said.tape, &said.read.bytes)
+        .into_iter()
+        .filter(|row| !row.path.ends_with("Undecoded"))
+        .collect()
 }
 
 /// What is not whole has no length to hold: the independent reader stopped inside, or the capture ends there.
@@ -274,7 +342,11 @@ fn same_row(want: &Wanted, got: &Row) -> Result<(), String> {
 }
 
 fn same<T: PartialEq + std::fmt::Debug>(what: &str, want: &T, got: &T) -> Result<(), String> {
-    if want == got { Ok(()) } else { Err(format!("{what}: want {want:?}, got {got:?}")) }
+    if want == got {
+        Ok(())
+    } else {
+        Err(format!("{what}: want {want:?}, got {got:?}"))
+    }
 }
 
 fn severity(want: &Value) -> Option<&str> {
@@ -292,12 +364,24 @@ fn errors(said: &Dissected) -> Vec<u32> {
 
 /// Kafka rejects a version that it does not know. Here it may just be newer than the schema, which is worth a warning.
 fn is_unknown_version(said: &Dissected) -> bool {
-    let is_so = |event: &TapeEvent| matches!(event, TapeEvent::Fault { fault: Fault::UnknownVersion { .. }, .. });
+    let is_so = |event: &TapeEvent| {
+        matches!(
+            event,
+            TapeEvent::Fault {
+                fault: Fault::UnknownVersion { .. },
+                ..
+            }
+        )
+    };
     said.tape.events().iter().any(is_so)
 }
 
 fn end_of_fields(want: &Value) -> u32 {
-    array(&want["fields"]).iter().map(|row| number(&row[2]) + row[3].as_u64().unwrap_or(0) as u32).max().unwrap_or(0)
+    array(&want["fields"])
+        .iter()
+        .map(|row| number(&row[2]) + row[3].as_u64().unwrap_or(0) as u32)
+        .max()
+        .unwrap_or(0)
 }
 
 fn array(value: &Value) -> &[Value] {
@@ -305,7 +389,9 @@ fn array(value: &Value) -> &[Value] {
 }
 
 fn bytes(hex: &Value) -> Vec<u8> {
-    data_encoding::HEXLOWER.decode(text(hex).as_bytes()).expect("bytes in hex")
+    data_encoding::HEXLOWER
+        .decode(text(hex).as_bytes())
+        .expect("bytes in hex")
 }
 
 fn text(value: &Value) -> &str {
@@ -313,5 +399,8 @@ fn text(value: &Value) -> &str {
 }
 
 fn number(value: &Value) -> u32 {
-    value.as_u64().and_then(|value| value.try_into().ok()).unwrap_or_else(|| panic!("{value} is no number"))
+    value
+        .as_u64()
+        .and_then(|value| value.try_into().ok())
+        .unwrap_or_else(|| panic!("{value} is no number"))
 }

@@ -81,13 +81,18 @@ fn batches(tape: &Tape) -> Vec<(i64, usize)> {
     let mut found: Vec<(i64, usize)> = Vec::new();
     for event in tape.events() {
         match *event {
-            TapeEvent::Leaf { field, value: tape::FieldValue::Int(base), .. } if name(field) == "BaseOffset" => {
-                found.push((base, 0))
-            }
+            TapeEvent::Leaf {
+                field,
+                value: tape::FieldValue::Int(base),
+                ..
+            } if name(field) == "BaseOffset" => found.push((base, 0)),
             TapeEvent::Open { field, .. } if name(field) == "MetadataRecord" => {
                 found.last_mut().expect("a batch").1 += 1
             }
-            TapeEvent::Fault { fault: Fault::WrongCrc { .. } | Fault::CutBatch, .. } => panic!("{event:?}"),
+            TapeEvent::Fault {
+                fault: Fault::WrongCrc { .. } | Fault::CutBatch,
+                ..
+            } => panic!("{event:?}"),
             _ => {}
         }
     }
@@ -96,7 +101,10 @@ fn batches(tape: &Tape) -> Vec<(i64, usize)> {
 
 fn parts(tape: &Tape) -> Vec<BatchPart> {
     let part = |event: &TapeEvent| match *event {
-        TapeEvent::Fault { fault: Fault::PartOfBatch { part }, .. } => Some(part),
+        TapeEvent::Fault {
+            fault: Fault::PartOfBatch { part },
+            ..
+        } => Some(part),
         _ => None,
     };
     tape.events().iter().filter_map(part).collect()
@@ -154,12 +162,18 @@ fn a_chunk_without_its_beginning_is_shown_as_bytes() {
     let mut talk = Talk::new();
     let line = talk.connect(HOST_1);
     fetch(&mut talk, line, 1, 30, &whole[30..], whole.len());
-    assert_eq!((shown(&talk), parts(&talk.last().tape)), (vec![], vec![BatchPart::Unknown]));
+    assert_eq!(
+        (shown(&talk), parts(&talk.last().tape)),
+        (vec![], vec![BatchPart::Unknown])
+    );
     // One is missing in the midst.
     fetch(&mut talk, line, 1, 0, &whole[..30], whole.len());
     assert_eq!(parts(&talk.last().tape), [BatchPart::Start]);
     fetch(&mut talk, line, 1, 40, &whole[40..], whole.len());
-    assert_eq!((shown(&talk), parts(&talk.last().tape)), (vec![], vec![BatchPart::Unknown]));
+    assert_eq!(
+        (shown(&talk), parts(&talk.last().tape)),
+        (vec![], vec![BatchPart::Unknown])
+    );
 }
 
 #[test]
@@ -205,11 +219,21 @@ fn reassembled_snapshots_have_their_own_buffer() {
     fetch(&mut talk, line, 1, 0, &whole[..10], whole.len());
     fetch(&mut talk, line, 1, 10, &whole[10..], whole.len());
     let events = talk.last().tape.events();
-    let at = events.iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == RECORD_BATCH));
+    let at = events
+        .iter()
+        .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == RECORD_BATCH));
     let at = at.expect("a batch");
     let first = batch(0, 2).len() as u32;
-    assert!(matches!(events[at], TapeEvent::Open { len, .. } if len == first - 10), "{:?}", events[at]);
-    assert!(matches!(events[at + 1], TapeEvent::Buffer { len, .. } if len == first), "{:?}", events[at + 1]);
+    assert!(
+        matches!(events[at], TapeEvent::Open { len, .. } if len == first - 10),
+        "{:?}",
+        events[at]
+    );
+    assert!(
+        matches!(events[at + 1], TapeEvent::Buffer { len, .. } if len == first),
+        "{:?}",
+        events[at + 1]
+    );
     assert_eq!(talk.last().tape.buffer(0), batch(0, 2));
 }
 
@@ -222,9 +246,14 @@ type Known = (BTreeMap<String, (i16, PduId)>, BTreeMap<i32, (i64, PduId)>);
 fn known(analysis: &Analysis, connection: ConnectionId) -> Known {
     let register = &analysis.state;
     let cluster = register.cluster_of_log(connection);
-    let Some(log) = register.log(cluster) else { return Known::default() };
+    let Some(log) = register.log(cluster) else {
+        return Known::default();
+    };
     let name = |text| String::from_utf8(register.names.bytes(text).to_vec()).expect("a feature is text");
-    let levels = log.feature_levels.iter().map(|(feature, known)| (name(feature), *known));
+    let levels = log
+        .feature_levels
+        .iter()
+        .map(|(feature, known)| (name(feature), *known));
     let brokers = log.brokers.iter().filter(|(_, logged)| !logged.unregistered);
     let brokers = brokers.map(|(broker, logged)| (broker, (logged.epoch, logged.pdu)));
     (levels.collect(), brokers.collect())
@@ -262,10 +291,18 @@ fn an_older_snapshot_does_not_undo_newer_records() {
     let mut talk = Talk::new();
     let (line, late) = (talk.connect(HOST_1), talk.connect(HOST_2));
     talk.ask(line, 12, &kafka_protocol::messages::FetchRequest::default());
-    let log = [one_batch(40, level("metadata.version", 26)), one_batch(41, register(1, [8; 16], 9))].concat();
+    let log = [
+        one_batch(40, level("metadata.version", 26)),
+        one_batch(41, register(1, [8; 16], 9)),
+    ]
+    .concat();
     talk.answer(line, &fetched(METADATA, log));
     let before = known_to(&talk);
-    let whole = [one_batch(0, level("metadata.version", 25)), one_batch(1, register(1, [7; 16], 5))].concat();
+    let whole = [
+        one_batch(0, level("metadata.version", 25)),
+        one_batch(1, register(1, [7; 16], 5)),
+    ]
+    .concat();
     for end in [30, 41, 42] {
         fetch_of(&mut talk, late, (end, 1), 0, &whole, whole.len());
         assert_eq!(known_to(&talk), before, "a snapshot up to {end}");
@@ -280,7 +317,11 @@ fn an_older_snapshot_does_not_undo_newer_records() {
 fn two_replicas_can_fetch_the_same_snapshot() {
     let mut talk = Talk::new();
     let (line, late) = (talk.connect(HOST_1), talk.connect(HOST_2));
-    let whole = [one_batch(0, level("metadata.version", 25)), one_batch(1, register(1, [7; 16], 5))].concat();
+    let whole = [
+        one_batch(0, level("metadata.version", 25)),
+        one_batch(1, register(1, [7; 16], 5)),
+    ]
+    .concat();
     fetch_of(&mut talk, line, (30, 1), 0, &whole, whole.len());
     let before = known_to(&talk);
     fetch_of(&mut talk, late, (30, 1), 0, &whole, whole.len());
@@ -300,7 +341,9 @@ fn records_of(name: &str) -> Vec<Value> {
     let dumps: Vec<&str> = text.split("Dumping ").collect();
     assert!(dumps[1].contains(".checkpoint"), "a snapshot comes first");
     let payloads = dumps[1].lines().filter_map(|line| line.split_once(" payload: "));
-    payloads.map(|(_, json)| serde_json::from_str(json).expect("a record is told in JSON")).collect()
+    payloads
+        .map(|(_, json)| serde_json::from_str(json).expect("a record is told in JSON"))
+        .collect()
 }
 
 fn captures() -> PathBuf {
@@ -313,9 +356,14 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
     let is_snapshot = |body: Option<&schema::MessageSpec>| body.is_some_and(|of| of.id == FETCH_SNAPSHOT_RESPONSE.id);
     for (name, brokers, topics) in [("snapshot-kafka-3.9", 1, 12), ("snapshot-kafka-4.4", 1, 12)] {
         let all = pdus_of(&captures().join(format!("{name}.pcap")));
-        let last = all.iter().rfind(|said| is_snapshot(said.summary.body)).expect("a snapshot");
+        let last = all
+            .iter()
+            .rfind(|said| is_snapshot(said.summary.body))
+            .expect("a snapshot");
         let connection = last.read.connection;
-        let until = all.iter().filter(|said| said.read.connection == connection && said.read.frame <= last.read.frame);
+        let until = all
+            .iter()
+            .filter(|said| said.read.connection == connection && said.read.frame <= last.read.frame);
         let mut analysis = remembering_nothing_of(all.iter().map(|said| &said.read));
         for said in until {
             look(&said.read, Pass::First, &mut analysis, &mut Tape::new());
@@ -323,14 +371,20 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
         let (mut told, mut told_topics) = ((BTreeMap::new(), BTreeMap::new()), 0);
         for record in records_of(name) {
             let (kind, data) = (record["type"].as_str().expect("a type"), &record["data"]);
-            let (text, number) = (|key: &str| data[key].as_str().unwrap_or_default(), |key: &str| data[key].as_i64());
+            let (text, number) = (
+                |key: &str| data[key].as_str().unwrap_or_default(),
+                |key: &str| data[key].as_i64(),
+            );
             match kind {
                 "FEATURE_LEVEL_RECORD" => drop(told.0.insert(text("name").to_owned(), number("featureLevel"))),
                 "REGISTER_BROKER_RECORD" => drop(told.1.insert(number("brokerId"), number("brokerEpoch"))),
                 "TOPIC_RECORD" => {
                     let id = BASE64URL_NOPAD.decode(text("topicId").as_bytes()).expect("an id");
-                    let known =
-                        analysis.state.names.topic_name(id.try_into().expect("16 bytes")).expect("a known topic");
+                    let known = analysis
+                        .state
+                        .names
+                        .topic_name(id.try_into().expect("16 bytes"))
+                        .expect("a known topic");
                     assert_eq!(&*analysis.state.names.bytes(known.0), text("name").as_bytes());
                     told_topics += 1;
                 }
@@ -338,8 +392,14 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
             }
         }
         let (levels, logged) = known(&analysis, connection);
-        let levels = levels.into_iter().map(|(feature, (level, _))| (feature, Some(i64::from(level)))).collect();
-        let logged = logged.into_iter().map(|(broker, (epoch, _))| (Some(i64::from(broker)), Some(epoch))).collect();
+        let levels = levels
+            .into_iter()
+            .map(|(feature, (level, _))| (feature, Some(i64::from(level))))
+            .collect();
+        let logged = logged
+            .into_iter()
+            .map(|(broker, (epoch, _))| (Some(i64::from(broker)), Some(epoch)))
+            .collect();
         assert_eq!((levels, logged), told, "{name}");
         assert_eq!((told.1.len(), told_topics), (brokers, topics), "{name}");
     }

@@ -18,7 +18,9 @@ const REQUEST: &str = "0000004b 003e0004 00000000 0000 00 00000000 01 0000000000
 const RESPONSE: &str = "00000014 00000000 00 00000000 0000 0000000000000000 00";
 
 fn bytes(hex: &str) -> Vec<u8> {
-    data_encoding::HEXLOWER.decode(hex.replace(' ', "").as_bytes()).expect("the samples are hex")
+    data_encoding::HEXLOWER
+        .decode(hex.replace(' ', "").as_bytes())
+        .expect("the samples are hex")
 }
 
 fn object_tree(captured: &[u8], sender: Side, frame: u32, connection: ConnectionId, analysis: &mut Analysis) -> String {
@@ -37,7 +39,10 @@ fn both_sample_messages_give_the_object_tree_of_the_specification_page() {
     let request = object_tree(&bytes(REQUEST), Side::A, 1, connection, &mut analysis);
     let response = object_tree(&bytes(RESPONSE), Side::B, 2, connection, &mut analysis);
     assert_eq!(request, without_descriptions(include_str!("specification/request.txt")));
-    assert_eq!(response, without_descriptions(include_str!("specification/response.txt")));
+    assert_eq!(
+        response,
+        without_descriptions(include_str!("specification/response.txt"))
+    );
 }
 
 /// The page describes each field behind its offset, in words that are not ours.

@@ -67,34 +67,59 @@ fn listener(talk: &Talk, number: usize, passes: impl Fn(u32) -> bool) -> Tap {
 }
 
 fn rows_of_section(talk: &Talk, name: &str, section: usize, passes: impl Fn(u32) -> bool) -> Vec<Row> {
-    let number = (0..=REPORT_TAP).find(|number| Tap::new(*number).names().0 == name).expect("there is such a table");
-    let section = listener(talk, number, passes).sections(&talk.analysis).swap_remove(section);
+    let number = (0..=REPORT_TAP)
+        .find(|number| Tap::new(*number).names().0 == name)
+        .expect("there is such a table");
+    let section = listener(talk, number, passes)
+        .sections(&talk.analysis)
+        .swap_remove(section);
     let shown = |cell: Cell| match cell {
         Cell::Unknown => String::new(),
         Cell::Text(prose) => prose.text,
         Cell::Number(number) => number.to_string(),
         Cell::Seconds(seconds) => seconds.to_string(),
     };
-    let row =
-        |cells: Vec<Cell>| section.columns.iter().map(|(name, _)| *name).zip(cells.into_iter().map(shown)).collect();
+    let row = |cells: Vec<Cell>| {
+        section
+            .columns
+            .iter()
+            .map(|(name, _)| *name)
+            .zip(cells.into_iter().map(shown))
+            .collect()
+    };
     section.rows.into_iter().map(row).collect()
 }
 
 /// Some cells of all rows.
 fn cells(rows: &[Row], columns: &[&str]) -> Vec<String> {
-    rows.iter().map(|row| columns.iter().map(|column| &*row[column]).collect::<Vec<_>>().join(" | ")).collect()
+    rows.iter()
+        .map(|row| {
+            columns
+                .iter()
+                .map(|column| &*row[column])
+                .collect::<Vec<_>>()
+                .join(" | ")
+        })
+        .collect()
 }
 
 #[test]
 fn two_processes_with_one_id_have_a_row_each() {
     let mut talk = Talk::new();
-    for (host, process, answer) in [(HOST_1, 1, accepted(7)), (HOST_2, 2, refused(101)), (HOST_2, 2, refused(101))] {
+    for (host, process, answer) in [
+        (HOST_1, 1, accepted(7)),
+        (HOST_2, 2, refused(101)),
+        (HOST_2, 2, refused(101)),
+    ] {
         let line = talk.connect(host);
         talk.ask(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
         talk.answer(line, &answer);
     }
     let rows = rows(&talk, "brokers", |_| true);
-    assert_eq!(cells(&rows, &["Broker", "State", "Attempts"]), ["1 | fenced | 1", "1 | refused | 2"]);
+    assert_eq!(
+        cells(&rows, &["Broker", "State", "Attempts"]),
+        ["1 | fenced | 1", "1 | refused | 2"]
+    );
 }
 
 #[test]
@@ -107,7 +132,9 @@ fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
             talk.answer(line, &refused(error));
         }
         let all = cells(&rows(&talk, "story", |_| true), &["Count", "What happened"]);
-        all.into_iter().filter(|sentence| sentence.contains("is reserved")).collect::<Vec<_>>()
+        all.into_iter()
+            .filter(|sentence| sentence.contains("is reserved"))
+            .collect::<Vec<_>>()
     };
     for (error, beginning) in [(119, "3 | Broker 1 (process "), (104, "3 | Warning, broker 1: ")] {
         let told = about_directory(error);
@@ -119,10 +146,18 @@ fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
 fn a_refusal_does_not_hide_a_second_fault() {
     let mut talk = Talk::new();
     let line = talk.connect(HOST_1);
-    talk.ask(line, 4, &registration(1).with_log_dirs([0, 1].map(uuid::Uuid::from_u128).into()));
+    talk.ask(
+        line,
+        4,
+        &registration(1).with_log_dirs([0, 1].map(uuid::Uuid::from_u128).into()),
+    );
     talk.answer(line, &refused(119));
     let told = story(&talk).concat();
-    assert_eq!(["AAA is reserved", "AAQ is reserved"].map(|fault| told.matches(fault).count()), [1, 1], "{told}");
+    assert_eq!(
+        ["AAA is reserved", "AAQ is reserved"].map(|fault| told.matches(fault).count()),
+        [1, 1],
+        "{told}"
+    );
 }
 
 #[test]
@@ -144,7 +179,9 @@ fn attempts(pause: i64, answers: &[Option<i16>]) -> Talk {
         talk.pause(pause);
         let line = talk.connect(HOST_1);
         talk.ask(line, 4, &registration(1));
-        answer.iter().for_each(|code| talk.answer(line, &accepted(7).with_error_code(*code)));
+        answer
+            .iter()
+            .for_each(|code| talk.answer(line, &accepted(7).with_error_code(*code)));
     }
     talk
 }
@@ -186,7 +223,11 @@ fn a_broker_that_stops_trying_may_have_been_accepted_elsewhere() {
         talk.pause(pause);
         let line = talk.connect(HOST_1);
         talk.ask(line, 1, &heartbeat(broker, 7));
-        assert_eq!(!troubles(&talk).is_empty(), is_trouble, "broker {broker} after {pause} ms");
+        assert_eq!(
+            !troubles(&talk).is_empty(),
+            is_trouble,
+            "broker {broker} after {pause} ms"
+        );
     }
 }
 
@@ -195,7 +236,11 @@ fn brokers_of_two_clusters_have_a_trouble_each() {
     let mut talk = Talk::new();
     for (cluster, error) in [("blue", 31), ("green", 119)] {
         let line = talk.connect(HOST_1);
-        talk.ask(line, 4, &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)));
+        talk.ask(
+            line,
+            4,
+            &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)),
+        );
         talk.answer(line, &refused(error));
     }
     assert_eq!(troubles(&talk), ["not_authorized", "invalid_registration"]);
@@ -206,7 +251,11 @@ fn the_cluster_is_only_named_if_there_are_several() {
     let mut talk = Talk::new();
     for (cluster, expected) in [("blue", &[""][..]), ("green", &["blue", "green"])] {
         let line = talk.connect(HOST_1);
-        talk.ask(line, 4, &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)));
+        talk.ask(
+            line,
+            4,
+            &registration(1).with_cluster_id(StrBytes::from_static_str(cluster)),
+        );
         assert_eq!(cells(&rows(&talk, "brokers", |_| true), &["Cluster"]), expected);
     }
 }
@@ -237,7 +286,10 @@ fn a_filter_does_not_change_the_state_of_a_broker() {
     talk.ask(line, 4, &registration(1));
     talk.answer(line, &refused(101));
     for passes in [|_| true, |frame| frame == 1, |frame| frame == 2] {
-        assert_eq!(cells(&rows(&talk, "brokers", passes), &["Broker", "State"]), ["1 | refused"]);
+        assert_eq!(
+            cells(&rows(&talk, "brokers", passes), &["Broker", "State"]),
+            ["1 | refused"]
+        );
     }
 }
 
@@ -280,7 +332,10 @@ fn votes_are_counted_for_their_candidate() {
         talk.answer(line, &voted(granted, (-1, 5)));
     }
     let rows = rows(&talk, "quorum", |_| true);
-    let counts = cells(&rows, &["Node", "State", "Votes requested", "Votes granted", "Pre-votes"]);
+    let counts = cells(
+        &rows,
+        &["Node", "State", "Votes requested", "Votes granted", "Pre-votes"],
+    );
     assert_eq!(counts, ["1 | candidate | 1 | 1 | 1 of 2", "3 | voter | 0 | 0 | "]);
 }
 
@@ -292,10 +347,16 @@ fn the_attempts_of_a_process_are_told_once_with_their_number() {
         talk.ask(line, 4, &registration(1).with_incarnation_id(incarnation(process)));
         talk.answer(line, &answer);
     }
-    let told = cells(&rows(&talk, "story", |_| true), &["Frame", "Count", "Last frame", "What happened"]);
+    let told = cells(
+        &rows(&talk, "story", |_| true),
+        &["Frame", "Count", "Last frame", "What happened"],
+    );
     // Not the findings.
-    let is_change =
-        |line: &&String| ["requested", "was refused", "was accepted"].iter().any(|word| line.contains(word));
+    let is_change = |line: &&String| {
+        ["requested", "was refused", "was accepted"]
+            .iter()
+            .any(|word| line.contains(word))
+    };
     let told: Vec<&String> = told.iter().filter(is_change).collect();
     let cluster = "cluster 3iGUV1m1HTdSD1vw6s_3qA";
     assert_eq!(
@@ -315,7 +376,10 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
     let mut talk = Talk::new();
     let line = talk.connect(HOST_1);
     talk.ask(line, 12, &FetchRequest::default());
-    talk.answer(line, &fetched(METADATA, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])));
+    talk.answer(
+        line,
+        &fetched(METADATA, batch(0, 0, &[record(0, &register(5, [1; 16], 7))])),
+    );
     let rows = rows(&talk, "brokers", |_| true);
     let cells = cells(&rows, &["Broker", "Process", "Registered", "Heartbeats"]);
     assert_eq!(cells, ["5 | AQEBAQ | 0.000 s, frame 2, epoch 7 | 0"]);
@@ -325,20 +389,34 @@ fn a_broker_may_be_known_from_the_metadata_log_alone() {
 fn the_report_says_how_many_changes_are_missing() {
     let mut analysis = Analysis::new();
     for node in 0.. {
-        analysis.state.changes.record(PduId(node as u32), Some(Change::FetchStarted { node, offset: 0 }));
+        analysis
+            .state
+            .changes
+            .record(PduId(node as u32), Some(Change::FetchStarted { node, offset: 0 }));
         if analysis.state.changes.evicted() == 3 {
             break;
         }
     }
     let not_read = Tap::new(REPORT_TAP).report(&analysis).not_read;
-    assert!(matches!(&not_read[..], [only] if only.count == 3 && only.text.text.contains("events")), "{not_read:?}");
+    assert!(
+        matches!(&not_read[..], [only] if only.count == 3 && only.text.text.contains("events")),
+        "{not_read:?}"
+    );
 }
 
 #[test]
 fn a_group_has_its_members_and_how_far_it_is_behind() {
     let mut talk = Talk::new();
     reads(&mut talk, 10, [183, 399]);
-    let columns = ["Group", "State", "Members", "Clients", "Rebalances", "Lag", "Lag by partition"];
+    let columns = [
+        "Group",
+        "State",
+        "Members",
+        "Clients",
+        "Rebalances",
+        "Lag",
+        "Lag by partition",
+    ];
     let expected = ["billing | rebalancing | 1 | worker-2 | 0 | 363 | orders-0: 363"];
     assert_eq!(cells(&rows(&talk, "groups", |_| true), &columns), expected);
     assert_eq!(
@@ -364,7 +442,9 @@ fn topics_and_clients_have_what_was_written_and_read() {
     let records = batch(0, 0, &[record(0, b"a"), record(1, b"b")]);
     let written = PartitionProduceData::default().with_records(Some(records.clone().into()));
     let name = TopicName(StrBytes::from_static_str("orders"));
-    let topic = TopicProduceData::default().with_name(name).with_partition_data(vec![written]);
+    let topic = TopicProduceData::default()
+        .with_name(name)
+        .with_partition_data(vec![written]);
     let line = talk.connect(HOST_1);
     talk.client = "shop";
     for pause in [2000, 250] {
@@ -375,9 +455,20 @@ fn topics_and_clients_have_what_was_written_and_read() {
     talk.client = "worker-2";
     talk.ask(line, 12, &FetchRequest::default());
     talk.answer(line, &fetched("orders", records).with_error_code(3));
-    let columns = ["Topic", "Written by", "Records written", "Read by", "Records read", "Errors", "Filter"];
+    let columns = [
+        "Topic",
+        "Written by",
+        "Records written",
+        "Read by",
+        "Records read",
+        "Errors",
+        "Filter",
+    ];
     let topics = rows(&talk, "topics", |_| true);
-    assert_eq!(cells(&topics, &columns), ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]);
+    assert_eq!(
+        cells(&topics, &columns),
+        ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]
+    );
     let speeds = cells(&topics, &["Written per second", "Read per second", "Write to read"]);
     assert_eq!(speeds, ["2.0 records, 0.1 kB |  | 2.250 s, at most 2.250 s"]);
     let clients = rows(&talk, "clients", |_| true);

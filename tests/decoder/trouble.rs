@@ -147,7 +147,10 @@ const NAMED: &[Named] = &[
         scene: "foreign-storage",
         log: "Unexpected error INCONSISTENT_CLUSTER_ID in FETCH response",
         rule: "quorum_wrong_cluster",
-        says: &["Node 2 and controller 127.0.0.1:9093 belong to different clusters.", "the controller has {cluster}"],
+        says: &[
+            "Node 2 and controller 127.0.0.1:9093 belong to different clusters.",
+            "the controller has {cluster}",
+        ],
         by: Some("Fetch v"),
         again: true,
     },
@@ -186,44 +189,88 @@ const NOT_REFUSED: &[(&str, &str)] = &[
     ("no-controller", "could not be established. "),
     ("twin-controller", "\"errorCode\":125,"),
     ("controller-down", "could not be established. "),
-    ("controller-id", "which is inconsistent with current leader OptionalInt.empty"),
+    (
+        "controller-id",
+        "which is inconsistent with current leader OptionalInt.empty",
+    ),
     ("dead-port", "could not be established. "),
     ("deaf-port", "due to socket connection setup timeout"),
     ("full-disk", "because the log directory has failed"),
     ("long-session", "because its session has timed out"),
-    ("no-commit", "Unable to register the broker because the RPC got timed out before it could be sent"),
-    ("no-majority", "Did not receive fetch request from the majority of the voters"),
+    (
+        "no-commit",
+        "Unable to register the broker because the RPC got timed out before it could be sent",
+    ),
+    (
+        "no-majority",
+        "Did not receive fetch request from the majority of the voters",
+    ),
     ("no-majority", "Completed transition to CandidateState"),
     ("plaintext-to-tls", "SSL handshake failed"),
     ("removed-voter", "\"requestApiKey\":81,"),
     ("silent-controller", "due to request timeout"),
     ("stopped-process", "because its session has timed out"),
-    ("tls-to-plaintext", "Invalid receive (size = 369296129 larger than 104857600)"),
+    (
+        "tls-to-plaintext",
+        "Invalid receive (size = 369296129 larger than 104857600)",
+    ),
 ];
 
 /// What a rule says in each recording of a scene of [`NOT_REFUSED`], the cause that the log line tells.
 const SPOKEN: &[(&str, &str, &str)] = &[
-    ("twin-controller", "quorum_voter_key", " is not voter 3002. Compare node.id and controller.quorum.voters"),
+    (
+        "twin-controller",
+        "quorum_voter_key",
+        " is not voter 3002. Compare node.id and controller.quorum.voters",
+    ),
     ("controller-down", "leader_changed", "Node 3000 is leader again"),
-    ("long-session", "heartbeat_gap", "Broker 2 was fenced, because it sent no heartbeat in time."),
-    ("no-commit", "majority_silent", "No majority, because voters 3001, 3002 have stopped fetching"),
+    (
+        "long-session",
+        "heartbeat_gap",
+        "Broker 2 was fenced, because it sent no heartbeat in time.",
+    ),
+    (
+        "no-commit",
+        "majority_silent",
+        "No majority, because voters 3001, 3002 have stopped fetching",
+    ),
     ("no-majority", "no_leader", "No leader"),
     (
         "removed-voter",
         "removed_voter_goes_on",
         "Node 3001 was removed from the voters but is still running, as an observer",
     ),
-    ("removed-voter", "voter_removed", "Controller 3001 was removed from the voters"),
-    ("stopped-process", "heartbeat_gap", " was fenced, because it sent no heartbeat in time."),
+    (
+        "removed-voter",
+        "voter_removed",
+        "Controller 3001 was removed from the voters",
+    ),
+    (
+        "stopped-process",
+        "heartbeat_gap",
+        " was fenced, because it sent no heartbeat in time.",
+    ),
 ];
 
 /// Scenes in which connections go nowhere: what is said of them, once in each release, beside the log line that says so above.
 const GO_NOWHERE: &[(&str, &str, &str)] = &[
-    ("controller-down", "nobody_listens", "127.0.0.1:9093 refuses all connections: "),
+    (
+        "controller-down",
+        "nobody_listens",
+        "127.0.0.1:9093 refuses all connections: ",
+    ),
     ("dead-port", "nobody_listens", "127.0.0.1:9099 refuses all connections"),
     ("deaf-port", "nobody_answers", "127.0.0.1:9099 does not answer"),
-    ("silent-controller", "silent_controller", "127.0.0.1:9093 accepts connections but does not answer."),
-    ("tls-to-plaintext", "tls_client", "127.0.0.1:9093 speaks plaintext, but the client speaks TLS."),
+    (
+        "silent-controller",
+        "silent_controller",
+        "127.0.0.1:9093 accepts connections but does not answer.",
+    ),
+    (
+        "tls-to-plaintext",
+        "tls_client",
+        "127.0.0.1:9093 speaks plaintext, but the client speaks TLS.",
+    ),
 ];
 
 /// What else is rightly said in a scene: a rule.
@@ -250,15 +297,45 @@ const BESIDE: &[(&str, &str)] = &[
 
 /// Captures that were rebuilt after reports: a rule, how often it speaks, and what it says first.
 const REBUILT: &[(&str, &str, usize, &str)] = &[
-    ("fenced-behind-a-busy-log.pcap", "still_fenced", 1, "it never catches up with the metadata log."),
-    ("fenced-though-caught-up.pcap", "still_fenced", 1, "although it has caught up and asks to be unfenced."),
-    ("no-active-controller.pcap", "not_controller", 9, " is not the active controller"),
-    ("timed-out-on-the-controller.pcap", "timed_out", 3, "did not process the registration in time"),
-    ("timed-out-on-the-controller.pcap", "heartbeat_timed_out", 4, "did not process the heartbeat in time"),
+    (
+        "fenced-behind-a-busy-log.pcap",
+        "still_fenced",
+        1,
+        "it never catches up with the metadata log.",
+    ),
+    (
+        "fenced-though-caught-up.pcap",
+        "still_fenced",
+        1,
+        "although it has caught up and asks to be unfenced.",
+    ),
+    (
+        "no-active-controller.pcap",
+        "not_controller",
+        9,
+        " is not the active controller",
+    ),
+    (
+        "timed-out-on-the-controller.pcap",
+        "timed_out",
+        3,
+        "did not process the registration in time",
+    ),
+    (
+        "timed-out-on-the-controller.pcap",
+        "heartbeat_timed_out",
+        4,
+        "did not process the heartbeat in time",
+    ),
     ("timed-out-on-the-controller.pcap", "refused", 0, ""),
     ("timed-out-on-the-controller.pcap", "heartbeat_refused", 0, ""),
     ("timed-out-on-the-controller.pcap", "still_fenced", 0, ""),
-    ("seen-on-both-sides-of-nat.pcap", "retry", 1, "its last attempt had no answer yet"),
+    (
+        "seen-on-both-sides-of-nat.pcap",
+        "retry",
+        1,
+        "its last attempt had no answer yet",
+    ),
 ];
 
 #[test]
@@ -273,36 +350,59 @@ fn rebuilt_problems_are_explained() {
 #[test]
 fn no_active_controller_is_reported_after_all_have_refused() {
     let spoken = spoken("no-active-controller.pcap", "not_controller");
-    let nobody: Vec<bool> = spoken.iter().map(|text| text.contains("likely no active controller")).collect();
+    let nobody: Vec<bool> = spoken
+        .iter()
+        .map(|text| text.contains("likely no active controller"))
+        .collect();
     assert_eq!(nobody, [false, false, false, true, true, true, true, true, true]);
 }
 
 /// What a rule says in a capture, in order.
 fn spoken(capture: &str, rule: &str) -> Vec<String> {
-    let path = captures().into_iter().find(|path| name(path) == capture).expect("the capture is there");
+    let path = captures()
+        .into_iter()
+        .find(|path| name(path) == capture)
+        .expect("the capture is there");
     let Conversation { talk, analysis } = conversation(&path);
-    let told = talk.iter().flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
-    told.filter(|told| told.rule.name == rule).map(|told| told.text).collect()
+    let told = talk
+        .iter()
+        .flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
+    told.filter(|told| told.rule.name == rule)
+        .map(|told| told.text)
+        .collect()
 }
 
 #[test]
 fn failed_connections_are_reported_once() {
     for &(scene_of, rule, says) in GO_NOWHERE {
-        let scenes: Vec<PathBuf> = trouble().into_iter().filter(|path| scene(name(path)) == scene_of).collect();
+        let scenes: Vec<PathBuf> = trouble()
+            .into_iter()
+            .filter(|path| scene(name(path)) == scene_of)
+            .collect();
         assert!(!scenes.is_empty(), "{scene_of}");
         for capture in scenes {
-            let told: Vec<Told> =
-                said_of_connections(&capture).into_iter().filter(|told| told.rule.name == rule).collect();
+            let told: Vec<Told> = said_of_connections(&capture)
+                .into_iter()
+                .filter(|told| told.rule.name == rule)
+                .collect();
             let is_it =
                 matches!(&told[..], [told] if told.text.starts_with(says) && told.rule.severity > Severity::Note);
-            assert!(is_it, "{}: {:?}", name(&capture), told.iter().map(ToString::to_string).collect::<Vec<_>>());
+            assert!(
+                is_it,
+                "{}: {:?}",
+                name(&capture),
+                told.iter().map(ToString::to_string).collect::<Vec<_>>()
+            );
         }
     }
 }
 
 /// What is said of the connections in a capture.
 fn said_of_connections(capture: &Path) -> Vec<Told> {
-    of_connections(&conversation(capture).analysis).into_iter().map(|(_, told)| told).collect()
+    of_connections(&conversation(capture).analysis)
+        .into_iter()
+        .map(|(_, told)| told)
+        .collect()
 }
 
 #[test]
@@ -334,7 +434,9 @@ fn refusals_before_a_registration_are_explained_as_in_kafkas_log() {
         }
     }
     // Three releases, but for changes of the voters, which the newest ones have.
-    let want = NAMED.iter().map(|named| (named.scene, if named.scene == "duplicate-voter" { 1 } else { 3 }));
+    let want = NAMED
+        .iter()
+        .map(|named| (named.scene, if named.scene == "duplicate-voter" { 1 } else { 3 }));
     assert_eq!(confirmed, want.collect());
 }
 
@@ -342,12 +444,23 @@ impl Named {
     /// Fails where log and finding do not tell the same.
     fn confirm(&self, capture: &Path) {
         let (talk, log) = (conversation(capture), log(capture));
-        let lines =
-            log["quotes"].as_array().expect("a log has quotes").iter().filter_map(|quote| quote["line"].as_str());
-        let words = lines.filter_map(|line| words(line, self.log)).next().expect("the log says so");
-        let told = talk.talk.iter().flat_map(|said| told(&talk.analysis, said.summary.id.expect("it is recorded")));
+        let lines = log["quotes"]
+            .as_array()
+            .expect("a log has quotes")
+            .iter()
+            .filter_map(|quote| quote["line"].as_str());
+        let words = lines
+            .filter_map(|line| words(line, self.log))
+            .next()
+            .expect("the log says so");
+        let told = talk
+            .talk
+            .iter()
+            .flat_map(|said| told(&talk.analysis, said.summary.id.expect("it is recorded")));
         let spoken: Vec<Told> = told.filter(|told| told.rule.name == self.rule).collect();
-        let [told] = &spoken[..] else { panic!("{}: {} times", name(capture), spoken.len()) };
+        let [told] = &spoken[..] else {
+            panic!("{}: {} times", name(capture), spoken.len())
+        };
         let cluster = log["cluster_id"].as_str().expect("a log has a cluster id");
         for part in self.says {
             let fill = |says: String, (i, word): (usize, &&str)| says.replace(&format!("{{{i}}}"), word);
@@ -363,9 +476,10 @@ impl Named {
 /// Whether the evidence of a finding is a message that is summed up like this.
 fn is_proved(by: Option<&str>, told: &Told, talk: &Conversation) -> bool {
     match (by, told.evidence) {
-        (Some(by), Some((_, frame))) => {
-            talk.talk.iter().any(|said| said.read.frame == frame && info(said).starts_with(by))
-        }
+        (Some(by), Some((_, frame))) => talk
+            .talk
+            .iter()
+            .any(|said| said.read.frame == frame && info(said).starts_with(by)),
         (by, evidence) => by.is_none() && evidence.is_none(),
     }
 }
@@ -377,10 +491,30 @@ fn recordings_of_problems_have_no_unexpected_findings() {
             .iter()
             .filter(|cause| cause.capture == name(&capture))
             .flat_map(|cause| cause.foreseen.iter().copied().chain([cause.rule]))
-            .chain(BESIDE.iter().filter(|beside| beside.0 == scene(name(&capture))).map(|(_, rule)| *rule))
-            .chain(NAMED.iter().filter(|named| named.scene == scene(name(&capture))).map(|named| named.rule))
-            .chain(SPOKEN.iter().filter(|spoken| spoken.0 == scene(name(&capture))).map(|(_, rule, _)| *rule))
-            .chain(GO_NOWHERE.iter().filter(|known| known.0 == scene(name(&capture))).map(|(_, rule, _)| *rule))
+            .chain(
+                BESIDE
+                    .iter()
+                    .filter(|beside| beside.0 == scene(name(&capture)))
+                    .map(|(_, rule)| *rule),
+            )
+            .chain(
+                NAMED
+                    .iter()
+                    .filter(|named| named.scene == scene(name(&capture)))
+                    .map(|named| named.rule),
+            )
+            .chain(
+                SPOKEN
+                    .iter()
+                    .filter(|spoken| spoken.0 == scene(name(&capture)))
+                    .map(|(_, rule, _)| *rule),
+            )
+            .chain(
+                GO_NOWHERE
+                    .iter()
+                    .filter(|known| known.0 == scene(name(&capture)))
+                    .map(|(_, rule, _)| *rule),
+            )
             .collect();
         let unexpected = worrying(&capture, |told| !expected.contains(&told.rule.name));
         assert!(unexpected.is_empty(), "{}", unexpected.join("\n"));
@@ -392,7 +526,11 @@ fn problems_without_a_refusal_are_explained() {
     for capture in trouble() {
         for (_, rule, says) in SPOKEN.iter().filter(|spoken| spoken.0 == scene(name(&capture))) {
             let spoken = spoken(name(&capture), rule);
-            assert!(spoken.iter().any(|text| text.contains(says)), "{}: {rule}: {spoken:?}", name(&capture));
+            assert!(
+                spoken.iter().any(|text| text.contains(says)),
+                "{}: {rule}: {spoken:?}",
+                name(&capture)
+            );
         }
     }
 }
@@ -407,13 +545,19 @@ fn a_repeated_cause_has_the_same_text() {
         let mut texts: BTreeMap<(&str, String), BTreeSet<String>> = BTreeMap::new();
         for said in &talk {
             let id = said.summary.id.expect("it is recorded");
-            for told in told(&analysis, id).into_iter().filter(|told| told.rule.severity > Severity::Chat) {
+            for told in told(&analysis, id)
+                .into_iter()
+                .filter(|told| told.rule.severity > Severity::Chat)
+            {
                 let about = format!("{:?}", analysis.state.pdus.named_broker(id));
                 texts.entry((told.rule.name, about)).or_default().insert(told.text);
             }
         }
         many.extend(
-            texts.into_iter().filter(|(_, texts)| texts.len() > MOST).map(|of| (name(&capture).to_owned(), of)),
+            texts
+                .into_iter()
+                .filter(|(_, texts)| texts.len() > MOST)
+                .map(|of| (name(&capture).to_owned(), of)),
         );
     }
     assert!(many.is_empty(), "{many:#?}");
@@ -441,16 +585,32 @@ fn logs_name_the_cause_when_nobody_is_refused() {
         assert_eq!(refusals(&log).count(), 0);
         let quotes = log["quotes"].as_array().expect("a log has quotes");
         let named = NAMED.iter().map(|named| (named.scene, named.log));
-        let lines = NOT_REFUSED.iter().copied().chain(named).filter(|known| known.0 == scene).map(|known| known.1);
-        let is_quoted =
-            |line: &str| quotes.iter().any(|quote| words(quote["line"].as_str().unwrap_or(""), line).is_some());
-        assert!(lines.clone().any(is_quoted), "{}: {:?} in {log}", name(capture), lines.collect::<Vec<_>>());
+        let lines = NOT_REFUSED
+            .iter()
+            .copied()
+            .chain(named)
+            .filter(|known| known.0 == scene)
+            .map(|known| known.1);
+        let is_quoted = |line: &str| {
+            quotes
+                .iter()
+                .any(|quote| words(quote["line"].as_str().unwrap_or(""), line).is_some())
+        };
+        assert!(
+            lines.clone().any(is_quoted),
+            "{}: {:?} in {log}",
+            name(capture),
+            lines.collect::<Vec<_>>()
+        );
     }
 }
 
 #[test]
 fn every_known_problem_has_a_recording() {
-    let there: BTreeSet<String> = recorded().iter().map(|capture| scene(name(capture)).to_owned()).collect();
+    let there: BTreeSet<String> = recorded()
+        .iter()
+        .map(|capture| scene(name(capture)).to_owned())
+        .collect();
     for &(scene, _) in NOT_REFUSED.iter().chain(BESIDE) {
         assert!(there.contains(scene), "{scene}");
     }
@@ -467,7 +627,10 @@ fn every_known_problem_has_a_recording() {
 
 #[test]
 fn healthy_clusters_have_no_warnings() {
-    let healthy: Vec<PathBuf> = captures().into_iter().filter(|path| name(path).contains("-kafka-")).collect();
+    let healthy: Vec<PathBuf> = captures()
+        .into_iter()
+        .filter(|path| name(path).contains("-kafka-"))
+        .collect();
     assert!(healthy.len() >= 6, "only {healthy:?}");
     let worrying: Vec<String> = healthy.iter().flat_map(|capture| worrying(capture, |_| true)).collect();
     assert!(worrying.is_empty(), "{}", worrying.join("\n"));
@@ -476,11 +639,17 @@ fn healthy_clusters_have_no_warnings() {
 impl Cause {
     /// Whether log and finding both tell this cause.
     fn tells(&self, reason: &str, told: &[Told], talk: &Conversation) -> bool {
-        let Some(words) = words(reason, self.log) else { return false };
+        let Some(words) = words(reason, self.log) else {
+            return false;
+        };
         let fill = |says: String, (i, word): (usize, &&str)| says.replace(&format!("{{{i}}}"), word);
         let says = words.iter().enumerate().fold(self.says.to_owned(), fill);
         // Who has shut down cleanly has only to wait.
-        let severity = if self.rule == "session_lingers" { Severity::Note } else { Severity::Error };
+        let severity = if self.rule == "session_lingers" {
+            Severity::Note
+        } else {
+            Severity::Error
+        };
         told.iter().any(|told| {
             told.rule.name == self.rule
                 && told.rule.severity == severity
@@ -510,19 +679,31 @@ fn info(said: &Dissected) -> String {
 }
 
 fn trouble() -> Vec<PathBuf> {
-    captures().into_iter().filter(|path| name(path).starts_with("trouble-")).collect()
+    captures()
+        .into_iter()
+        .filter(|path| name(path).starts_with("trouble-"))
+        .collect()
 }
 
 /// Those with TLS as well, which cannot be read here.
 fn recorded() -> Vec<PathBuf> {
-    files().into_iter().filter(|path| is_capture(path) && name(path).starts_with("trouble-")).collect()
+    files()
+        .into_iter()
+        .filter(|path| is_capture(path) && name(path).starts_with("trouble-"))
+        .collect()
 }
 
 /// What a capture shows, in whatever release: `dead-port` of `trouble-dead-port-3.3.pcap`.
 fn scene(capture: &str) -> &str {
     let scene = capture.trim_start_matches("trouble-");
-    let scene = scene.strip_suffix(".pcap").or_else(|| scene.strip_suffix(".pcapng")).unwrap_or(scene);
-    ["-3.3", "-3.9"].iter().find_map(|release| scene.strip_suffix(release)).unwrap_or(scene)
+    let scene = scene
+        .strip_suffix(".pcap")
+        .or_else(|| scene.strip_suffix(".pcapng"))
+        .unwrap_or(scene);
+    ["-3.3", "-3.9"]
+        .iter()
+        .find_map(|release| scene.strip_suffix(release))
+        .unwrap_or(scene)
 }
 
 /// Whether the controller refuses a registration.
@@ -546,19 +727,30 @@ fn refusals(log: &Value) -> impl Iterator<Item = (Value, String)> {
 /// The response to a registration: to the port of its broker, with its correlation id behind the size prefix.
 fn answer<'a>(talk: &'a Conversation, registration: &Value) -> &'a Dissected {
     let is_it = |said: &&Dissected| {
-        let id = said.read.bytes.get(4..8).and_then(|id| Some(i32::from_be_bytes(*id.first_chunk()?)));
+        let id = said
+            .read
+            .bytes
+            .get(4..8)
+            .and_then(|id| Some(i32::from_be_bytes(*id.first_chunk()?)));
         said.summary.direction == Direction::Response
             && registration["client_port"] == said.read.destination.port()
             && registration["correlation_id"] == Value::from(id)
     };
-    talk.talk.iter().find(is_it).unwrap_or_else(|| panic!("the capture has no answer to {registration}"))
+    talk.talk
+        .iter()
+        .find(is_it)
+        .unwrap_or_else(|| panic!("the capture has no answer to {registration}"))
 }
 
 /// What is said above a note in a capture.
 fn worrying(capture: &Path, counts: impl Fn(&Told) -> bool) -> Vec<String> {
     let Conversation { talk, analysis } = conversation(capture);
-    let told = talk.iter().flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
+    let told = talk
+        .iter()
+        .flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
     let of_connections = of_connections(&analysis).into_iter().map(|(_, told)| told);
-    let worrying = told.chain(of_connections).filter(|told| told.rule.severity > Severity::Note && counts(told));
+    let worrying = told
+        .chain(of_connections)
+        .filter(|told| told.rule.severity > Severity::Note && counts(told));
     worrying.map(|told| format!("{}: {told}", name(capture))).collect()
 }

@@ -17,7 +17,11 @@ const DENIED: i16 = 29;
 
 /// A producer writes to partitions of a topic, and gets the same error for each.
 pub fn writes(talk: &mut Talk, line: Line, topic: &str, partitions: impl IntoIterator<Item = i32>, error: i16) {
-    let partition = |index| PartitionProduceResponse::default().with_index(index).with_error_code(error);
+    let partition = |index| {
+        PartitionProduceResponse::default()
+            .with_index(index)
+            .with_error_code(error)
+    };
     let topic = TopicProduceResponse::default()
         .with_name(TopicName(topic.to_owned().into()))
         .with_partition_responses(partitions.into_iter().map(partition).collect());
@@ -43,16 +47,38 @@ fn a_trouble_is_over_when_the_same_party_reaches_its_purpose() {
         (report.verdict, report.troubles.len(), report.earlier.len())
     };
     assert_eq!(counts(&[refused, (HOST_1, "orders", 0)]), (Verdict::Healthy, 0, 1));
-    assert_eq!(counts(&[refused, (HOST_2, "orders", 0)]), (Verdict::Trouble, 1, 0), "another host");
-    assert_eq!(counts(&[refused, (HOST_1, "images", 0)]), (Verdict::Trouble, 1, 0), "another topic");
-    assert_eq!(counts(&[refused, (HOST_1, "orders", MOVED)]), (Verdict::Trouble, 1, 0), "another error");
-    assert_eq!(counts(&[refused, (HOST_1, "orders", 0), refused]), (Verdict::Trouble, 1, 0), "it is back");
+    assert_eq!(
+        counts(&[refused, (HOST_2, "orders", 0)]),
+        (Verdict::Trouble, 1, 0),
+        "another host"
+    );
+    assert_eq!(
+        counts(&[refused, (HOST_1, "images", 0)]),
+        (Verdict::Trouble, 1, 0),
+        "another topic"
+    );
+    assert_eq!(
+        counts(&[refused, (HOST_1, "orders", MOVED)]),
+        (Verdict::Trouble, 1, 0),
+        "another error"
+    );
+    assert_eq!(
+        counts(&[refused, (HOST_1, "orders", 0), refused]),
+        (Verdict::Trouble, 1, 0),
+        "it is back"
+    );
 }
 
 #[test]
 fn one_cause_that_hits_many_producers_is_one_entry() {
-    let report = after(&(1..=2000).map(|host| (host, "orders", TOO_FEW_REPLICAS)).collect::<Vec<_>>());
-    let [entry] = &report.troubles[..] else { panic!("{} entries", report.troubles.len()) };
+    let report = after(
+        &(1..=2000)
+            .map(|host| (host, "orders", TOO_FEW_REPLICAS))
+            .collect::<Vec<_>>(),
+    );
+    let [entry] = &report.troubles[..] else {
+        panic!("{} entries", report.troubles.len())
+    };
     assert_eq!((entry.count, entry.who.len()), (2000, 2000));
     assert!(entry.text.text.ends_with(" and 1997 more"), "{}", entry.text.text);
 }
@@ -75,7 +101,10 @@ fn a_trouble_that_is_over_waits_for_no_other_purpose() {
 
 #[test]
 fn a_name_does_not_change_how_sure_a_finding_is() {
-    assert_eq!(after(&[(HOST_1, "most likely", DENIED)]).troubles[0].certainty, Certainty::Proven);
+    assert_eq!(
+        after(&[(HOST_1, "most likely", DENIED)]).troubles[0].certainty,
+        Certainty::Proven
+    );
 }
 
 #[test]
@@ -87,7 +116,13 @@ fn harmless_events_do_not_use_the_room_of_troubles() {
     writes(&mut talk, line, "last", [0], DENIED);
     let report = report(&talk);
     let texts: Vec<&str> = report.troubles.iter().map(|entry| &*entry.text.text).collect();
-    assert_eq!(texts, ["Client broker lacks WRITE on topic first", "Client broker lacks WRITE on topic last"]);
+    assert_eq!(
+        texts,
+        [
+            "Client broker lacks WRITE on topic first",
+            "Client broker lacks WRITE on topic last"
+        ]
+    );
 }
 
 #[test]
@@ -96,7 +131,16 @@ fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
     let line = talk.connect(HOST_1);
     (0..11_010).for_each(|topic| writes(&mut talk, line, &topic.to_string(), [0], DENIED));
     let report = report(&talk);
-    assert!(report.troubles.iter().any(|entry| entry.text.text.ends_with("topic 11009")));
-    let limit = report.not_read.iter().find(|it| it.text.text.contains("more troubles")).expect("it is said");
+    assert!(
+        report
+            .troubles
+            .iter()
+            .any(|entry| entry.text.text.ends_with("topic 11009"))
+    );
+    let limit = report
+        .not_read
+        .iter()
+        .find(|it| it.text.text.contains("more troubles"))
+        .expect("it is said");
     assert_eq!((limit.reason, limit.count), (NotReadReason::Limit, 10));
 }

@@ -14,17 +14,34 @@ fn lines_and_findings_are_the_same_whoever_looks() {
     let mut fewer = 0;
     for path in captures() {
         let pdus = || pdus_of(&path).iter().map(|said| &said.read);
-        let looks: [fn() -> RecordsWanted; 3] =
-            [|| RecordsWanted::All, || RecordsWanted::Faults, || RecordsWanted::Metadata];
+        let looks: [fn() -> RecordsWanted; 3] = [
+            || RecordsWanted::All,
+            || RecordsWanted::Faults,
+            || RecordsWanted::Metadata,
+        ];
         let mut memories = looks.map(|_| remembering_nothing_of(pdus()));
         for read in pdus() {
             let mut shown = Vec::new();
             for (records, analysis) in looks.into_iter().zip(&mut memories) {
-                shown.push(look(&Pdu { wanted_records: records, ..as_sent(read) }, analysis));
+                shown.push(look(
+                    &Pdu {
+                        wanted_records: records,
+                        ..as_sent(read)
+                    },
+                    analysis,
+                ));
             }
-            let [(line, findings, events), others @ ..] = &shown[..] else { unreachable!() };
+            let [(line, findings, events), others @ ..] = &shown[..] else {
+                unreachable!()
+            };
             for (other_line, other_findings, other_events) in others {
-                assert_eq!((other_line, other_findings), (line, findings), "{}, frame {}", name(&path), read.frame);
+                assert_eq!(
+                    (other_line, other_findings),
+                    (line, findings),
+                    "{}, frame {}",
+                    name(&path),
+                    read.frame
+                );
                 fewer += events - other_events;
             }
         }
@@ -37,6 +54,9 @@ fn look(pdu: &Pdu, analysis: &mut Analysis) -> (String, Vec<Finding>, usize) {
     let (mut tape, mut line) = (Tape::new(), String::new());
     let summary = analysis.dissect(pdu, Pass::First, &mut tape);
     summary.write_line(pdu.captured, &tape, analysis, &mut line);
-    let findings = summary.id.map(|id| analysis.journal.findings_of(id).to_vec()).unwrap_or_default();
+    let findings = summary
+        .id
+        .map(|id| analysis.journal.findings_of(id).to_vec())
+        .unwrap_or_default();
     (line, findings, tape.len())
 }

@@ -13,7 +13,12 @@ const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
 fn start(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kraft-story"));
     command.args(arguments).env("PATH", "/nowhere");
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("cargo has built it")
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("cargo has built it")
 }
 
 /// The exit status, and what is written to standard output and standard error.
@@ -29,7 +34,12 @@ fn run(arguments: &[&str]) -> (i32, String, String) {
 
 fn feed(child: &mut Child, path: &str) {
     let capture = fs::read(path).expect("it is bundled");
-    child.stdin.as_mut().expect("it is piped").write_all(&capture).expect("the command reads it");
+    child
+        .stdin
+        .as_mut()
+        .expect("it is piped")
+        .write_all(&capture)
+        .expect("the command reads it");
 }
 
 fn report(path: &str) -> Report {
@@ -42,17 +52,31 @@ fn it_prints_the_report_of_the_library() {
     assert_eq!(run(&[TROUBLE]), (0, report.to_string(), String::new()));
     report.write_json(&mut json).expect("a vector takes all");
     assert_eq!(run(&["--json", TROUBLE]).1.as_bytes(), json);
-    let (mut page, masked) = (Vec::new(), kraft::Reader::new().file(TROUBLE).mask().report().expect("it is bundled"));
+    let (mut page, masked) = (
+        Vec::new(),
+        kraft::Reader::new()
+            .file(TROUBLE)
+            .mask()
+            .report()
+            .expect("it is bundled"),
+    );
     masked.write_html(&mut page).expect("a vector takes all");
     assert_eq!(run(&["--html", "--mask", TROUBLE]).1.as_bytes(), page);
-    report.write_table("brokers", kraft::Style::PLAIN, &mut table).expect("there is such a table");
+    report
+        .write_table("brokers", kraft::Style::PLAIN, &mut table)
+        .expect("there is such a table");
     assert_eq!(run(&["--table", "brokers", TROUBLE]).1.as_bytes(), table);
 }
 
 #[test]
 fn only_with_check_the_exit_status_tells_the_verdict() {
-    let files =
-        [HEALTHY, TROUBLE, "README.md", "captures/ok/tls-without-secrets.pcap", "captures/cases/http-on-9093.pcap"];
+    let files = [
+        HEALTHY,
+        TROUBLE,
+        "README.md",
+        "captures/ok/tls-without-secrets.pcap",
+        "captures/cases/http-on-9093.pcap",
+    ];
     assert_eq!(files.map(|file| run(&["--check", file]).0), [0, 1, 2, 3, 3]);
     assert_eq!(files.map(|file| run(&[file]).0), [0, 0, 2, 0, 0]);
 }
@@ -67,14 +91,20 @@ fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
         (&["--keys", "nowhere.keys", HEALTHY], "nowhere.keys cannot be read"),
         (&["--record", "new.pcapng"], "<PROGRAM>"),
         (&["--record", "-", "--", "true"], "not a pipe"),
-        (&["--record", "new.pcapng", HEALTHY, "--", "true"], "cannot be used with"),
+        (
+            &["--record", "new.pcapng", HEALTHY, "--", "true"],
+            "cannot be used with",
+        ),
         (&["--java-agent", "agent.jar", HEALTHY], "cannot be used with"),
         (&["-", "-"], "only once"),
         (&["a\x1b[2J"], "a\u{fffd}[2J cannot be read"),
         (&["-"], "The standard input cannot be read: it is empty"),
     ] {
         let (status, out, error) = run(arguments);
-        assert!(status == 2 && out.is_empty() && error.contains(words), "{arguments:?}: {status}\n{error}");
+        assert!(
+            status == 2 && out.is_empty() && error.contains(words),
+            "{arguments:?}: {status}\n{error}"
+        );
     }
 }
 
@@ -87,7 +117,11 @@ fn a_pipe_is_read_like_a_file() {
 
 #[test]
 fn a_reader_that_has_left_is_no_error() {
-    for arguments in [&["--check", "-"][..], &["--check", "--json", "-"], &["--check", "--follow", "-"]] {
+    for arguments in [
+        &["--check", "-"][..],
+        &["--check", "--json", "-"],
+        &["--check", "--follow", "-"],
+    ] {
         let mut child = start(arguments);
         drop(child.stdout.take());
         feed(&mut child, TROUBLE);
@@ -103,9 +137,15 @@ fn follow_tells_a_trouble_while_the_capture_runs_and_ctrl_c_prints_the_report() 
     let mut capture = child.stdin.take().expect("it is piped");
     capture.write_all(&[0; 7]).expect("the command reads it");
     let mut out = BufReader::new(child.stdout.take().expect("it is piped"));
-    let is_told = out.by_ref().lines().map_while(Result::ok).any(|line| line.contains(&*report.troubles[0].text));
+    let is_told = out
+        .by_ref()
+        .lines()
+        .map_while(Result::ok)
+        .any(|line| line.contains(&*report.troubles[0].text));
     assert!(is_told);
-    let interrupted = Command::new("sh").args(["-c", &format!("kill -INT {}", child.id())]).status();
+    let interrupted = Command::new("sh")
+        .args(["-c", &format!("kill -INT {}", child.id())])
+        .status();
     assert!(interrupted.is_ok_and(|status| status.success()));
     let rest = std::io::read_to_string(out).expect("it is text");
     assert!(rest.ends_with(&report.to_string()), "{rest}");
@@ -146,9 +186,15 @@ fn follow_leaves_json_alone() {
 
 #[test]
 fn secrets_that_cannot_be_used_get_the_remedy() {
-    for (files, words) in [(&[WITH_SECRETS][..], "Install it with the plugin"), (&[WITH_SECRETS; 2], "mergecap")] {
+    for (files, words) in [
+        (&[WITH_SECRETS][..], "Install it with the plugin"),
+        (&[WITH_SECRETS; 2], "mergecap"),
+    ] {
         let report = Report::from_json(run(&[&["--json"], files].concat()).1.as_bytes()).expect("it is JSON");
-        assert_eq!((report.verdict, report.not_read[0].reason), (Verdict::Incomplete, NotReadReason::Encrypted));
+        assert_eq!(
+            (report.verdict, report.not_read[0].reason),
+            (Verdict::Incomplete, NotReadReason::Encrypted)
+        );
         assert!(report.not_read[0].remedy.contains(words), "{report}");
     }
 }

@@ -20,7 +20,12 @@ fn report(scene: impl FnOnce(&mut CaptureWriter)) -> Report {
 /// The rules of the troubles, also of those that are over.
 fn rules(scene: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
     let report = report(scene);
-    report.troubles.iter().chain(&report.earlier).map(|entry| entry.rule.to_string()).collect()
+    report
+        .troubles
+        .iter()
+        .chain(&report.earlier)
+        .map(|entry| entry.rule.to_string())
+        .collect()
 }
 
 /// A connection on which so many short requests are answered, two in a second.
@@ -38,18 +43,41 @@ const NONE: [&str; 0] = [];
 #[test]
 fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
     for (name, says) in [
-        ("wrong-password", "boot.kafka.lab.test:9096 likely refuses the SASL login"),
-        ("wrong-password-1.2", "kafka.lab.test:9098 likely refuses the SASL login"),
+        (
+            "wrong-password",
+            "boot.kafka.lab.test:9096 likely refuses the SASL login",
+        ),
+        (
+            "wrong-password-1.2",
+            "kafka.lab.test:9098 likely refuses the SASL login",
+        ),
         ("no-sasl", "kafka.lab.test:9096 likely requires SASL"),
         ("broker-hangs", "boot.kafka.lab.test:9092 likely hangs"),
-        ("idle-dropped", "Idle connections to kafka.lab.test:9098 are likely dropped"),
-        ("request-lost", "An idle connection to kafka.lab.test:9098 was likely dropped"),
-        ("advertised-localhost", "127.0.0.1:9092 refuses clients, but boot-b.kafka.lab.test:9096 likely advertises"),
-        ("advertised-name", "kafka.lab.test:9094 likely advertises kafka-0.kafka.svc.internal"),
+        (
+            "idle-dropped",
+            "Idle connections to kafka.lab.test:9098 are likely dropped",
+        ),
+        (
+            "request-lost",
+            "An idle connection to kafka.lab.test:9098 was likely dropped",
+        ),
+        (
+            "advertised-localhost",
+            "127.0.0.1:9092 refuses clients, but boot-b.kafka.lab.test:9096 likely advertises",
+        ),
+        (
+            "advertised-name",
+            "kafka.lab.test:9094 likely advertises kafka-0.kafka.svc.internal",
+        ),
     ] {
         let report = recorded(name);
-        let [trouble] = &report.troubles[..] else { panic!("{name}: {report}") };
-        assert!(trouble.text.contains(says) && trouble.certainty == Certainty::Likely, "{name}: {report}");
+        let [trouble] = &report.troubles[..] else {
+            panic!("{name}: {report}")
+        };
+        assert!(
+            trouble.text.contains(says) && trouble.certainty == Certainty::Likely,
+            "{name}: {report}"
+        );
     }
 }
 
@@ -57,7 +85,10 @@ fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
 fn a_broker_that_answers_again_hangs_no_longer() {
     for report in ["hangs-kafkajs", "hangs-sarama"].map(recorded) {
         assert!(report.troubles.is_empty(), "{report}");
-        assert!(report.earlier.iter().any(|entry| entry.rule == "tls_broker_hangs"), "{report}");
+        assert!(
+            report.earlier.iter().any(|entry| entry.rule == "tls_broker_hangs"),
+            "{report}"
+        );
     }
 }
 
@@ -68,18 +99,35 @@ fn connections_without_an_answer_are_not_read_either() {
             let mut connection = Connection::midway(40_000, port);
             (0..5).for_each(|_| _ = writer.send(&mut connection, from, &record(23, &[0; 300])));
         });
-        let unread: Vec<_> = report.not_read.iter().map(|entry| (entry.reason, entry.count)).collect();
-        assert_eq!((report.verdict, unread), (Verdict::Incomplete, vec![(NotReadReason::Encrypted, 1)]), "{report}");
+        let unread: Vec<_> = report
+            .not_read
+            .iter()
+            .map(|entry| (entry.reason, entry.count))
+            .collect();
+        assert_eq!(
+            (report.verdict, unread),
+            (Verdict::Incomplete, vec![(NotReadReason::Encrypted, 1)]),
+            "{report}"
+        );
     }
-    assert_eq!(report(|writer| _ = handshake(writer, (40_000, 9094), None)).verdict, Verdict::NoKafka);
+    assert_eq!(
+        report(|writer| _ = handshake(writer, (40_000, 9094), None)).verdict,
+        Verdict::NoKafka
+    );
 }
 
 #[test]
 fn healthy_connections_are_only_not_read() {
     let report = recorded("healthy");
-    assert!(report.verdict == Verdict::Incomplete && report.earlier.is_empty() && report.notes.is_empty(), "{report}");
+    assert!(
+        report.verdict == Verdict::Incomplete && report.earlier.is_empty() && report.notes.is_empty(),
+        "{report}"
+    );
     let unread = &report.not_read[0];
-    assert!(unread.reason == NotReadReason::Encrypted && unread.text.contains("kafka.lab.test:9096"), "{report}");
+    assert!(
+        unread.reason == NotReadReason::Encrypted && unread.text.contains("kafka.lab.test:9096"),
+        "{report}"
+    );
 }
 
 #[test]
@@ -90,7 +138,11 @@ fn other_protocols_and_other_ports_are_left_alone() {
         assert_eq!(verdict(port, Some("h2"), 50), Verdict::NoKafka);
     }
     assert_eq!(verdict(9096, Some("istio"), 50), Verdict::Trouble);
-    assert_eq!(verdict(9096, None, 200), Verdict::Incomplete, "it may be HTTP without ALPN");
+    assert_eq!(
+        verdict(9096, None, 200),
+        Verdict::Incomplete,
+        "it may be HTTP without ALPN"
+    );
     assert_eq!(verdict(8443, None, 50), Verdict::NoKafka);
 }
 

@@ -47,7 +47,11 @@ fn each_link_type_gives_the_same_report() {
         (DataLink::LINUX_SLL2, &cooked_2),
         (DataLink::ETHERNET, &two_vlans),
     ] {
-        assert_eq!(of(&pcap_of(link, &frames, |frame| [header, &frame[ETHERNET..]].concat())), expected, "{link:?}");
+        assert_eq!(
+            of(&pcap_of(link, &frames, |frame| [header, &frame[ETHERNET..]].concat())),
+            expected,
+            "{link:?}"
+        );
     }
 }
 
@@ -55,8 +59,14 @@ type Tunnel<'a> = dyn Fn(&[u8]) -> Vec<u8> + 'a;
 
 /// A frame with a datagram to this port.
 fn datagram(port: u16, header: &[u8], inside: &[u8]) -> Vec<u8> {
-    let (mut frame, outer) = (Vec::new(), PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64));
-    outer.udp(50_000, port).write(&mut frame, &[header, inside].concat()).expect("it is small enough");
+    let (mut frame, outer) = (
+        Vec::new(),
+        PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64),
+    );
+    outer
+        .udp(50_000, port)
+        .write(&mut frame, &[header, inside].concat())
+        .expect("it is small enough");
     frame
 }
 
@@ -66,28 +76,49 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
     let vxlan = |frame: &[u8]| datagram(4789, &[8, 0, 0, 0, 0, 0, 7, 0], frame);
     let geneve = |frame: &[u8]| datagram(6081, &[0, 0, 0x65, 0x58, 0, 0, 7, 0], frame);
     // A gateway load balancer of AWS sends IP packets, with options.
-    let of_gateway =
-        |frame: &[u8]| datagram(6081, &[2, 0, 8, 0, 0, 0, 7, 0, 1, 8, 3, 1, 9, 9, 9, 9], &frame[ETHERNET..]);
+    let of_gateway = |frame: &[u8]| {
+        datagram(
+            6081,
+            &[2, 0, 8, 0, 0, 0, 7, 0, 1, 8, 3, 1, 9, 9, 9, 9],
+            &frame[ETHERNET..],
+        )
+    };
     let ip_in_ip = |frame: &[u8]| {
-        let (mut outer, header) = (Vec::new(), PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64));
-        header.write(&mut outer, IpNumber::IPV4, &frame[ETHERNET..]).expect("it is small enough");
+        let (mut outer, header) = (
+            Vec::new(),
+            PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64),
+        );
+        header
+            .write(&mut outer, IpNumber::IPV4, &frame[ETHERNET..])
+            .expect("it is small enough");
         outer
     };
-    let tunnels: [&Tunnel; 5] = [&vxlan, &geneve, &of_gateway, &ip_in_ip, &|frame| of_gateway(&vxlan(frame))];
+    let tunnels: [&Tunnel; 5] = [&vxlan, &geneve, &of_gateway, &ip_in_ip, &|frame| {
+        of_gateway(&vxlan(frame))
+    }];
     for (place, tunnel) in tunnels.into_iter().enumerate() {
-        assert_eq!(of(&pcap_of(DataLink::ETHERNET, &frames, tunnel)), expected, "tunnel {place}");
+        assert_eq!(
+            of(&pcap_of(DataLink::ETHERNET, &frames, tunnel)),
+            expected,
+            "tunnel {place}"
+        );
     }
 }
 
 #[test]
 fn an_unknown_link_type_is_not_called_free_of_kafka() {
     let report = of(&pcap_of(DataLink::IEEE802_11, &frames(HEALTHY), <[u8]>::to_vec));
-    assert_eq!((report.verdict, reasons(&report)), (Verdict::Incomplete, vec![NotReadReason::Undecoded]));
+    assert_eq!(
+        (report.verdict, reasons(&report)),
+        (Verdict::Incomplete, vec![NotReadReason::Undecoded])
+    );
 }
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut file = GzEncoder::new(Vec::new(), Compression::fast());
-    file.write_all(bytes).and_then(|()| file.finish()).expect("a vector takes all")
+    file.write_all(bytes)
+        .and_then(|()| file.finish())
+        .expect("a vector takes all")
 }
 
 #[test]
@@ -96,14 +127,20 @@ fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
     let (whole, parts) = (gzip(&plain), plain.chunks(1000).flat_map(gzip).collect::<Vec<u8>>());
     assert_eq!((of(&whole), of(&parts)), (expected.clone(), expected.clone()));
     let cut = of(&whole[..whole.len() - 200]);
-    assert_eq!((&cut.troubles[0].text, reasons(&cut)), (&expected.troubles[0].text, vec![NotReadReason::FileDamaged]));
+    assert_eq!(
+        (&cut.troubles[0].text, reasons(&cut)),
+        (&expected.troubles[0].text, vec![NotReadReason::FileDamaged])
+    );
 }
 
 #[test]
 fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
     for path in [HEALTHY, "captures/ok/pcapng-interfaces.pcapng"] {
         let (whole, mut frames, mut clean_ends) = (fs::read(path).expect("it is bundled"), 0, 0);
-        for report in (0..=whole.len()).map(|end| report_from(&whole[..end])).skip_while(Result::is_err) {
+        for report in (0..=whole.len())
+            .map(|end| report_from(&whole[..end]))
+            .skip_while(Result::is_err)
+        {
             let report = report.expect("the header is there");
             assert!((frames..=frames + 1).contains(&report.capture.frames));
             match reasons(&report)[..] {
@@ -115,17 +152,26 @@ fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
             }
             frames = report.capture.frames;
         }
-        assert!(frames > 5 && (frames + 1..frames + 9).contains(&clean_ends), "{frames} frames, {clean_ends} ends");
+        assert!(
+            frames > 5 && (frames + 1..frames + 9).contains(&clean_ends),
+            "{frames} frames, {clean_ends} ends"
+        );
     }
 }
 
 #[test]
 fn damage_does_not_become_a_packet() {
-    let (whole, expected) = (fs::read(HEALTHY).expect("it is bundled"), report(HEALTHY).expect("it is bundled"));
+    let (whole, expected) = (
+        fs::read(HEALTHY).expect("it is bundled"),
+        report(HEALTHY).expect("it is bundled"),
+    );
     let endless = [&whole[24..32], &[0xff, 0xff, 0xff, 0x7f, 1, 0, 0, 0], &[7; 1 << 20]].concat();
     for tail in [&[0; 4096][..], &[0xff; 4096], &endless] {
         let report = of(&[&whole, tail].concat());
-        assert_eq!((report.capture, reasons(&report)), (expected.capture, vec![NotReadReason::FileDamaged]));
+        assert_eq!(
+            (report.capture, reasons(&report)),
+            (expected.capture, vec![NotReadReason::FileDamaged])
+        );
     }
 }
 
@@ -158,11 +204,23 @@ fn the_files_of_a_ring_buffer_are_one_capture_in_any_order() {
 fn packets_that_two_machines_have_captured_count_once() {
     let (all, expected) = (frames(TROUBLE), expected());
     let later = |(time, bytes): &Frame| (*time + Duration::from_micros(40), bytes.clone());
-    let (one, other) = (pcap(&all[..150]), pcap(&all[50..].iter().map(later).collect::<Vec<_>>()));
-    let report = Reader::new().stream("one", &one[..]).stream("other", &other[..]).report().expect("both are captures");
+    let (one, other) = (
+        pcap(&all[..150]),
+        pcap(&all[50..].iter().map(later).collect::<Vec<_>>()),
+    );
+    let report = Reader::new()
+        .stream("one", &one[..])
+        .stream("other", &other[..])
+        .report()
+        .expect("both are captures");
     assert_eq!(report.capture.frames, expected.capture.frames + 100);
-    let told =
-        |report: &Report| (report.capture.messages, report.troubles[0].text.to_string(), report.troubles[0].count);
+    let told = |report: &Report| {
+        (
+            report.capture.messages,
+            report.troubles[0].text.to_string(),
+            report.troubles[0].count,
+        )
+    };
     assert_eq!((told(&report), report.troubles.len()), (told(&expected), 1));
 }
 
@@ -175,8 +233,16 @@ fn a_named_port_is_read_like_that_of_kafka() {
     }
     let capture = capture.finish();
     let rules = |reader: Reader| -> Vec<String> {
-        let report = reader.stream("", std::io::Cursor::new(capture.clone())).report().expect("it is a capture");
-        report.troubles.into_iter().chain(report.notes).map(|trouble| trouble.rule).collect()
+        let report = reader
+            .stream("", std::io::Cursor::new(capture.clone()))
+            .report()
+            .expect("it is a capture");
+        report
+            .troubles
+            .into_iter()
+            .chain(report.notes)
+            .map(|trouble| trouble.rule)
+            .collect()
     };
     assert_eq!(rules(Reader::new()), [""; 0]);
     assert_eq!(rules(Reader::new().port(7000)), ["no_broker_found"]);
@@ -187,27 +253,64 @@ fn a_named_port_is_read_like_that_of_kafka() {
 fn an_empty_file_of_a_ring_buffer_does_not_end_the_story() {
     let empty = Path::new(env!("CARGO_TARGET_TMPDIR")).join("empty.pcap");
     fs::write(&empty, []).expect("the folder of the build can be written");
-    let report = Reader::new().file(TROUBLE).file(empty).report().expect("one is a capture");
-    assert_eq!((reasons(&report), report.troubles), (vec![NotReadReason::FileDamaged], expected().troubles));
+    let report = Reader::new()
+        .file(TROUBLE)
+        .file(empty)
+        .report()
+        .expect("one is a capture");
+    assert_eq!(
+        (reasons(&report), report.troubles),
+        (vec![NotReadReason::FileDamaged], expected().troubles)
+    );
 }
 
 #[test]
 fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
     for is_big in [false, true] {
-        let word = |number: u32| if is_big { number.to_be_bytes() } else { number.to_le_bytes() };
-        let halves = |first: u32, second: u32| word(if is_big { first << 16 | second } else { second << 16 | first });
+        let word = |number: u32| {
+            if is_big {
+                number.to_be_bytes()
+            } else {
+                number.to_le_bytes()
+            }
+        };
+        let halves = |first: u32, second: u32| {
+            word(if is_big {
+                first << 16 | second
+            } else {
+                second << 16 | first
+            })
+        };
         let block = |kind: u32, body: &[u8]| {
             let length = 12 + body.len().next_multiple_of(4);
             let padding = &[0; 3][..length - 12 - body.len()];
             [&word(kind), &word(length as u32), body, padding, &word(length as u32)].concat()
         };
         // A comment and a name in Latin-1, a time zone, nanoseconds, and no end of the options.
-        let section = [word(0x1a2b_3c4d), halves(1, 0), [0xff; 4], [0xff; 4], halves(1, 4), *b"caf\xe9"];
-        let interface =
-            [halves(1, 0), word(0), halves(2, 4), *b"caf\xe9", halves(10, 4), word(0), halves(9, 1), [9, 0, 0, 0]];
-        let mut file =
-            [block(0x0a0d_0d0a, section.as_flattened()), block(1, interface.as_flattened()), block(0xbad, b"odd")]
-                .concat();
+        let section = [
+            word(0x1a2b_3c4d),
+            halves(1, 0),
+            [0xff; 4],
+            [0xff; 4],
+            halves(1, 4),
+            *b"caf\xe9",
+        ];
+        let interface = [
+            halves(1, 0),
+            word(0),
+            halves(2, 4),
+            *b"caf\xe9",
+            halves(10, 4),
+            word(0),
+            halves(9, 1),
+            [9, 0, 0, 0],
+        ];
+        let mut file = [
+            block(0x0a0d_0d0a, section.as_flattened()),
+            block(1, interface.as_flattened()),
+            block(0xbad, b"odd"),
+        ]
+        .concat();
         for (time, bytes) in frames(TROUBLE) {
             let (ticks, length) = (time.as_nanos(), bytes.len() as u32);
             let head = [0, (ticks >> 32) as u32, ticks as u32, length, length].map(word);
@@ -230,8 +333,14 @@ fn first_segments_that_overtake_each_other_are_read_at_any_port() {
         connection.lose(from, bytes.len() - first);
     }
     let capture = capture.finish();
-    let messages = Reader::new().stream("", &capture[..]).messages().expect("it is a capture");
+    let messages = Reader::new()
+        .stream("", &capture[..])
+        .messages()
+        .expect("it is a capture");
     let whole =
         messages.filter(|it| it.api() == Some("ApiVersions") && it["kraft.client_id"] == "a".repeat(30).as_str());
-    assert_eq!(whole.map(|it| (it.frame(), it.is_response())).collect::<Vec<_>>(), [(5, false), (7, true)]);
+    assert_eq!(
+        whole.map(|it| (it.frame(), it.is_response())).collect::<Vec<_>>(),
+        [(5, false), (7, true)]
+    );
 }

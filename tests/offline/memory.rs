@@ -21,7 +21,10 @@ struct Endless<F> {
 impl<F: FnMut(&mut CaptureWriter, u32)> Read for Endless<F> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.bytes.position() == self.bytes.get_ref().len() as u64 {
-            self.rounds.by_ref().take(10).for_each(|number| (self.round)(&mut self.writer, number));
+            self.rounds
+                .by_ref()
+                .take(10)
+                .for_each(|number| (self.round)(&mut self.writer, number));
             self.bytes = io::Cursor::new(self.writer.take());
         }
         self.bytes.read(buffer)
@@ -36,7 +39,12 @@ fn measured(capture: impl Read) -> (Report, u64) {
 }
 
 fn of_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (Report, u64) {
-    measured(Endless { writer: CaptureWriter::new(), rounds: 0..rounds, round, bytes: io::Cursor::default() })
+    measured(Endless {
+        writer: CaptureWriter::new(),
+        rounds: 0..rounds,
+        round,
+        bytes: io::Cursor::default(),
+    })
 }
 
 /// Produce v3 for partition 0 of topic t, without records.
@@ -46,7 +54,15 @@ pub(super) fn request(id: u32) -> Vec<u8> {
 }
 
 pub(super) fn response(id: u32, error: u8) -> Vec<u8> {
-    sized([&id.to_be_bytes()[..], b"\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0\0", &[error], &[0; 20]].concat())
+    sized(
+        [
+            &id.to_be_bytes()[..],
+            b"\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0\0",
+            &[error],
+            &[0; 20],
+        ]
+        .concat(),
+    )
 }
 
 #[test]
@@ -55,22 +71,42 @@ fn a_million_messages_with_trouble_that_comes_and_goes_take_little_memory() {
     let mut connection = Connection::midway(40_000, 9092);
     let (report, megabytes) = of_rounds(500_000, |capture, id| {
         capture.send(&mut connection, End::Client, &request(id));
-        capture.send(&mut connection, End::Server, &response(id, if id % 2 == 1 { DENIED } else { 0 }));
+        capture.send(
+            &mut connection,
+            End::Server,
+            &response(id, if id % 2 == 1 { DENIED } else { 0 }),
+        );
     });
-    assert_eq!((report.capture.messages, &*report.troubles[0].rule), (1_000_000, "access_denied"));
+    assert_eq!(
+        (report.capture.messages, &*report.troubles[0].rule),
+        (1_000_000, "access_denied")
+    );
     assert!(megabytes < 24, "{megabytes} MB");
 }
 
 #[test]
 fn closed_connections_are_forgotten_without_a_word() {
     let (report, megabytes) = of_rounds(200_000, |capture, number| {
-        let mut connection = capture.open(20_000 + (number % 40_000) as u16, 9092 + 10_000 * (number / 40_000) as u16);
+        let mut connection = capture.open(
+            20_000 + (number % 40_000) as u16,
+            9092 + 10_000 * (number / 40_000) as u16,
+        );
         capture.send(&mut connection, End::Client, &request(1));
         capture.send(&mut connection, End::Server, &response(1, 0));
         capture.close(&connection, End::Client);
     });
-    assert_eq!((report.capture.messages, report.not_read.len()), (400_000, 0), "{report}");
-    assert!(report.troubles.iter().all(|it| it.rule == "connection_per_message" && it.count == 40_000), "{report}");
+    assert_eq!(
+        (report.capture.messages, report.not_read.len()),
+        (400_000, 0),
+        "{report}"
+    );
+    assert!(
+        report
+            .troubles
+            .iter()
+            .all(|it| it.rule == "connection_per_message" && it.count == 40_000),
+        "{report}"
+    );
     assert!(megabytes < 64, "{megabytes} MB");
 }
 
@@ -86,7 +122,10 @@ fn a_request_that_waits_is_not_forgotten_among_idle_connections() {
         capture.pause(Duration::from_millis(100));
     });
     let trouble = &report.troubles[0];
-    assert_eq!((&*trouble.rule, trouble.first_frame, report.not_read.len()), ("never_answered", 6, 0));
+    assert_eq!(
+        (&*trouble.rule, trouble.first_frame, report.not_read.len()),
+        ("never_answered", 6, 0)
+    );
 }
 
 #[test]
@@ -98,7 +137,11 @@ fn requests_that_nobody_answers_have_a_limit() {
             capture.send(&mut connection, End::Server, &response(id, 0));
         }
     });
-    assert_eq!((report.not_read[0].reason, report.troubles[0].first_frame), (NotReadReason::Limit, 3), "{report}");
+    assert_eq!(
+        (report.not_read[0].reason, report.troubles[0].first_frame),
+        (NotReadReason::Limit, 3),
+        "{report}"
+    );
     assert!(megabytes < 64, "{megabytes} MB");
 }
 
@@ -113,7 +156,10 @@ fn large_messages_that_never_end_make_room_and_the_report_says_so() {
         let bytes = if number < 40 { &first[..] } else { &[0; SEGMENT] };
         capture.send(&mut connections[number as usize % 40], End::Client, bytes);
     });
-    assert_eq!((report.capture.messages, report.not_read[0].reason), (40, NotReadReason::Limit));
+    assert_eq!(
+        (report.capture.messages, report.not_read[0].reason),
+        (40, NotReadReason::Limit)
+    );
     assert!(megabytes < 128, "{megabytes} MB for 360 MB of messages");
 }
 
@@ -123,7 +169,11 @@ fn no_capture_costs_more_than_its_size_allows() {
     for worst in ALL {
         let capture = Talk::capture(worst.make);
         let ((report, megabytes), took) = timed(|| measured(&capture[..]));
-        assert!(report.capture.frames > 0 && megabytes < 64, "{}: {megabytes} MB", worst.what);
+        assert!(
+            report.capture.frames > 0 && megabytes < 64,
+            "{}: {megabytes} MB",
+            worst.what
+        );
         assert!(took < Duration::from_secs(20), "{}: {:?}", worst.what, took);
     }
 }

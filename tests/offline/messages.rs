@@ -11,25 +11,41 @@ fn first(capture: &str, is_it: impl Fn(&Message) -> bool) -> Message {
 }
 
 fn registration() -> Message {
-    first("ok/v4-kafka-3.9.pcap", |message| message.is_request_of("BrokerRegistration"))
+    first("ok/v4-kafka-3.9.pcap", |message| {
+        message.is_request_of("BrokerRegistration")
+    })
 }
 
 #[test]
 fn a_message_knows_its_place_in_the_capture() {
-    let (request, response) =
-        (registration(), first("ok/v4-kafka-3.9.pcap", |it| it.is_response_of("BrokerRegistration")));
-    assert_eq!((request.frame(), request.destination().to_string()), (57, "127.0.0.1:9093".to_owned()));
-    assert_eq!((response.source(), response.destination()), (request.destination(), request.source()));
+    let (request, response) = (
+        registration(),
+        first("ok/v4-kafka-3.9.pcap", |it| it.is_response_of("BrokerRegistration")),
+    );
+    assert_eq!(
+        (request.frame(), request.destination().to_string()),
+        (57, "127.0.0.1:9093".to_owned())
+    );
+    assert_eq!(
+        (response.source(), response.destination()),
+        (request.destination(), request.source())
+    );
     assert_eq!(
         (response.api(), response.api_key(), response.api_version()),
         (Some("BrokerRegistration"), Some(62), Some(4))
     );
     assert_eq!(response["kraft.response_to"], 57);
     assert_eq!(response["kraft.time"], (response.time() - request.time()).as_secs_f64());
-    let line = format!("frame 58, 127.0.0.1:9093 > {}: BrokerRegistration v4 Response, epoch 6", request.source());
+    let line = format!(
+        "frame 58, 127.0.0.1:9093 > {}: BrokerRegistration v4 Response, epoch 6",
+        request.source()
+    );
     assert_eq!(response.to_string(), line);
     let lines = format!("{response:#}");
-    assert!(lines.starts_with(&line) && lines.contains("\n    kraft.error_code: NONE (0)\n"), "{lines}");
+    assert!(
+        lines.starts_with(&line) && lines.contains("\n    kraft.error_code: NONE (0)\n"),
+        "{lines}"
+    );
 }
 
 #[test]
@@ -40,7 +56,9 @@ fn values_are_compared_as_in_a_filter() {
     assert!(request["kraft.api_key"] == "BrokerRegistration" && request["kraft.api_key"] != "Fetch");
     assert_eq!(request["kraft.is_migrating_zk_broker"], false);
     assert!(
-        request.values("kraft.listener.security_protocol").any(|protocol| protocol == 0 && protocol == "PLAINTEXT")
+        request
+            .values("kraft.listener.security_protocol")
+            .any(|protocol| protocol == 0 && protocol == "PLAINTEXT")
     );
     let process = &request["kraft.incarnation_id"];
     assert!(process == "1WC_j0DRQyOgymQPlPiO3w" && process == "d560bf8f-40d1-4323-a0ca-640f94f88edf");
@@ -53,26 +71,37 @@ fn a_refusal_has_its_error_and_its_finding() {
     assert_eq!(refusal["kraft.error"].name(), Some("DUPLICATE_BROKER_REGISTRATION"));
     assert_eq!(refusal["kraft.broker_id"], 4);
     let mut findings = refusal.fields().filter(|(name, _)| name.starts_with("kraft.expert."));
-    assert!(findings.any(|(_, text)| text.as_str().is_some_and(|text| text.contains("node.id"))), "{refusal:#}");
+    assert!(
+        findings.any(|(_, text)| text.as_str().is_some_and(|text| text.contains("node.id"))),
+        "{refusal:#}"
+    );
 }
 
 #[test]
 fn a_login_has_the_user_but_not_the_token() {
-    let login = first("ok/sasl-kafka-4.4.pcap", |message| message.is_request_of("SaslAuthenticate"));
+    let login = first("ok/sasl-kafka-4.4.pcap", |message| {
+        message.is_request_of("SaslAuthenticate")
+    });
     assert_eq!(login["kraft.auth_bytes"], Value::Hidden);
     assert!(login["kraft.sasl.user"].as_str().is_some_and(|user| !user.is_empty()));
 }
 
 #[test]
 fn a_displayed_text_cannot_control_a_terminal() {
-    assert_eq!(Value::Text("a\x1b[31m\n".to_owned()).to_string(), "a\u{241b}[31m\u{240a}");
+    assert_eq!(
+        Value::Text("a\x1b[31m\n".to_owned()).to_string(),
+        "a\u{241b}[31m\u{240a}"
+    );
 }
 
 #[test]
 fn a_name_that_no_message_can_have_is_a_panic() {
     let request = registration();
     let said = |ask: fn(&Message) -> bool| {
-        *catch_unwind(|| ask(&request)).expect_err("a panic").downcast::<String>().expect("a text")
+        *catch_unwind(|| ask(&request))
+            .expect_err("a panic")
+            .downcast::<String>()
+            .expect("a text")
     };
     assert!(!request.has("kraft.error") && !request.has("kraft.group_id") && !request.has("kraft.expert.truncated"));
     assert!(said(|it| it.has("kraft.brokerid")).starts_with("\"kraft.brokerid\" is no filter name"));

@@ -23,9 +23,16 @@ fn followed(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
 fn a_trouble_is_told_each_time_it_begins_and_ends() {
     for frames in [1, 20, usize::MAX] {
         let (news, report) = followed(Path::new("captures/cases/down-twice.pcap"), frames);
-        let told: Vec<_> = news.iter().map(|it| (&*it.problem.rule, it.resolved_at.is_some())).collect();
+        let told: Vec<_> = news
+            .iter()
+            .map(|it| (&*it.problem.rule, it.resolved_at.is_some()))
+            .collect();
         let rule = &*report.troubles[0].rule;
-        assert_eq!(told, [(rule, false), (rule, true), (rule, false)], "after {frames} frames");
+        assert_eq!(
+            told,
+            [(rule, false), (rule, true), (rule, false)],
+            "after {frames} frames"
+        );
     }
 }
 
@@ -34,14 +41,28 @@ fn the_news_lead_to_the_report_however_seldom_they_are_asked_for() {
     for (path, frames) in captures().iter().flat_map(|path| [(path, 50), (path, usize::MAX)]) {
         let (news, report) = followed(path, frames);
         let told = |has_ended| -> BTreeSet<&str> {
-            news.iter().filter(|it| it.resolved_at.is_some() == has_ended).map(|it| &*it.problem.rule).collect()
+            news.iter()
+                .filter(|it| it.resolved_at.is_some() == has_ended)
+                .map(|it| &*it.problem.rule)
+                .collect()
         };
         let (begun, ended) = (told(false), told(true));
-        assert!(report.troubles.iter().all(|it| begun.contains(&*it.rule)), "{}", name(path));
+        assert!(
+            report.troubles.iter().all(|it| begun.contains(&*it.rule)),
+            "{}",
+            name(path)
+        );
         // What a worse trouble of the same node has hidden was not told, so its end is not told either.
         let is_all_told = report.earlier.iter().all(|it| ended.contains(&*it.rule));
         assert!(is_all_told || frames < usize::MAX, "{}", name(path));
-        let open = news.iter().map(|it| if it.resolved_at.is_some() { -1 } else { 1 }).sum::<i32>();
-        assert!(open >= report.troubles.len() as i32 && (open == 0) == report.troubles.is_empty(), "{}", name(path));
+        let open = news
+            .iter()
+            .map(|it| if it.resolved_at.is_some() { -1 } else { 1 })
+            .sum::<i32>();
+        assert!(
+            open >= report.troubles.len() as i32 && (open == 0) == report.troubles.is_empty(),
+            "{}",
+            name(path)
+        );
     }
 }

@@ -44,7 +44,9 @@ fn the_page_has_the_verdict_the_pictures_and_the_tables() {
         "<h2>Groups",
         "pill-0: 64",
     ];
-    parts.iter().fold(0, |start, part| start + page[start..].find(part).unwrap_or_else(|| panic!("no {part}")));
+    parts.iter().fold(0, |start, part| {
+        start + page[start..].find(part).unwrap_or_else(|| panic!("no {part}"))
+    });
 }
 
 #[test]
@@ -53,13 +55,27 @@ fn a_report_that_was_read_back_gives_the_same_page_and_that_links_to_nothing_els
         let (report, mut json) = (kraft::report(path).expect("it is bundled"), Vec::new());
         report.write_json(&mut json).expect("a vector takes all");
         let text = page(&report);
-        assert!(text == page(&Report::from_json(&json).expect("it is a report")), "{}", path.display());
-        for link in text.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next()).filter(|it| *it != "data:,")
+        assert!(
+            text == page(&Report::from_json(&json).expect("it is a report")),
+            "{}",
+            path.display()
+        );
+        for link in text
+            .split("href=\"")
+            .skip(1)
+            .filter_map(|rest| rest.split('"').next())
+            .filter(|it| *it != "data:,")
         {
-            assert!(link.strip_prefix('#').is_some_and(|id| text.contains(&format!("id=\"{id}\""))), "{link}");
+            assert!(
+                link.strip_prefix('#')
+                    .is_some_and(|id| text.contains(&format!("id=\"{id}\""))),
+                "{link}"
+            );
         }
         assert!(
-            !["<script", " src=", "url(", "@import", "NaN"].iter().any(|it| text.contains(it)),
+            !["<script", " src=", "url(", "@import", "NaN"]
+                .iter()
+                .any(|it| text.contains(it)),
             "{}",
             path.display()
         );
@@ -87,8 +103,13 @@ fn many_clients(count: u16, name: &str) -> Report {
             b"\0\0\0\x01",
             &[0; 8],
         ];
-        let response =
-            [b"\0\0\0\x01\0\0\0\x01", &name[..], b"\0\0\0\x01\0\0\0\0\0", &[client as u8 % 2 * 29], &[0; 20]];
+        let response = [
+            b"\0\0\0\x01\0\0\0\x01",
+            &name[..],
+            b"\0\0\0\x01\0\0\0\0\0",
+            &[client as u8 % 2 * 29],
+            &[0; 20],
+        ];
         let mut connection = Connection::midway(10_000 + client, 9092);
         writer.send(&mut connection, End::Client, &sized(request.concat()));
         writer.pause(Duration::from_millis(u64::from(client % 7)));
@@ -100,14 +121,22 @@ fn many_clients(count: u16, name: &str) -> Report {
 #[test]
 fn ten_thousand_clients_fit_and_the_page_says_what_it_leaves_out() {
     let text = page(&many_clients(10_000, "-shop"));
-    assert!(text.len() < 300_000 && text.contains("Left out: 9900 rows"), "{} bytes", text.len());
+    assert!(
+        text.len() < 300_000 && text.contains("Left out: 9900 rows"),
+        "{} bytes",
+        text.len()
+    );
 }
 
 #[test]
 fn the_longest_texts_everywhere_give_less_than_2_mb() {
     let mut report = many_clients(400, &"\"".repeat(250));
     let long = || kraft::RedactableText::from("\"".repeat(40_000));
-    let trouble = kraft::Entry { text: long(), remedy: long(), ..report.troubles[0].clone() };
+    let trouble = kraft::Entry {
+        text: long(),
+        remedy: long(),
+        ..report.troubles[0].clone()
+    };
     [report.troubles, report.earlier, report.notes] = [(); 3].map(|()| vec![trouble.clone(); 60]);
     let text = page(&report);
     assert!(
@@ -124,16 +153,28 @@ fn in_browser(make: impl FnOnce(&str) -> String) -> (String, Vec<String>) {
     let (page, (asked, heard)) = (make(&address), mpsc::channel());
     thread::spawn(move || {
         for mut stream in server.incoming().flatten() {
-            let head: Vec<String> =
-                BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+            let head: Vec<String> = BufReader::new(&stream)
+                .lines()
+                .map_while(Result::ok)
+                .take_while(|line| !line.is_empty())
+                .collect();
             let is_page = head.first().is_some_and(|line| line.starts_with("GET /page "));
-            head.into_iter().take(1).filter(|_| !is_page).for_each(|line| _ = asked.send(line));
+            head.into_iter()
+                .take(1)
+                .filter(|_| !is_page)
+                .for_each(|line| _ = asked.send(line));
             let body = if is_page { &page[..] } else { "" };
-            let _ = write!(stream, "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nConnection: close\r\n\r\n{body}");
+            let _ = write!(
+                stream,
+                "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nConnection: close\r\n\r\n{body}"
+            );
         }
     });
     let profile = env::temp_dir().join(format!("kraft-browser-{}", address.replace(':', "-")));
-    let is_root = Command::new("id").arg("-u").output().is_ok_and(|it| it.stdout == b"0\n");
+    let is_root = Command::new("id")
+        .arg("-u")
+        .output()
+        .is_ok_and(|it| it.stdout == b"0\n");
     let output = Command::new("chromium")
         .args([
             "--headless",
@@ -142,13 +183,20 @@ fn in_browser(make: impl FnOnce(&str) -> String) -> (String, Vec<String>) {
             "--disable-background-networking",
             "--disable-component-update",
         ])
-        .args(["--virtual-time-budget=5000", "--dump-dom", &format!("--user-data-dir={}", profile.display())])
+        .args([
+            "--virtual-time-budget=5000",
+            "--dump-dom",
+            &format!("--user-data-dir={}", profile.display()),
+        ])
         .args(is_root.then_some("--no-sandbox"))
         .arg(format!("http://{address}/page"))
         .output()
         .expect("this test needs chromium: apt install chromium");
     let _ = fs::remove_dir_all(profile);
-    (String::from_utf8_lossy(&output.stdout).into_owned(), heard.try_iter().collect())
+    (
+        String::from_utf8_lossy(&output.stdout).into_owned(),
+        heard.try_iter().collect(),
+    )
 }
 
 #[test]
@@ -161,7 +209,11 @@ fn in_a_browser_no_request_leaves_and_no_script_from_a_name_runs() {
         assert!(page.contains("<h2>Trouble"), "{page}");
         (page.contains("<title>42"), !asked.is_empty())
     };
-    assert_eq!(harm(in_browser(|server| no_policy(no_escapes(hostile(server))))), (true, true), "the test can fail");
+    assert_eq!(
+        harm(in_browser(|server| no_policy(no_escapes(hostile(server))))),
+        (true, true),
+        "the test can fail"
+    );
     // The escapes and the policy each protect alone.
     assert_eq!(harm(in_browser(|server| no_policy(hostile(server)))), (false, false));
     assert_eq!(harm(in_browser(|server| no_escapes(hostile(server)))), (false, false));

@@ -30,7 +30,10 @@ impl Scene {
     fn with(self, program: &str, script: &str) -> Scene {
         // A file cannot be run while a process has it open for writing, and other tests start processes. So a shell writes it.
         let write = r#"printf '#!/bin/sh\nPATH=/usr/bin:/bin\n%s\n' "$1" >"../$0" && chmod +x "../$0""#;
-        let written = Command::new("sh").args(["-c", write, program, script]).current_dir(&self.0).status();
+        let written = Command::new("sh")
+            .args(["-c", write, program, script])
+            .current_dir(&self.0)
+            .status();
         assert!(written.is_ok_and(|status| status.success()));
         self
     }
@@ -38,9 +41,21 @@ impl Scene {
     /// Records `app` into `out`.
     fn start(&self, options: &[&str]) -> Child {
         let mut command = Command::new(env!("CARGO_BIN_EXE_kraft-story"));
-        command.args(options).args(["--record", "out", "--", "app", "--json"]).current_dir(&self.0).env_clear();
-        command.env("PATH", self.0.join("..")).env("CAPTURE", CAPTURE).env("NODE_OPTIONS", "--mine");
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("cargo has built it")
+        command
+            .args(options)
+            .args(["--record", "out", "--", "app", "--json"])
+            .current_dir(&self.0)
+            .env_clear();
+        command
+            .env("PATH", self.0.join(".."))
+            .env("CAPTURE", CAPTURE)
+            .env("NODE_OPTIONS", "--mine");
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("cargo has built it")
     }
 
     fn run(&self, options: &[&str]) -> (i32, String, String) {
@@ -49,10 +64,16 @@ impl Scene {
 
     /// The names of the files that are left. Only their owner can read them.
     fn files(&self) -> Vec<String> {
-        let files = fs::read_dir(&self.0).expect("it was made").map(|file| file.expect("it can be listed"));
+        let files = fs::read_dir(&self.0)
+            .expect("it was made")
+            .map(|file| file.expect("it can be listed"));
         let mut names = Vec::new();
         for file in files {
-            assert_eq!(file.metadata().expect("it is there").permissions().mode() & 0o777, 0o600, "{file:?}");
+            assert_eq!(
+                file.metadata().expect("it is there").permissions().mode() & 0o777,
+                0o600,
+                "{file:?}"
+            );
             names.push(file.file_name().to_string_lossy().into_owned());
         }
         names.sort();
@@ -73,33 +94,60 @@ fn the_program_gets_the_settings_of_each_runtime_and_the_story_follows() {
     let app = r#"printf '%s\n' "$1" "$SSLKEYLOGFILE" "$NODE_OPTIONS" "$JAVA_TOOL_OPTIONS"; exit 7"#;
     let scene = Scene::new("settings").with("dumpcap", DUMPCAP).with("app", app);
     let (status, out, error) = scene.run(&["--java-agent", CAPTURE]);
-    let keys = scene.0.canonicalize().expect("it was made").join("out.keys").display().to_string();
+    let keys = scene
+        .0
+        .canonicalize()
+        .expect("it was made")
+        .join("out.keys")
+        .display()
+        .to_string();
     let settings = format!("--json\n{keys}\n--mine \"--tls-keylog={keys}\"\n\"-javaagent:{CAPTURE}={keys}\"\n");
-    assert_eq!((status, out), (0, format!("{settings}{}", kraft::report(CAPTURE).expect("it is bundled"))));
-    assert!(error.contains("status 7") && error.contains("Keep out secret: it contains passwords"), "{error}");
+    assert_eq!(
+        (status, out),
+        (
+            0,
+            format!("{settings}{}", kraft::report(CAPTURE).expect("it is bundled"))
+        )
+    );
+    assert!(
+        error.contains("status 7") && error.contains("Keep out secret: it contains passwords"),
+        "{error}"
+    );
     assert!(scene.has_the_whole_capture());
 }
 
 #[test]
 fn the_output_of_the_program_stays_out_of_json() {
-    let (status, out, error) =
-        Scene::new("json").with("dumpcap", DUMPCAP).with("app", "echo hello").run(&["--json", "--check"]);
-    assert!(status == 1 && out.starts_with('{') && error.contains("hello"), "{out}{error}");
+    let (status, out, error) = Scene::new("json")
+        .with("dumpcap", DUMPCAP)
+        .with("app", "echo hello")
+        .run(&["--json", "--check"]);
+    assert!(
+        status == 1 && out.starts_with('{') && error.contains("hello"),
+        "{out}{error}"
+    );
 }
 
 #[test]
 fn a_key_log_with_only_a_comment_gets_the_remedy() {
-    let scene =
-        Scene::new("empty").with("dumpcap", DUMPCAP).with("app", r##"echo "# TLS secrets" >>"$SSLKEYLOGFILE""##);
+    let scene = Scene::new("empty")
+        .with("dumpcap", DUMPCAP)
+        .with("app", r##"echo "# TLS secrets" >>"$SSLKEYLOGFILE""##);
     let (_, out, error) = scene.run(&[]);
-    assert!(out.contains(STORY) && error.contains("no TLS keys") && error.contains("--java-agent"), "{out}{error}");
+    assert!(
+        out.contains(STORY) && error.contains("no TLS keys") && error.contains("--java-agent"),
+        "{out}{error}"
+    );
     assert_eq!(scene.files(), ["out"]);
 }
 
 #[test]
 fn capture_and_keys_are_kept_if_editcap_is_missing_or_fails() {
     let failing = Scene::new("editcap-fails").with("editcap", "echo half; echo disk is full >&2; exit 2");
-    for (scene, words) in [(Scene::new("no-editcap"), "editcap is not in the PATH"), (failing, "disk is full")] {
+    for (scene, words) in [
+        (Scene::new("no-editcap"), "editcap is not in the PATH"),
+        (failing, "disk is full"),
+    ] {
         let scene = scene.with("dumpcap", DUMPCAP).with("app", LOGS_A_KEY);
         let (status, out, error) = scene.run(&[]);
         assert!(
@@ -115,14 +163,18 @@ fn capture_and_keys_are_kept_if_editcap_is_missing_or_fails() {
 fn the_capture_is_kept_if_the_program_does_not_start() {
     let scene = Scene::new("no-program").with("dumpcap", DUMPCAP);
     let (status, _, error) = scene.run(&[]);
-    assert!(status == 2 && error.contains("app cannot be started") && !error.contains("no TLS keys"), "{error}");
+    assert!(
+        status == 2 && error.contains("app cannot be started") && !error.contains("no TLS keys"),
+        "{error}"
+    );
     assert!(scene.has_the_whole_capture() && scene.files() == ["out"]);
 }
 
 #[test]
 fn a_dumpcap_that_ends_early_is_told_and_its_packets_are_read() {
-    let scene =
-        Scene::new("early").with("dumpcap", r#"cat "$CAPTURE"; echo interface is gone >&2"#).with("app", "sleep 1");
+    let scene = Scene::new("early")
+        .with("dumpcap", r#"cat "$CAPTURE"; echo interface is gone >&2"#)
+        .with("app", "sleep 1");
     let (_, out, error) = scene.run(&[]);
     assert!(
         out.contains(STORY) && error.contains("lacks the end") && error.contains("interface is gone"),
@@ -136,11 +188,15 @@ fn the_first_interrupt_goes_to_the_program_and_the_second_kills_it() {
     for signal in ["INT", "TERM"] {
         let scene = Scene::new(signal).with("dumpcap", DUMPCAP).with("app", app);
         let mut child = scene.start(&[]);
-        let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines().map_while(Result::ok);
+        let mut lines = BufReader::new(child.stdout.take().expect("it is piped"))
+            .lines()
+            .map_while(Result::ok);
         for expected in ["ready", signal] {
             assert_eq!(lines.next().as_deref(), Some(expected));
             std::thread::sleep(Duration::from_millis(400));
-            let sent = Command::new("sh").args(["-c", &format!("kill -{signal} {}", child.id())]).status();
+            let sent = Command::new("sh")
+                .args(["-c", &format!("kill -{signal} {}", child.id())])
+                .status();
             assert!(sent.is_ok_and(|status| status.success()));
         }
         let rest: String = lines.collect();
@@ -157,13 +213,24 @@ fn what_is_missing_gets_its_remedy_before_a_file_is_made_or_the_program_runs() {
     for (scene, options, words) in [
         (Scene::new("no-dumpcap"), &[][..], "wireshark-common"),
         (
-            says("no-rights", "dumpcap: You do not have permission to capture on device any"),
+            says(
+                "no-rights",
+                "dumpcap: You do not have permission to capture on device any",
+            ),
             &[],
             "usermod -aG wireshark",
         ),
         (not_executable, &[], "usermod -aG wireshark"),
-        (says("filter", "Invalid capture filter: $*"), &["--capture-filter", "prot 1"], "-f prot 1"),
-        (Scene::new("no-agent").with("dumpcap", DUMPCAP), &["--java-agent", "a.jar"], "a.jar cannot be read"),
+        (
+            says("filter", "Invalid capture filter: $*"),
+            &["--capture-filter", "prot 1"],
+            "-f prot 1",
+        ),
+        (
+            Scene::new("no-agent").with("dumpcap", DUMPCAP),
+            &["--java-agent", "a.jar"],
+            "a.jar cannot be read",
+        ),
         (Scene::new("a\"b").with("dumpcap", DUMPCAP), &[], "it contains \""),
     ] {
         let scene = scene.with("app", "echo ran");
@@ -178,10 +245,16 @@ fn what_is_missing_gets_its_remedy_before_a_file_is_made_or_the_program_runs() {
 #[test]
 fn no_file_is_overwritten() {
     for name in ["out", "out.keys", "out.new"] {
-        let scene = Scene::new(name).with("dumpcap", DUMPCAP).with("editcap", "echo new").with("app", LOGS_A_KEY);
+        let scene = Scene::new(name)
+            .with("dumpcap", DUMPCAP)
+            .with("editcap", "echo new")
+            .with("app", LOGS_A_KEY);
         fs::write(scene.0.join(name), "mine").expect("the folder is ours");
         let (_, _, error) = scene.run(&[]);
-        assert!(error.contains(&format!("{name} exists")) && scene.read(name) == b"mine", "{error}");
+        assert!(
+            error.contains(&format!("{name} exists")) && scene.read(name) == b"mine",
+            "{error}"
+        );
     }
     let scene = Scene::new("link").with("dumpcap", DUMPCAP).with("app", "");
     symlink("elsewhere", scene.0.join("out")).expect("the folder is ours");

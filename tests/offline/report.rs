@@ -15,7 +15,11 @@ fn report(name: &str) -> Report {
 #[test]
 fn only_a_whole_report_of_this_format_is_read_back() {
     let json = serde_json::to_string_pretty(&report("trouble-duplicate-id.pcap")).expect("it is plain data");
-    let error = |json: &str| Report::from_json(json.as_bytes()).expect_err("it is no report").to_string();
+    let error = |json: &str| {
+        Report::from_json(json.as_bytes())
+            .expect_err("it is no report")
+            .to_string()
+    };
     assert!(error(&json.replace("\"format\": 1", "\"format\": 2")).contains("has format 2"));
     assert!(error(&json.replace("\"verdict\"", "\"answer\"")).contains("verdict"));
     assert!(error(&json[..json.len() / 2]).contains("EOF"));
@@ -26,19 +30,33 @@ fn only_a_whole_report_of_this_format_is_read_back() {
 fn the_parts_of_a_report_compare_with_plain_values() {
     let report = report("trouble-duplicate-id.pcap");
     let (trouble, broker) = (&report.troubles[0], &report.tables["brokers"][1]);
-    assert!(trouble.rule == "duplicate_registration" && trouble.text.contains("node.id 1"), "{report}");
-    assert!(trouble.who == ["broker 1"] && trouble.values["id"] == 1 && trouble.values["id"] != "1", "{trouble}");
-    assert!(broker["state"] == "refused" && broker["attempts"] == 5 && broker["attempts"] != 4, "{broker:?}");
+    assert!(
+        trouble.rule == "duplicate_registration" && trouble.text.contains("node.id 1"),
+        "{report}"
+    );
+    assert!(
+        trouble.who == ["broker 1"] && trouble.values["id"] == 1 && trouble.values["id"] != "1",
+        "{trouble}"
+    );
+    assert!(
+        broker["state"] == "refused" && broker["attempts"] == 5 && broker["attempts"] != 4,
+        "{broker:?}"
+    );
     assert_eq!(broker.get("no_such_column"), None);
 }
 
 #[test]
 fn two_brokers_with_one_id_have_a_row_each() {
     let report = report("trouble-duplicate-id.pcap");
-    let rows = report.tables["brokers"]
-        .iter()
-        .map(|row| ["address", "state", "attempts"].map(|key| row[key].to_string()).join(" "));
-    assert_eq!(rows.collect::<Vec<_>>(), ["127.0.0.1:19092 gone 1", "127.0.0.1:19094 refused 5"]);
+    let rows = report.tables["brokers"].iter().map(|row| {
+        ["address", "state", "attempts"]
+            .map(|key| row[key].to_string())
+            .join(" ")
+    });
+    assert_eq!(
+        rows.collect::<Vec<_>>(),
+        ["127.0.0.1:19092 gone 1", "127.0.0.1:19094 refused 5"]
+    );
 }
 
 #[test]
@@ -58,7 +76,9 @@ fn refused_connections_are_counted() {
         writer.pause(Duration::from_millis(500));
     }
     let report = report_from(&writer.finish()[..]).expect("it is a capture");
-    let [trouble] = &report.troubles[..] else { panic!("{report}") };
+    let [trouble] = &report.troubles[..] else {
+        panic!("{report}")
+    };
     assert_eq!((trouble.count, trouble.last_frame), (80, 160));
     assert_eq!(report.tables["failed_connections"][0]["state"], "refused");
 }
@@ -70,15 +90,32 @@ fn the_story_names_a_first_broker_that_refuses_connections() {
         let moved = on_other_ports(&capture, |old| if old == 39093 { port } else { old });
         report_from(&moved[..]).expect("it is a capture")
     });
-    assert!(of_kafka.to_string().contains("is the broker down, or bootstrap.servers wrong?"), "{of_kafka}");
-    assert!(other.verdict == Verdict::NoKafka && other.to_string().contains("No Kafka messages found"), "{other}");
+    assert!(
+        of_kafka
+            .to_string()
+            .contains("is the broker down, or bootstrap.servers wrong?"),
+        "{of_kafka}"
+    );
+    assert!(
+        other.verdict == Verdict::NoKafka && other.to_string().contains("No Kafka messages found"),
+        "{other}"
+    );
 }
 
 #[test]
 fn all_clients_of_a_host_are_named_if_their_connections_fail() {
     let report = report("client-without-sasl.pcap");
-    assert_eq!(report.troubles[0].who, ["orders-app (127.0.0.1)", "rdk-plain (127.0.0.1)"]);
-    let rows: Vec<Value> = report.tables["clients"].iter().map(|row| serde_json::json!(row)).collect();
+    assert_eq!(
+        report.troubles[0].who,
+        ["orders-app (127.0.0.1)", "rdk-plain (127.0.0.1)"]
+    );
+    let rows: Vec<Value> = report.tables["clients"]
+        .iter()
+        .map(|row| serde_json::json!(row))
+        .collect();
     let in_trouble = rows.iter().filter(|row| !row["why"].is_null());
-    assert!(in_trouble.map(|row| &row["client"]).eq(["orders-app", "rdk-plain"]), "{rows:?}");
+    assert!(
+        in_trouble.map(|row| &row["client"]).eq(["orders-app", "rdk-plain"]),
+        "{rows:?}"
+    );
 }

@@ -20,8 +20,16 @@ const TROUBLES: &[(&str, &str, &str)] = &[
     ("receive-buffer", "window_limits", "receive window of 86 kB is full"),
     ("request-queue", "requests_queue_up", "queue up for 12.3 s"),
     ("send-buffer-midstream", "window_limits", "21 kB per round trip"),
-    ("small-fetch", "fetches_too_small", "max.partition.fetch.bytes, which is 4096"),
-    ("sync-send", "waits_for_each_record", "15 a second at a round trip of 60 ms"),
+    (
+        "small-fetch",
+        "fetches_too_small",
+        "max.partition.fetch.bytes, which is 4096",
+    ),
+    (
+        "sync-send",
+        "waits_for_each_record",
+        "15 a second at a round trip of 60 ms",
+    ),
 ];
 
 /// The same for those in which nobody is held up.
@@ -46,9 +54,15 @@ fn number(row: &Cells, key: &str) -> f64 {
 fn each_slow_client_gets_its_cause_and_no_other() {
     for (name, rule, says) in TROUBLES {
         let report = report(&format!("slow-{name}"));
-        let is_right = report.troubles.iter().all(|entry| entry.rule == *rule && entry.to_string().contains(says));
+        let is_right = report
+            .troubles
+            .iter()
+            .all(|entry| entry.rule == *rule && entry.to_string().contains(says));
         let has_other = report.notes.iter().any(|entry| entry.rule == "nagle_delays");
-        assert!(is_right && !has_other && report.verdict == Verdict::Trouble, "{name}: {report}");
+        assert!(
+            is_right && !has_other && report.verdict == Verdict::Trouble,
+            "{name}: {report}"
+        );
     }
 }
 
@@ -56,7 +70,10 @@ fn each_slow_client_gets_its_cause_and_no_other() {
 fn what_holds_nobody_up_is_a_note() {
     for (name, rule, says) in NOTES {
         let report = report(&format!("slow-{name}"));
-        let is_noted = report.notes.iter().any(|entry| entry.rule == *rule && entry.to_string().contains(says));
+        let is_noted = report
+            .notes
+            .iter()
+            .any(|entry| entry.rule == *rule && entry.to_string().contains(says));
         assert!(is_noted && report.verdict == Verdict::Healthy, "{name}: {report}");
     }
 }
@@ -74,11 +91,19 @@ fn the_shares_add_up_also_in_a_capture_that_begins_in_the_middle() {
     for (name, ..) in TROUBLES {
         let whole = frames(format!("captures/cases/slow-{name}.pcap"));
         for part in [&whole[..], &whole[whole.len() / 3..]] {
-            let (report, lasts) =
-                (report_from(&pcap(part)[..]).expect("it is a capture"), part[part.len() - 1].0 - part[0].0);
-            for row in report.tables["time"].iter().filter(|row| row["job"] == "writes" || row["job"] == "reads") {
-                let shares: f64 =
-                    row.iter().filter(|(key, _)| key.ends_with("_percent")).map(|(key, _)| number(row, key)).sum();
+            let (report, lasts) = (
+                report_from(&pcap(part)[..]).expect("it is a capture"),
+                part[part.len() - 1].0 - part[0].0,
+            );
+            for row in report.tables["time"]
+                .iter()
+                .filter(|row| row["job"] == "writes" || row["job"] == "reads")
+            {
+                let shares: f64 = row
+                    .iter()
+                    .filter(|(key, _)| key.ends_with("_percent"))
+                    .map(|(key, _)| number(row, key))
+                    .sum();
                 assert!(
                     (97.0..=103.0).contains(&shares) && number(row, "time") <= lasts.as_secs_f64(),
                     "{name}: {row:?}"
@@ -94,22 +119,42 @@ fn the_service_is_that_of_the_request_log_and_the_calls_take_what_the_client_mea
     let report = report("slow-follower-at-leader");
     let row = &report.tables["time"][0];
     let (queue, service) = (number(row, "queue"), number(row, "service"));
-    assert!((service - 0.1367).abs() < 0.005 && (queue + service - 0.6649).abs() < 0.01, "{row:?}");
-    let produce = report.tables["calls"].iter().find(|row| row["api"] == "Produce").expect("it writes");
-    assert!(number(produce, "median") < number(produce, "99th_percentile"), "{produce:?}");
+    assert!(
+        (service - 0.1367).abs() < 0.005 && (queue + service - 0.6649).abs() < 0.01,
+        "{row:?}"
+    );
+    let produce = report.tables["calls"]
+        .iter()
+        .find(|row| row["api"] == "Produce")
+        .expect("it writes");
+    assert!(
+        number(produce, "median") < number(produce, "99th_percentile"),
+        "{produce:?}"
+    );
     assert_eq!(report.tables["slowest_calls"][0]["time"], produce["maximum"]);
 }
 
 #[test]
 fn a_copy_of_each_packet_is_no_loss() {
-    let twice: Vec<_> = frames("captures/cases/busy-far.pcap").into_iter().flat_map(|it| [it.clone(), it]).collect();
+    let twice: Vec<_> = frames("captures/cases/busy-far.pcap")
+        .into_iter()
+        .flat_map(|it| [it.clone(), it])
+        .collect();
     let report = report_from(&pcap(&twice)[..]).expect("it is a capture");
-    assert!(report.tables["time"].iter().all(|row| row["loss_percent"] == 0), "{:?}", report.tables["time"]);
+    assert!(
+        report.tables["time"].iter().all(|row| row["loss_percent"] == 0),
+        "{:?}",
+        report.tables["time"]
+    );
 }
 
 #[test]
 fn two_causes_are_both_named() {
-    let mut rules: Vec<String> = report("slow-loss-and-sync").troubles.into_iter().map(|entry| entry.rule).collect();
+    let mut rules: Vec<String> = report("slow-loss-and-sync")
+        .troubles
+        .into_iter()
+        .map(|entry| entry.rule)
+        .collect();
     rules.sort();
     assert_eq!(rules, ["packet_loss", "waits_for_each_record"]);
 }

@@ -20,21 +20,31 @@ type Place = (u32, u32, usize, u32);
 fn sequence_numbers_wrap() {
     let mut file = File::new(ETHERNET);
     let pdu = pdu(200);
-    file.syn(u32::MAX - 50).request(u32::MAX - 49, &pdu[..100]).request(50, &pdu[100..]).request(154, &self::pdu(10));
+    file.syn(u32::MAX - 50)
+        .request(u32::MAX - 49, &pdu[..100])
+        .request(50, &pdu[100..])
+        .request(154, &self::pdu(10));
     assert_eq!(places(&file), [(3, 0, 204, 204), (4, 0, 14, 14)]);
 }
 
 #[test]
 fn reused_ports_are_a_new_stream_but_a_repeated_syn_is_not() {
     let mut file = File::new(ETHERNET);
-    file.syn(100).syn(100).request(101, &pdu(10)).syn(5000).request(5001, &pdu(20));
+    file.syn(100)
+        .syn(100)
+        .request(101, &pdu(10))
+        .syn(5000)
+        .request(5001, &pdu(20));
     assert_eq!(places(&file), [(3, 0, 14, 14), (5, 1, 24, 24)]);
 }
 
 #[test]
 fn a_refused_connection_that_is_accepted_later_is_one_stream() {
     let mut file = File::new(ETHERNET);
-    file.syn(100).server(Flags::RST, 0, b"go away").syn(100).server(Flags::SYN, 7000, b"");
+    file.syn(100)
+        .server(Flags::RST, 0, b"go away")
+        .syn(100)
+        .server(Flags::SYN, 7000, b"");
     file.request(101, &pdu(10)).server(Flags::NONE, 7001, &pdu(12));
     assert_eq!(places(&file), [(5, 0, 14, 14), (6, 0, 16, 16)]);
 }
@@ -51,7 +61,10 @@ fn a_capture_that_begins_inside_a_pdu_is_read_from_the_next_one() {
 fn after_a_gap_reading_continues_at_the_next_message() {
     let mut file = File::new(ETHERNET);
     let two = [pdu(10), pdu(30)].concat();
-    file.syn(0).request(1, &pdu(10)).request(101, &two[..40]).request(141, &two[40..]);
+    file.syn(0)
+        .request(1, &pdu(10))
+        .request(101, &two[..40])
+        .request(141, &two[40..]);
     assert_eq!(places(&file), [(2, 0, 14, 14), (3, 0, 14, 14), (4, 0, 34, 34)]);
 }
 
@@ -66,7 +79,10 @@ fn messages_in_snapped_segments_are_found_by_their_sizes() {
 #[test]
 fn a_message_in_snapped_segments_ends_at_the_first_cut() {
     let (mut file, pdu) = (File::new(ETHERNET), request());
-    file.syn(0).snapped(60, 1, &pdu[..100]).snapped(60, 101, &pdu[100..]).snapped(60, 290, &pdu);
+    file.syn(0)
+        .snapped(60, 1, &pdu[..100])
+        .snapped(60, 101, &pdu[100..])
+        .snapped(60, 290, &pdu);
     assert_eq!(places(&file), [(3, 0, 60, 289), (4, 0, 60, 289)]);
 }
 
@@ -77,7 +93,10 @@ fn a_request_whose_end_is_missing_is_read_before_its_response() {
     let asked = writer.send(&mut connection, End::Client, &request[..100]);
     connection.lose(End::Client, request.len() - 100);
     let answered = writer.send(&mut connection, End::Server, &response());
-    let file = File { bytes: writer.finish(), count: answered };
+    let file = File {
+        bytes: writer.finish(),
+        count: answered,
+    };
     assert_eq!(places(&file), [(asked, 0, 100, 289), (answered, 0, 24, 24)]);
 }
 
@@ -128,7 +147,10 @@ fn each_link_type_carries_both_versions_of_ip() {
         (ETHERNET, &[&mac, &[0x08, 0], &v4, &[0; 20]]),
         (113, &[&[0, 4, 0, 1, 0, 6, 1, 2, 3, 4, 5, 6, 0, 0, 8, 0], &v4]),
         (113, &[&[0, 0, 3, 4, 0, 6, 0, 0, 0, 0, 0, 0, 0, 0, 0x86, 0xdd], &v6]),
-        (276, &[&[0x86, 0xdd, 0, 0, 0, 0, 0, 1, 0, 1, 0, 6, 1, 2, 3, 4, 5, 6, 0, 0], &v6]),
+        (
+            276,
+            &[&[0x86, 0xdd, 0, 0, 0, 0, 0, 1, 0, 1, 0, 6, 1, 2, 3, 4, 5, 6, 0, 0], &v6],
+        ),
     ];
     for (link, layers) in cases {
         let mut file = File::new(link);
@@ -147,7 +169,10 @@ struct File {
 impl File {
     fn new(link: u32) -> File {
         let header: [u32; 6] = [0xa1b2_c3d4, 0x0002_0004, 0, 0, 65535, link];
-        File { bytes: header.map(u32::to_be_bytes).concat(), count: 0 }
+        File {
+            bytes: header.map(u32::to_be_bytes).concat(),
+            count: 0,
+        }
     }
 
     fn packet(&mut self, packet: &[u8], original: usize) -> &mut File {
@@ -159,7 +184,16 @@ impl File {
     }
 
     fn syn(&mut self, sequence: u32) -> &mut File {
-        let packet = ethernet(CLIENT, SERVER, sequence, Flags { ack: false, ..Flags::SYN }, b"");
+        let packet = ethernet(
+            CLIENT,
+            SERVER,
+            sequence,
+            Flags {
+                ack: false,
+                ..Flags::SYN
+            },
+            b"",
+        );
         self.packet(&packet, packet.len())
     }
 
@@ -187,9 +221,19 @@ struct Flags {
 }
 
 impl Flags {
-    const NONE: Flags = Flags { syn: false, ack: true, rst: false };
-    const SYN: Flags = Flags { syn: true, ..Flags::NONE };
-    const RST: Flags = Flags { rst: true, ..Flags::NONE };
+    const NONE: Flags = Flags {
+        syn: false,
+        ack: true,
+        rst: false,
+    };
+    const SYN: Flags = Flags {
+        syn: true,
+        ..Flags::NONE
+    };
+    const RST: Flags = Flags {
+        rst: true,
+        ..Flags::NONE
+    };
 }
 
 fn ethernet(from: u16, to: u16, sequence: u32, flags: Flags, payload: &[u8]) -> Vec<u8> {
@@ -221,10 +265,18 @@ fn ipv6(payload: &[u8]) -> Vec<u8> {
 /// An ApiVersions request. Its client id fills it up to the size.
 fn pdu(size: u16) -> Vec<u8> {
     let (id, header) = (vec![b'k'; usize::from(size - 10)], [0, 18, 0, 0, 0, 0, 0, 1]);
-    [&u32::from(size).to_be_bytes()[..], &header, &(size - 10).to_be_bytes(), &id].concat()
+    [
+        &u32::from(size).to_be_bytes()[..],
+        &header,
+        &(size - 10).to_be_bytes(),
+        &id,
+    ]
+    .concat()
 }
 
 fn places(file: &File) -> Vec<Place> {
     let pdus = captured(Reader::new().stream("", &file.bytes[..]));
-    pdus.iter().map(|pdu| (pdu.frame, pdu.connection.0, pdu.bytes.len(), pdu.length)).collect()
+    pdus.iter()
+        .map(|pdu| (pdu.frame, pdu.connection.0, pdu.bytes.len(), pdu.length))
+        .collect()
 }

@@ -11,7 +11,12 @@ fn report(name: &str) -> Report {
 }
 
 fn lanes(report: &Report) -> Vec<(&str, Vec<LaneState>)> {
-    report.timeline.lanes.iter().map(|lane| (&*lane.name, lane.phases.iter().map(|it| it.state).collect())).collect()
+    report
+        .timeline
+        .lanes
+        .iter()
+        .map(|lane| (&*lane.name, lane.phases.iter().map(|it| it.state).collect()))
+        .collect()
 }
 
 fn proof(entry: &Entry) -> String {
@@ -19,7 +24,16 @@ fn proof(entry: &Entry) -> String {
     entry
         .proof
         .iter()
-        .map(|it| format!("{} {} {} {} {}\n", it.frame, it.client, arrow(it.is_of_client), it.server, it.text))
+        .map(|it| {
+            format!(
+                "{} {} {} {} {}\n",
+                it.frame,
+                it.client,
+                arrow(it.is_of_client),
+                it.server,
+                it.text
+            )
+        })
         .collect()
 }
 
@@ -27,17 +41,29 @@ fn proof(entry: &Entry) -> String {
 fn a_leader_that_was_killed_does_not_lead_until_the_next_one_does() {
     use LaneState::*;
     let report = report("ok/failover-kafka-4.4");
-    let [old, _, new, broker] = &lanes(&report)[..] else { panic!("{:?}", lanes(&report)) };
+    let [old, _, new, broker] = &lanes(&report)[..] else {
+        panic!("{:?}", lanes(&report))
+    };
     assert_eq!(*old, ("Controller 3000", vec![Follower, Candidate, Leader, Follower]));
     assert_eq!(*new, ("Controller 3002", vec![Follower, Candidate, Leader, Resigned]));
-    assert!(broker.1.starts_with(&[Registering, Fenced, Running]) && broker.1.ends_with(&[Gone]), "{broker:?}");
+    assert!(
+        broker.1.starts_with(&[Registering, Fenced, Running]) && broker.1.ends_with(&[Gone]),
+        "{broker:?}"
+    );
     let [old, new] = [0, 2].map(|lane| report.timeline.lanes[lane].phases[2]);
-    assert!((1.5..2.5).contains(&(new.start - old.end).as_secs_f64()), "{old:?} {new:?}");
+    assert!(
+        (1.5..2.5).contains(&(new.start - old.end).as_secs_f64()),
+        "{old:?} {new:?}"
+    );
 }
 
 #[test]
 fn a_leader_without_a_majority_resigns() {
-    assert!(lanes(&report("ok/trouble-no-majority"))[0].1.ends_with(&[LaneState::Leader, LaneState::Resigned]));
+    assert!(
+        lanes(&report("ok/trouble-no-majority"))[0]
+            .1
+            .ends_with(&[LaneState::Leader, LaneState::Resigned])
+    );
 }
 
 #[test]
@@ -49,8 +75,19 @@ fn a_trouble_that_names_the_address_of_a_controller_is_in_its_lane() {
 #[test]
 fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
     let report = report("ok/trouble-duplicate-id");
-    assert_eq!(lanes(&report)[2], ("Broker 1 at 127.0.0.1:19094", vec![LaneState::Refused]));
-    assert_eq!(report.timeline.lanes.iter().map(|lane| lane.troubles.len()).collect::<Vec<_>>(), [0, 1, 1]);
+    assert_eq!(
+        lanes(&report)[2],
+        ("Broker 1 at 127.0.0.1:19094", vec![LaneState::Refused])
+    );
+    assert_eq!(
+        report
+            .timeline
+            .lanes
+            .iter()
+            .map(|lane| lane.troubles.len())
+            .collect::<Vec<_>>(),
+        [0, 1, 1]
+    );
     expect_test::expect![[r#"
         95 broker 1 at 127.0.0.1:19092 -> 127.0.0.1:9093 BrokerHeartbeat v1 request
         96 broker 1 at 127.0.0.1:19092 <- 127.0.0.1:9093 BrokerHeartbeat v1 response
@@ -65,9 +102,16 @@ fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
 fn a_stuck_group_has_its_trouble_its_lag_and_the_records_that_wait() {
     let report = report("cases/report-poison-pill");
     let lane = report.timeline.lanes.last().expect("groups come last");
-    assert_eq!(lanes(&report).last(), Some(&("Group pill", vec![LaneState::Rebalancing, LaneState::Stable])));
+    assert_eq!(
+        lanes(&report).last(),
+        Some(&("Group pill", vec![LaneState::Rebalancing, LaneState::Stable]))
+    );
     assert_eq!(lane.troubles, [0]);
-    assert!(report.timeline.lags[0].lag.ends_with(&[Some(64); 50]), "{:?}", report.timeline.lags);
+    assert!(
+        report.timeline.lags[0].lag.ends_with(&[Some(64); 50]),
+        "{:?}",
+        report.timeline.lags
+    );
     expect_test::expect![[r#"
         56 consumer-pill-1 (10.77.0.26) -> 10.77.0.13:9092 Fetch v18 request
         62 consumer-pill-1 (10.77.0.26) <- 10.77.0.13:9092 Fetch v18 response: 67 records of pill
@@ -93,19 +137,39 @@ fn a_refused_address_is_shown_with_the_response_that_has_told_it() {
 fn each_entry_has_a_proof_and_the_intervals_add_up() {
     in_parallel(&[all_captures(), cases()].concat(), |path| {
         let (report, name) = (kraft::report(path).expect("it is bundled"), path.display());
-        for entry in [&report.troubles, &report.earlier, &report.notes].into_iter().flat_map(|all| all.iter().take(50))
+        for entry in [&report.troubles, &report.earlier, &report.notes]
+            .into_iter()
+            .flat_map(|all| all.iter().take(50))
         {
-            assert!((1..=12).contains(&entry.proof.len()), "{name}: {entry}\n{}", proof(entry));
+            assert!(
+                (1..=12).contains(&entry.proof.len()),
+                "{name}: {entry}\n{}",
+                proof(entry)
+            );
         }
         let sums = report
             .timeline
             .intervals
             .iter()
             .fold((0, 0), |sum, it| (sum.0 + it.records_written, sum.1 + it.records_read));
-        assert_eq!(sums, (report.capture.records_written, report.capture.records_read), "{name}");
+        assert_eq!(
+            sums,
+            (report.capture.records_written, report.capture.records_read),
+            "{name}"
+        );
         for lags in &report.timeline.lags {
-            let row = report.tables["groups"].iter().find(|row| row["group"] == &*lags.group).expect("it has a row");
-            assert!(lags.lag.iter().flatten().next_back().is_some_and(|lag| row["lag"] == *lag), "{name}: {lags:?}");
+            let row = report.tables["groups"]
+                .iter()
+                .find(|row| row["group"] == &*lags.group)
+                .expect("it has a row");
+            assert!(
+                lags.lag
+                    .iter()
+                    .flatten()
+                    .next_back()
+                    .is_some_and(|lag| row["lag"] == *lag),
+                "{name}: {lags:?}"
+            );
         }
     });
 }
@@ -116,8 +180,15 @@ fn the_proof_of_an_early_trouble_outlasts_many_messages() {
     let (mut writer, mut connection) = (CaptureWriter::new(), Connection::midway(40_000, 9092));
     for id in 0..30_000 {
         writer.send(&mut connection, End::Client, &request(id));
-        writer.send(&mut connection, End::Server, &response(id, if (100..110).contains(&id) { DENIED } else { 0 }));
+        writer.send(
+            &mut connection,
+            End::Server,
+            &response(id, if (100..110).contains(&id) { DENIED } else { 0 }),
+        );
     }
     let report = report_from(&writer.finish()[..]).expect("it is a capture");
-    assert_eq!(report.earlier[0].proof.iter().map(|it| it.frame).collect::<Vec<_>>(), [201, 202, 219, 220, 221, 222]);
+    assert_eq!(
+        report.earlier[0].proof.iter().map(|it| it.frame).collect::<Vec<_>>(),
+        [201, 202, 219, 220, 221, 222]
+    );
 }

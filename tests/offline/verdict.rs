@@ -62,19 +62,47 @@ fn a_broker_that_hangs_until_the_end_is_a_trouble() {
 fn other_successes_end_no_trouble() {
     for (name, rule, says) in [
         ("down-twice.pcap", "broker_unreachable", "is broker 1 down?"),
-        ("never-answered.pcap", "never_answered", "has not answered a Produce request of client rdkafka for 119 s"),
+        (
+            "never-answered.pcap",
+            "never_answered",
+            "has not answered a Produce request of client rdkafka for 119 s",
+        ),
         ("one-cut-off.pcap", "nobody_answers", "10.9.0.12:9093 does not answer"),
-        ("same-client-id.pcap", "access_denied", "User alice lacks WRITE on topic orders"),
+        (
+            "same-client-id.pcap",
+            "access_denied",
+            "User alice lacks WRITE on topic orders",
+        ),
         ("seventeenth.pcap", "records_refused", "is too large for topic orders"),
-        ("tls-on-9092.pcap", "tls_answer", "speaks TLS, but the client speaks plaintext"),
+        (
+            "tls-on-9092.pcap",
+            "tls_answer",
+            "speaks TLS, but the client speaks plaintext",
+        ),
         ("voters-swapped.pcap", "quorum_voter_key", "is not voter 3000"),
-        ("two-topic-ids.pcap", "too_few_replicas", "cannot write to topic AQIDBAUGBwgJCgsMDQ4PEA"),
+        (
+            "two-topic-ids.pcap",
+            "too_few_replicas",
+            "cannot write to topic AQIDBAUGBwgJCgsMDQ4PEA",
+        ),
         ("twin-logs-in.pcap", "sasl_required", "likely requires SASL"),
-        ("hangs-on-produce.pcap", "broker_hangs", "receives Produce requests but does not answer"),
+        (
+            "hangs-on-produce.pcap",
+            "broker_hangs",
+            "receives Produce requests but does not answer",
+        ),
         ("other-user-logs-in.pcap", "sasl_failed", "SASL user alice was refused"),
         ("other-group-joined.pcap", "access_denied", "lacks READ on group g"),
-        ("other-transaction.pcap", "access_denied", "lacks WRITE on transactional.id x"),
-        ("down-without-metadata.pcap", "broker_unreachable", "refuses clients: is a broker down?"),
+        (
+            "other-transaction.pcap",
+            "access_denied",
+            "lacks WRITE on transactional.id x",
+        ),
+        (
+            "down-without-metadata.pcap",
+            "broker_unreachable",
+            "refuses clients: is a broker down?",
+        ),
     ] {
         let report = of_file(&format!("cases/{name}"));
         let is_it = |entry: &Entry| entry.rule == rule && entry.text.contains(says);
@@ -98,7 +126,11 @@ fn recovering(name: &str, rule: &str) -> (Vec<Frame>, usize) {
     let name = format!("ok/{name}");
     let report = of_file(&name);
     assert!(!rules(&report).contains(&rule), "{name}");
-    let over = report.earlier.iter().find(|entry| entry.rule == rule).expect("it was a trouble");
+    let over = report
+        .earlier
+        .iter()
+        .find(|entry| entry.rule == rule)
+        .expect("it was a trouble");
     (frames(format!("captures/{name}")), over.last_frame as usize)
 }
 
@@ -130,24 +162,60 @@ fn rules(report: &Report) -> Vec<&str> {
 
 /// Troubles from public reports, recorded with real Kafka: the rule of the first trouble or note, and some of its words.
 const REPORTED: [(&str, &str, &str); 22] = [
-    ("controller-port", "client_at_controller", "is a controller, not a broker"),
+    (
+        "controller-port",
+        "client_at_controller",
+        "is a controller, not a broker",
+    ),
     ("zookeeper-port", "closed_unanswered_again", "likely ZooKeeper"),
     ("localhost-ipv6", "no_broker_found", "use 127.0.0.1"),
-    ("one-address", "wrong_broker", "Brokers 1, 2, 3 advertise the same address"),
+    (
+        "one-address",
+        "wrong_broker",
+        "Brokers 1, 2, 3 advertise the same address",
+    ),
     ("two-clusters", "two_clusters", "writes topic split in two clusters"),
     ("connection-limit", "closed_unanswered_again", "max.connections.per.ip"),
     ("mtu-black-hole", "only_small_packets", "MTU"),
     ("oauth-audience", "sasl_failed", "audience"),
-    ("offsets-topic-replicas", "too_few_brokers", "offsets.topic.replication.factor"),
-    ("old-broker-blocks-upgrade", "call_refused", "Broker 2 does not support this feature"),
-    ("transaction-timeout-too-large", "call_refused", "transaction.max.timeout.ms"),
+    (
+        "offsets-topic-replicas",
+        "too_few_brokers",
+        "offsets.topic.replication.factor",
+    ),
+    (
+        "old-broker-blocks-upgrade",
+        "call_refused",
+        "Broker 2 does not support this feature",
+    ),
+    (
+        "transaction-timeout-too-large",
+        "call_refused",
+        "transaction.max.timeout.ms",
+    ),
     ("open-transaction", "transaction_holds_back", "payments-0 at offset 20"),
-    ("poison-pill", "group_stuck", "offset 3 of pill-0, while 64 records wait"),
-    ("unknown-magic-byte", "group_restarts", "which legacy-import has written, lacks the Schema Registry prefix"),
-    ("extra-consumer", "member_without_partition", "more members than partitions"),
+    (
+        "poison-pill",
+        "group_stuck",
+        "offset 3 of pill-0, while 64 records wait",
+    ),
+    (
+        "unknown-magic-byte",
+        "group_restarts",
+        "which legacy-import has written, lacks the Schema Registry prefix",
+    ),
+    (
+        "extra-consumer",
+        "member_without_partition",
+        "more members than partitions",
+    ),
     ("starts-at-latest", "starts_at_end", "skips 20 older records"),
     ("late-poll-new-protocol", "commit_after_leave", "max.poll.interval.ms"),
-    ("new-partitions-unread", "partition_unassigned", "has partition shipments-2"),
+    (
+        "new-partitions-unread",
+        "partition_unassigned",
+        "has partition shipments-2",
+    ),
     ("streams-changelog-partitions", "rebalance_hangs", "its leader fail"),
     ("timestamps-in-seconds", "records_expired", "passes seconds"),
     ("codec-unknown-to-consumer", "group_restarts", "compressed with snappy"),
@@ -158,8 +226,16 @@ const REPORTED: [(&str, &str, &str); 22] = [
 fn troubles_from_public_reports_are_named_and_nothing_beside_them() {
     for (name, rule, says) in REPORTED {
         let report = of_file(&format!("cases/report-{name}.pcap"));
-        let first = report.troubles.iter().chain(&report.notes).next().filter(|entry| entry.rule == rule);
-        assert!(first.is_some_and(|entry| entry.to_string().contains(says)), "{name}: {report}");
+        let first = report
+            .troubles
+            .iter()
+            .chain(&report.notes)
+            .next()
+            .filter(|entry| entry.rule == rule);
+        assert!(
+            first.is_some_and(|entry| entry.to_string().contains(says)),
+            "{name}: {report}"
+        );
         assert!(rules(&report).iter().all(|other| *other == rule), "{name}: {report}");
     }
 }
@@ -167,12 +243,22 @@ fn troubles_from_public_reports_are_named_and_nothing_beside_them() {
 #[test]
 fn a_request_that_is_given_up_and_then_succeeds_was_a_trouble() {
     let report = of_file("cases/report-short-hang.pcap");
-    assert_eq!((report.verdict, &*report.earlier[0].rule), (Verdict::Healthy, "call_given_up"));
+    assert_eq!(
+        (report.verdict, &*report.earlier[0].rule),
+        (Verdict::Healthy, "call_given_up")
+    );
 }
 
 #[test]
 fn healthy_scenes_have_no_trouble_wherever_they_are_cut() {
-    for name in ["cli-loop", "first-use", "ipv6-fallback", "pause-replay-probes", "streams-restore", "topic-retired"] {
+    for name in [
+        "cli-loop",
+        "first-use",
+        "ipv6-fallback",
+        "pause-replay-probes",
+        "streams-restore",
+        "topic-retired",
+    ] {
         let file = std::fs::read(format!("captures/cases/healthy-{name}.pcap")).expect("it is bundled");
         // What is before the place at which a file is cut is read.
         for end in (1000..=file.len()).rev().step_by(file.len() / 40) {
@@ -185,7 +271,10 @@ fn healthy_scenes_have_no_trouble_wherever_they_are_cut() {
 #[test]
 fn a_batch_that_the_producer_splits_and_sends_again_is_not_lost() {
     let report = of_file("cases/healthy-batches-split.pcap");
-    assert_eq!((report.verdict, &*report.earlier[0].rule), (Verdict::Healthy, "call_refused"));
+    assert_eq!(
+        (report.verdict, &*report.earlier[0].rule),
+        (Verdict::Healthy, "call_refused")
+    );
 }
 
 #[test]

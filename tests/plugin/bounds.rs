@@ -26,9 +26,15 @@ fn no_capture_costs_more_than_its_size_allows() {
 
 #[test]
 fn a_window_draws_its_rows_once_however_many_messages_the_last_frame_has() {
-    let (tshark, file) = (release(), release().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make)));
+    let (tshark, file) = (
+        release(),
+        release().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make)),
+    );
     let began = Instant::now();
-    let [_, story] = tshark.sharkd([("load", json!({"file": file})), ("tap", json!({"tap0": "nstat:kraft,story"}))]);
+    let [_, story] = tshark.sharkd([
+        ("load", json!({"file": file})),
+        ("tap", json!({"tap0": "nstat:kraft,story"})),
+    ]);
     assert_eq!(story["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(9600));
     assert!(began.elapsed() < 10 * TIME, "{:?}", began.elapsed());
 }
@@ -66,11 +72,26 @@ fn measured(worst: &Worst, bare: &Tshark, tshark: &Tshark) -> Vec<String> {
     let tables = statistics();
     let tables = || tables.iter().map(String::as_str);
     let passes = [vec!["-n", "-q", "-r", &file], vec!["-n", "-q", "-2", "-r", &file]];
-    let costs = passes.map(|arguments| tshark.cost(&arguments.into_iter().chain(tables()).collect::<Vec<_>>()).1);
-    let of = |cost: &Cost| (cost.time.saturating_sub(least.time), cost.memory.saturating_sub(least.memory));
+    let costs = passes.map(|arguments| {
+        tshark
+            .cost(&arguments.into_iter().chain(tables()).collect::<Vec<_>>())
+            .1
+    });
+    let of = |cost: &Cost| {
+        (
+            cost.time.saturating_sub(least.time),
+            cost.memory.saturating_sub(least.memory),
+        )
+    };
     let says = |(time, memory): (Duration, u64)| format!("{:.2} s, {} MB; ", time.as_secs_f64(), memory >> 10);
     let all: String = costs.iter().map(|cost| says(of(cost))).collect();
     println!("{all}{} bytes: {}", capture.len(), worst.what);
-    let is_too_much = costs.iter().map(of).any(|(time, memory)| time > TIME || memory > MEMORY);
-    is_too_much.then(|| format!("{all}{}\n", worst.what)).into_iter().collect()
+    let is_too_much = costs
+        .iter()
+        .map(of)
+        .any(|(time, memory)| time > TIME || memory > MEMORY);
+    is_too_much
+        .then(|| format!("{all}{}\n", worst.what))
+        .into_iter()
+        .collect()
 }

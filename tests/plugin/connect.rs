@@ -14,10 +14,22 @@ const SECRET: &str = "hunter2";
 
 /// Keys and values, as workers write them. The last one is from a worker that writes schemas.
 const OF_CONNECT: [(&str, &str); 4] = [
-    ("connector-db", r#"{"properties":{"connection.password":"hunter2","name":"db"}}"#),
-    ("task-db-0", r#"{"properties":{"connection.url":"postgres://app:hunter2@db","name":"db"}}"#),
-    ("session-key", r#"{"key":"hunter2","algorithm":"HmacSHA256","creation-timestamp":1}"#),
-    ("connector-old", r#"{"schema":{"type":"struct"},"payload":{"properties":{"token":"hunter2","name":"old"}}}"#),
+    (
+        "connector-db",
+        r#"{"properties":{"connection.password":"hunter2","name":"db"}}"#,
+    ),
+    (
+        "task-db-0",
+        r#"{"properties":{"connection.url":"postgres://app:hunter2@db","name":"db"}}"#,
+    ),
+    (
+        "session-key",
+        r#"{"key":"hunter2","algorithm":"HmacSHA256","creation-timestamp":1}"#,
+    ),
+    (
+        "connector-old",
+        r#"{"schema":{"type":"struct"},"payload":{"properties":{"token":"hunter2","name":"old"}}}"#,
+    ),
 ];
 
 const ORDINARY: [(&str, &str); 5] = [
@@ -47,7 +59,10 @@ fn the_secrets_of_connect_are_not_shown() {
     }
     let file = tshark().write("connect.pcap", &capture(&calls));
     let tree = tshark().run(&["-r", &file, "-O", "kraft"]);
-    assert!(tree.contains("Key: task-db-0\n") && tree.contains("Value: 60 bytes, not shown\n"), "{tree}");
+    assert!(
+        tree.contains("Key: task-db-0\n") && tree.contains("Value: 60 bytes, not shown\n"),
+        "{tree}"
+    );
     assert!(!tree.contains(SECRET), "{tree}");
     let others = [
         "record.key",
@@ -61,7 +76,12 @@ fn the_secrets_of_connect_are_not_shown() {
         "undecoded",
     ];
     // One at a time, because what is decoded depends on the fields that are asked for.
-    for field in others.map(|name| format!("kraft.{name}")).iter().map(String::as_str).chain(BYTES) {
+    for field in others
+        .map(|name| format!("kraft.{name}"))
+        .iter()
+        .map(String::as_str)
+        .chain(BYTES)
+    {
         let filter = format!("{field} contains \"{SECRET}\"");
         assert_eq!(tshark().run(&["-r", &file, "-Y", &filter]), "", "{filter}");
     }
@@ -69,14 +89,29 @@ fn the_secrets_of_connect_are_not_shown() {
 
 #[test]
 fn records_that_only_resemble_those_of_connect_are_shown() {
-    let records = batch(0, 0, &ORDINARY.map(|(key, value)| keyed(key.as_bytes(), value.as_bytes())));
-    let file = tshark().write("not-connect.pcap", &capture(&APIS_WITH_RECORDS.map(|api| call(api, &records))));
+    let records = batch(
+        0,
+        0,
+        &ORDINARY.map(|(key, value)| keyed(key.as_bytes(), value.as_bytes())),
+    );
+    let file = tshark().write(
+        "not-connect.pcap",
+        &capture(&APIS_WITH_RECORDS.map(|api| call(api, &records))),
+    );
     let tree = tshark().run(&["-r", &file, "-O", "kraft"]);
     for (_, value) in ORDINARY {
-        assert_eq!(tree.matches(&format!("Value: {value}\n")).count(), APIS_WITH_RECORDS.len(), "{value}: {tree}");
+        assert_eq!(
+            tree.matches(&format!("Value: {value}\n")).count(),
+            APIS_WITH_RECORDS.len(),
+            "{value}: {tree}"
+        );
     }
     let bytes = tshark().run(&["-r", &file, "-T", "fields", "-e", BYTES[0], "-e", BYTES[1]]);
-    assert_eq!(bytes.matches(&HEXLOWER.encode(&records)).count(), APIS_WITH_RECORDS.len(), "{bytes}");
+    assert_eq!(
+        bytes.matches(&HEXLOWER.encode(&records)).count(),
+        APIS_WITH_RECORDS.len(),
+        "{bytes}"
+    );
 }
 
 /// A record in all formats and codecs, whole, cut and damaged.
@@ -97,7 +132,11 @@ fn forms(key: &str, value: &str) -> Vec<Vec<u8>> {
 
 /// A message of magic 0, without a right checksum.
 fn message_set(codec: u8, key: &[u8], value: &[u8]) -> Vec<u8> {
-    [&[0; 8][..], &sized(&[&[0, 0, 0, 0, 0, codec][..], &sized(key), &sized(value)].concat())].concat()
+    [
+        &[0; 8][..],
+        &sized(&[&[0, 0, 0, 0, 0, codec][..], &sized(key), &sized(value)].concat()),
+    ]
+    .concat()
 }
 
 fn sized(bytes: &[u8]) -> Vec<u8> {
@@ -112,8 +151,16 @@ fn call((key, version): (i16, i16), records: &[u8]) -> [Vec<u8>; 2] {
         _ => matches!(field.kind, FieldType::Records).then(|| records.to_vec()),
     };
     let headers = [
-        (Direction::Request, &REQUEST_HEADER, header::request_version(key, version)),
-        (Direction::Response, &RESPONSE_HEADER, header::response_version(key, version)),
+        (
+            Direction::Request,
+            &REQUEST_HEADER,
+            header::request_version(key, version),
+        ),
+        (
+            Direction::Response,
+            &RESPONSE_HEADER,
+            header::response_version(key, version),
+        ),
     ];
     headers.map(|(direction, header, of_header)| {
         let body = encoded(APIS[key as usize].message(direction), version, &choose, b"");

@@ -15,9 +15,15 @@ const RUNS: [(&[&str], &[Work]); 3] = [
     // One line for each packet.
     (&[], &[("summary", &["dissect_tcp"], PDUS), CONNECTION, START]),
     // Wireshark 4.0 builds the whole tree for one field.
-    (&["-T", "fields", "-e", "kraft.broker_id"], &[("fields", &["dissect_tcp"], PDUS)]),
+    (
+        &["-T", "fields", "-e", "kraft.broker_id"],
+        &[("fields", &["dissect_tcp"], PDUS)],
+    ),
     // A filter that finds nothing.
-    (&["-2", "-Y", "kraft.broker_id == -5"], &[("filter", &["dissect_tcp"], PDUS)]),
+    (
+        &["-2", "-Y", "kraft.broker_id == -5"],
+        &[("filter", &["dissect_tcp"], PDUS)],
+    ),
 ];
 /// The connection of a message, and the times in the header of its frame. To look the connection up each time would cost twice as much.
 const CONNECTION: Work = ("connection", &["kraft_note_ends"], PDUS);
@@ -38,9 +44,16 @@ fn the_plugin_needs_no_more_instructions() {
         release().output_under(&words, &[&["-n", "-r", &capture], arguments].concat());
         let of_function = valgrind.functions();
         let of = |functions: &[&str]| functions.iter().map(|function| of_function(function)).sum::<u64>();
-        counts.extend(works.iter().map(|(name, functions, times)| (*name, of(functions) / times)));
+        counts.extend(
+            works
+                .iter()
+                .map(|(name, functions, times)| (*name, of(functions) / times)),
+        );
     }
-    compare(&format!("wireshark-{}", minor_version(&release().run(&["--version"]))), &counts);
+    compare(
+        &format!("wireshark-{}", minor_version(&release().run(&["--version"]))),
+        &counts,
+    );
 }
 
 /// Registrations over one connection, each answered before the next.

@@ -23,14 +23,20 @@ const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 #[test]
 fn truncated_packets_are_not_called_malformed() {
     let is_one = |path: &PathBuf| is_ok(path) && !is_of_clients(path) && !OUT_OF_ORDER.contains(&name(path));
-    let (most, all_ways): (Vec<PathBuf>, Vec<PathBuf>) =
-        captures().into_iter().filter(is_one).partition(|path| name(path) != CUT_IN_ALL_WAYS);
+    let (most, all_ways): (Vec<PathBuf>, Vec<PathBuf>) = captures()
+        .into_iter()
+        .filter(is_one)
+        .partition(|path| name(path) != CUT_IN_ALL_WAYS);
     let captures = [all_ways, some_of(most, 2)].concat();
     let compared = in_parallel(&captures, |capture| {
         let whole = Whole::of(capture);
         let number = captures.iter().position(|one| one == capture).unwrap_or(0);
         let lengths = SNAP_LENGTHS.into_iter().cycle().skip(number);
-        let lengths = lengths.take(if name(capture) == CUT_IN_ALL_WAYS { SNAP_LENGTHS.len() } else { 1 });
+        let lengths = lengths.take(if name(capture) == CUT_IN_ALL_WAYS {
+            SNAP_LENGTHS.len()
+        } else {
+            1
+        });
         lengths.map(|length| whole.against(capture, length)).sum::<usize>()
     });
     let compared: usize = compared.into_iter().sum();
@@ -64,7 +70,11 @@ impl Whole {
             Some((frame, (all.parse::<u32>().ok()? - payload, payload)))
         };
         let payloads = (1..).zip(lengths.lines()).filter_map(payload).collect();
-        Whole { shown: &printed(capture).pdus, payloads, file }
+        Whole {
+            shown: &printed(capture).pdus,
+            payloads,
+            file,
+        }
     }
 
     /// Holds what is shown of it when its packets are cut to `length` bytes against what is shown else; gives the number of
@@ -75,15 +85,23 @@ impl Whole {
         let (shown, short) = shown_and_short(&pdml, &what);
         let mut same = 0;
         for (frame, whole) in self.shown {
-            let Some((begins, pdus)) = self.alone(*frame, whole) else { continue };
+            let Some((begins, pdus)) = self.alone(*frame, whole) else {
+                continue;
+            };
             let cut = shown.get(frame).map_or(&[][..], Vec::as_slice);
             let captured = length.saturating_sub(begins);
             for (pdu, (whole, (at, len))) in whole.iter().zip(pdus).enumerate() {
                 let captured = captured.saturating_sub(at).min(len);
-                assert!(captured == len || short.contains(frame), "{what} says so nowhere in frame {frame}");
+                assert!(
+                    captured == len || short.contains(frame),
+                    "{what} says so nowhere in frame {frame}"
+                );
                 let cut = cut.get(pdu).map_or(&[][..], Vec::as_slice);
                 // Without the size prefix epan itself may end the segment.
-                assert!(captured < 4 || !cut.is_empty(), "{what}: frame {frame} does not show PDU {pdu}");
+                assert!(
+                    captured < 4 || !cut.is_empty(),
+                    "{what}: frame {frame} does not show PDU {pdu}"
+                );
                 same += beginning(cut, whole, captured).unwrap_or_else(|e| panic!("{what}: frame {frame}: {e}"));
             }
         }
@@ -97,7 +115,12 @@ impl Whole {
         let mut end = 0;
         let mut pdus = Vec::new();
         for items in shown {
-            let size = items.iter().find(|item| item.filter == "kraft.length")?.show.parse::<u32>().ok()?;
+            let size = items
+                .iter()
+                .find(|item| item.filter == "kraft.length")?
+                .show
+                .parse::<u32>()
+                .ok()?;
             pdus.push((end, size + 4));
             end += size + 4;
         }
@@ -111,9 +134,15 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
     let is_known = |items: &[Item]| items.iter().any(|item| item.filter == "kraft.api_key");
     let raw: Vec<_> = cut.iter().filter(is_raw).collect();
     let whole_raw: Vec<_> = whole.iter().filter(is_raw).collect();
-    let messages: Vec<_> = whole_raw.iter().copied().filter(|item| HOLD_MESSAGES.contains(&&*item.filter)).collect();
+    let messages: Vec<_> = whole_raw
+        .iter()
+        .copied()
+        .filter(|item| HOLD_MESSAGES.contains(&&*item.filter))
+        .collect();
     // Like any other value, records are only decoded if all their bytes were captured.
-    let cut_records = whole_raw.iter().find(|item| is_records(item) && item.at + item.len > captured);
+    let cut_records = whole_raw
+        .iter()
+        .find(|item| is_records(item) && item.at + item.len > captured);
     let is_read =
         |item: &&Item| !is_inside(item, &messages, &raw) && cut_records.is_none_or(|records| item.at < records.at);
     let whole_raw: Vec<_> = whole_raw.iter().copied().filter(is_read).collect();
@@ -123,14 +152,23 @@ fn beginning(cut: &[Item], whole: &[Item], captured: u32) -> Result<usize, Strin
             let len = if is_cut { whole.len } else { item.len };
             // What cannot be decoded may be a secret, and has no value then.
             let show = if item.show.is_empty() { &whole.show } else { &item.show };
-            Item { len, show: show.clone(), ..(*item).clone() } == **whole
+            Item {
+                len,
+                show: show.clone(),
+                ..(*item).clone()
+            } == **whole
         });
         if !as_whole {
-            return Err(format!("{item:?} should be {:?}, of {captured} bytes", whole_raw.get(i)));
+            return Err(format!(
+                "{item:?} should be {:?}, of {captured} bytes",
+                whole_raw.get(i)
+            ));
         }
     }
     // A response is read only if the header of its request was captured.
-    let missing = whole_raw[raw.len()..].iter().find(|item| item.at + item.len <= captured);
+    let missing = whole_raw[raw.len()..]
+        .iter()
+        .find(|item| item.at + item.len <= captured);
     match missing {
         Some(item) if is_known(cut) || !is_known(whole) => Err(format!("{item:?} is missing of {captured} bytes")),
         _ => Ok(raw.len()),
@@ -155,12 +193,23 @@ fn is_inside(item: &Item, messages: &[&Item], cut: &[&Item]) -> bool {
     let holds = |outer: &Item, inner: &Item| {
         outer.at < inner.at && inner.at + inner.len <= outer.at + outer.len && inner.filter != outer.filter
     };
-    messages.iter().any(|outer| holds(outer, item) && !cut.iter().any(|inner| holds(outer, inner)))
+    messages
+        .iter()
+        .any(|outer| holds(outer, item) && !cut.iter().any(|inner| holds(outer, inner)))
 }
 
 /// All that tshark shows; bodies without schema stay with this dissector.
 fn pdml_of(file: &str) -> String {
-    tshark().run(&["-n", "-2", "-o", "kraft.tcp.port:9093-9095,19092-19093", "-T", "pdml", "-r", file])
+    tshark().run(&[
+        "-n",
+        "-2",
+        "-o",
+        "kraft.tcp.port:9093-9095,19092-19093",
+        "-T",
+        "pdml",
+        "-r",
+        file,
+    ])
 }
 
 /// The PDUs, and the frames that say that they were cut. None says that it is malformed.
@@ -185,8 +234,14 @@ fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
 /// A copy of a capture whose packets are cut.
 fn cut(file: &str, length: u32) -> String {
     let cut = std::env::temp_dir().join(format!("kraft-cut-{length}-{}", name(Path::new(file))));
-    let status = Command::new("editcap").args(["-s", &length.to_string(), file]).arg(&cut).status();
-    assert!(status.is_ok_and(|status| status.success()), "editcap, which comes with tshark, cannot be run");
+    let status = Command::new("editcap")
+        .args(["-s", &length.to_string(), file])
+        .arg(&cut)
+        .status();
+    assert!(
+        status.is_ok_and(|status| status.success()),
+        "editcap, which comes with tshark, cannot be run"
+    );
     let file = tshark().readable(&cut);
     let _ = std::fs::remove_file(cut);
     file

@@ -17,12 +17,19 @@ use crate::support::damage::damaged;
 use crate::support::random::Random;
 use crate::support::tshark::tshark;
 
-const CODEC_OF: [FieldId; 2] = [BATCHES.id_of("RecordBatch.Compression"), MESSAGE_SETS.id_of("RecordSet.Compression")];
+const CODEC_OF: [FieldId; 2] = [
+    BATCHES.id_of("RecordBatch.Compression"),
+    MESSAGE_SETS.id_of("RecordSet.Compression"),
+];
 /// What is tried of each codec. `KRAFT_MUTATED=5000` tries more.
 const MUTATED: usize = 300;
 /// Exchanges of one capture, each with a port of its own.
 const OF_ONE_FILE: usize = 500;
-const ABORT: [&str; 3] = ["env", "WIRESHARK_ABORT_ON_DISSECTOR_BUG=1", "WIRESHARK_ABORT_ON_TOO_MANY_ITEMS=1"];
+const ABORT: [&str; 3] = [
+    "env",
+    "WIRESHARK_ABORT_ON_DISSECTOR_BUG=1",
+    "WIRESHARK_ABORT_ON_TOO_MANY_ITEMS=1",
+];
 
 /// A request, its answer, and which of them is damaged.
 type Exchange<'a> = (&'a Dissected, Option<&'a Dissected>, Direction);
@@ -42,12 +49,26 @@ fn mutated_captures_of_every_codec_are_no_bug_of_a_dissector() {
             for way in [&["-V"][..], &["-2", "-T", "pdml"]] {
                 let arguments = [&["-n", "-o", "kraft.tcp.port:9093,19092", "-r", &file], way].concat();
                 let (shown, said) = tshark().output_under(&ABORT, &arguments);
-                for bug in ["Dissector bug", "kraft.expert.internal_error", "This dissector failed on this message"] {
-                    assert!(!shown.contains(bug) && !said.contains(bug), "codec {codec}, {file}: {bug}");
+                for bug in [
+                    "Dissector bug",
+                    "kraft.expert.internal_error",
+                    "This dissector failed on this message",
+                ] {
+                    assert!(
+                        !shown.contains(bug) && !said.contains(bug),
+                        "codec {codec}, {file}: {bug}"
+                    );
                 }
-                let name = if way.len() == 1 { "Apache Kafka (KRaft)" } else { "<proto name=\"kraft\"" };
+                let name = if way.len() == 1 {
+                    "Apache Kafka (KRaft)"
+                } else {
+                    "<proto name=\"kraft\""
+                };
                 let found = shown.matches(name).count();
-                assert!(found > count, "codec {codec}: only {found} messages are shown of {count} exchanges");
+                assert!(
+                    found > count,
+                    "codec {codec}: only {found} messages are shown of {count} exchanges"
+                );
             }
         }
     }
@@ -55,8 +76,16 @@ fn mutated_captures_of_every_codec_are_no_bug_of_a_dissector() {
 
 /// Topics of all codecs, and the metadata log.
 fn captures() -> Vec<PathBuf> {
-    let names = ["codecs-kafka-4.4", "codecs-kafka-0.10", "codecs-kafka-0.9", "log-kafka-4.4", "snapshot-kafka-4.4"];
-    names.map(|name| Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("captures/ok/{name}.pcap"))).into()
+    let names = [
+        "codecs-kafka-4.4",
+        "codecs-kafka-0.10",
+        "codecs-kafka-0.9",
+        "log-kafka-4.4",
+        "snapshot-kafka-4.4",
+    ];
+    names
+        .map(|name| Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("captures/ok/{name}.pcap")))
+        .into()
 }
 
 /// The exchanges of which one message has batches of a codec.
@@ -66,21 +95,29 @@ fn exchanges(talk: &[Dissected], codec: i64) -> Vec<Exchange<'_>> {
             matches!(event, TapeEvent::Leaf { field, value: FieldValue::Int(of), .. } if *of == codec && CODEC_OF.contains(field))
         })
     };
-    let find =
-        |summary: &Summary| talk.iter().find(|said| said.summary.id.is_some() && said.summary.id == summary.request);
-    let each = talk.iter().filter(|said| has(said)).filter_map(|said| match said.summary.direction {
-        Direction::Request => {
-            let answer = talk.iter().find(|answer| answer.summary.request == said.summary.id);
-            Some((said, answer, Direction::Request))
-        }
-        Direction::Response => Some((find(&said.summary)?, Some(said), Direction::Response)),
-    });
+    let find = |summary: &Summary| {
+        talk.iter()
+            .find(|said| said.summary.id.is_some() && said.summary.id == summary.request)
+    };
+    let each = talk
+        .iter()
+        .filter(|said| has(said))
+        .filter_map(|said| match said.summary.direction {
+            Direction::Request => {
+                let answer = talk.iter().find(|answer| answer.summary.request == said.summary.id);
+                Some((said, answer, Direction::Request))
+            }
+            Direction::Response => Some((find(&said.summary)?, Some(said), Direction::Response)),
+        });
     each.collect()
 }
 
 /// A capture of these exchanges, each with one message damaged.
 fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
-    let header = PcapHeader { snaplen: 1 << 18, ..PcapHeader::default() };
+    let header = PcapHeader {
+        snaplen: 1 << 18,
+        ..PcapHeader::default()
+    };
     let mut file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
     for (number, (request, answer, which)) in exchanges.iter().enumerate() {
         let client = 40_000 + number as u16;
@@ -91,7 +128,11 @@ fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
                 true => damaged(&said.read.bytes, &said.tape, random).0,
                 false => said.read.bytes.clone(),
             };
-            let server = if to_server { said.read.destination } else { said.read.source };
+            let server = if to_server {
+                said.read.destination
+            } else {
+                said.read.source
+            };
             for part in bytes.chunks(60_000) {
                 let packet = segment((client, server), to_server, next, part);
                 next[usize::from(!to_server)] += part.len() as u32;
@@ -108,7 +149,9 @@ fn segment((client, server): (u16, SocketAddr), to_server: bool, next: [u32; 2],
     let (hosts, ports) = ([[10, 0, 0, 1], [10, 0, 0, 2]], [client, server.port()]);
     let from = usize::from(!to_server);
     let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts[from], hosts[1 - from], 64);
-    let builder = builder.tcp(ports[from], ports[1 - from], next[from], 64_000).ack(next[1 - from]);
+    let builder = builder
+        .tcp(ports[from], ports[1 - from], next[from], 64_000)
+        .ack(next[1 - from]);
     let mut packet = Vec::new();
     builder.write(&mut packet, payload).expect("a vector takes all");
     packet

@@ -33,7 +33,11 @@ fn decryption_that_stops_at_a_gap_is_not_read() {
     let stopped = |capture: &str| {
         let report = report(json_of(Path::new(capture)));
         assert!(report.troubles.is_empty(), "{report}");
-        report.not_read.iter().find(|it| it.reason == NotReadReason::DecryptionStopped).map(|it| it.count)
+        report
+            .not_read
+            .iter()
+            .find(|it| it.reason == NotReadReason::DecryptionStopped)
+            .map(|it| it.count)
     };
     assert_eq!(stopped("captures/cases/tls-keys-packet-missing.pcapng"), Some(1));
     assert_eq!(stopped("captures/ok/tls13-kafka-4.4.pcapng"), None);

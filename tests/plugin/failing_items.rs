@@ -30,7 +30,11 @@ fn every_item_of_a_pdu_fails_once() {
     let (mut below, mut first) = (ITEMS_BELOW, ITEMS_AT_MOST);
     while below + 1 < first {
         let middle = (below + first) / 2;
-        if is_theirs(middle) { below = middle } else { first = middle }
+        if is_theirs(middle) {
+            below = middle
+        } else {
+            first = middle
+        }
     }
     let mut names = BTreeSet::new();
     for limit in first.. {
@@ -42,10 +46,16 @@ fn every_item_of_a_pdu_fails_once() {
         let name = failed(&frames[SWEPT]).unwrap_or_else(|| panic!("with {limit} items: {}", frames[SWEPT]));
         names.insert(name.to_owned());
         for frame in AROUND {
-            assert_eq!(frames[frame], whole[frame], "frame {frame} with {limit} items in a tree");
+            assert_eq!(
+                frames[frame], whole[frame],
+                "frame {frame} with {limit} items in a tree"
+            );
         }
     }
-    let left = items_of(&file, SWEPT).into_iter().filter(|item| !names.contains(item)).collect::<Vec<_>>();
+    let left = items_of(&file, SWEPT)
+        .into_iter()
+        .filter(|item| !names.contains(item))
+        .collect::<Vec<_>>();
     assert!(left.is_empty(), "none of these has failed: {left:?}");
 }
 
@@ -65,7 +75,10 @@ fn shown(file: &str, limit: usize) -> Option<Vec<String>> {
 
 /// The item of this dissector that has failed in a frame.
 fn failed(frame: &str) -> Option<&str> {
-    let (_, item) = frame.split_once("Dissector bug, protocol KRaft")?.1.split_once(": Adding ")?;
+    let (_, item) = frame
+        .split_once("Dissector bug, protocol KRaft")?
+        .1
+        .split_once(": Adding ")?;
     item.split_whitespace().next()
 }
 
@@ -74,7 +87,10 @@ fn items_of(file: &str, frame: usize) -> BTreeSet<String> {
     let number = format!("frame.number == {}", frame + 1);
     let pdml = tshark().run(&["-n", "-2", "-Y", &number, "-T", "pdml", "-r", file]);
     let names = pdml.split("name=\"").skip(1).filter_map(|rest| rest.split('"').next());
-    names.filter(|name| *name == "kraft" || name.starts_with("kraft.")).map(str::to_owned).collect()
+    names
+        .filter(|name| *name == "kraft" || name.starts_with("kraft."))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// The frames of what `-V` prints, by their number less one.
@@ -94,7 +110,11 @@ fn a_panic_affects_only_one_message() {
     let whole = shown("panic in nothing");
     for client in ["panic in dissect", "panic in paint.."] {
         let frames = shown(client);
-        assert!(frames[SWEPT].contains("This dissector failed on this message"), "{client}: {}", frames[SWEPT]);
+        assert!(
+            frames[SWEPT].contains("This dissector failed on this message"),
+            "{client}: {}",
+            frames[SWEPT]
+        );
         for frame in [0, 1, 4] {
             assert_eq!(frames[frame], whole[frame], "{client}: frame {frame}");
         }
@@ -121,14 +141,42 @@ fn a_panic_does_not_affect_other_messages_in_its_frame() {
     // What the requests of a frame and their answers say: which they are, and where their partners are.
     let links = |panic: &str, asked: u32| {
         let file = tshark().write("panic-in-a-frame.pcap", &two_frames(asked, panic));
-        let fields = ["-e", "kraft.correlation_id", "-e", "kraft.response_in", "-e", "kraft.response_to"];
-        tshark().output_under(&MAY_PANIC, &[&["-n", "-2", "-r", &file, "-T", "fields"], &fields[..]].concat()).0
+        let fields = [
+            "-e",
+            "kraft.correlation_id",
+            "-e",
+            "kraft.response_in",
+            "-e",
+            "kraft.response_to",
+        ];
+        tshark()
+            .output_under(
+                &MAY_PANIC,
+                &[&["-n", "-2", "-r", &file, "-T", "fields"], &fields[..]].concat(),
+            )
+            .0
     };
     for asked in 1..=3 {
-        let others = ["1", "2", "3"].into_iter().filter(|id| *id != asked.to_string()).collect::<Vec<_>>().join(",");
-        assert_eq!(links("panic at once", asked), format!("{others}\t2,2\t\n1,2,3\t\t1,1\n"), "request {asked}");
-        assert_eq!(links("panic in dissect", asked), format!("{others}\t2,2\t\n1,2,3\t\t1,1,1\n"), "request {asked}");
-        assert_eq!(links("panic in paint", asked), "1,2,3\t2,2,2\t\n1,2,3\t\t1,1,1\n", "request {asked}");
+        let others = ["1", "2", "3"]
+            .into_iter()
+            .filter(|id| *id != asked.to_string())
+            .collect::<Vec<_>>()
+            .join(",");
+        assert_eq!(
+            links("panic at once", asked),
+            format!("{others}\t2,2\t\n1,2,3\t\t1,1\n"),
+            "request {asked}"
+        );
+        assert_eq!(
+            links("panic in dissect", asked),
+            format!("{others}\t2,2\t\n1,2,3\t\t1,1,1\n"),
+            "request {asked}"
+        );
+        assert_eq!(
+            links("panic in paint", asked),
+            "1,2,3\t2,2,2\t\n1,2,3\t\t1,1,1\n",
+            "request {asked}"
+        );
     }
 }
 
@@ -136,7 +184,11 @@ fn a_panic_does_not_affect_other_messages_in_its_frame() {
 fn two_frames(asked: u32, says: &str) -> Vec<u8> {
     let requests = (1..=3).flat_map(|id: u32| {
         let client = if id == asked { says.as_bytes() } else { b"k2" };
-        let header = [&bytes_of("003e0009")[..], &id.to_be_bytes(), &(client.len() as u16).to_be_bytes()];
+        let header = [
+            &bytes_of("003e0009")[..],
+            &id.to_be_bytes(),
+            &(client.len() as u16).to_be_bytes(),
+        ];
         sized([&header.concat(), client, &[0]].concat())
     });
     let answers = (1..=3).flat_map(|id: u32| sized([&id.to_be_bytes()[..], &bytes_of("00 00000000 0023")].concat()));
@@ -154,7 +206,12 @@ fn requests_of(client: &str) -> Vec<u8> {
         "00 00000001 0241 00000000000000000000000000000001 02 0241 0242 2385 0000 00 \
          02 0241 0001 0019 00 00 00 02 00000000000000000000000000000064 ffffffffffffffff 00",
     );
-    let id = [&bytes_of("003e0004 00000002")[..], &(client.len() as u16).to_be_bytes(), client.as_bytes()].concat();
+    let id = [
+        &bytes_of("003e0004 00000002")[..],
+        &(client.len() as u16).to_be_bytes(),
+        client.as_bytes(),
+    ]
+    .concat();
     let small = |hex| sized(bytes_of(hex));
     capture([
         (true, small("003e0009 00000001 0001 41 00"), &[][..]),
@@ -167,14 +224,19 @@ fn requests_of(client: &str) -> Vec<u8> {
 
 /// A capture of one connection: of each segment whether it goes to the server, its bytes, and its TCP options.
 fn capture<'a>(segments: impl IntoIterator<Item = (bool, Vec<u8>, &'a [u8])>) -> Vec<u8> {
-    let header = PcapHeader { snaplen: 1 << 18, ..PcapHeader::default() };
+    let header = PcapHeader {
+        snaplen: 1 << 18,
+        ..PcapHeader::default()
+    };
     let mut file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
     let mut next = [1u32, 1];
     for (number, (to_server, payload, options)) in segments.into_iter().enumerate() {
         let from = usize::from(!to_server);
         let (ports, hosts) = ([50_000, 9093], [[10, 0, 0, 1], [10, 0, 0, 2]]);
         let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts[from], hosts[1 - from], 64);
-        let builder = builder.tcp(ports[from], ports[1 - from], next[from], 64_000).ack(next[1 - from]);
+        let builder = builder
+            .tcp(ports[from], ports[1 - from], next[from], 64_000)
+            .ack(next[1 - from]);
         let builder = builder.options_raw(options).expect("options fit");
         next[from] += payload.len() as u32;
         let mut packet = Vec::new();

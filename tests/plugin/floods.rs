@@ -19,15 +19,25 @@ fn messages_full_of_values_do_not_trigger_dissector_bugs() {
         let client = 50_000 + number as u16;
         if let Some([key, version]) = of.answers {
             let asked = sized([&[0, key, 0, version][..], &[0, 0, 0, 1, 0, 0]].concat());
-            file.write_packet(&segment((client, 9093), (1, 1), &asked)).expect("a vector takes all");
+            file.write_packet(&segment((client, 9093), (1, 1), &asked))
+                .expect("a vector takes all");
         }
         let payload = flood(of.beginning, of.pattern, PACKET);
-        let (ports, from) = if of.answers.is_some() { ((9093, client), (1, 15)) } else { ((client, 9093), (1, 1)) };
-        file.write_packet(&segment(ports, from, &payload)).expect("a vector takes all");
+        let (ports, from) = if of.answers.is_some() {
+            ((9093, client), (1, 15))
+        } else {
+            ((client, 9093), (1, 1))
+        };
+        file.write_packet(&segment(ports, from, &payload))
+            .expect("a vector takes all");
     }
     let file = tshark().write("floods.pcap", &file.into_writer());
     let said = tshark().run(&["-n", "-2", "-V", "-r", &file]);
-    assert!(!said.contains("Dissector bug"), "{}", &said[said.find("Dissector bug").unwrap_or(0)..][..200]);
+    assert!(
+        !said.contains("Dissector bug"),
+        "{}",
+        &said[said.find("Dissector bug").unwrap_or(0)..][..200]
+    );
     let floods = said.matches("Apache Kafka (KRaft), ").count();
     let asked = FLOODS.iter().filter(|flood| flood.answers.is_some()).count();
     assert_eq!(floods, FLOODS.len() + asked, "each of them is shown");
@@ -40,7 +50,8 @@ fn a_message_of_100_mib_is_reassembled_and_shown() {
     let mut file = PcapWriter::new(Vec::new()).expect("a vector takes all");
     let mut next = 1;
     for part in payload.chunks(PACKET) {
-        file.write_packet(&segment((50_000, 9093), (next, 1), part)).expect("a vector takes all");
+        file.write_packet(&segment((50_000, 9093), (next, 1), part))
+            .expect("a vector takes all");
         next += part.len() as u32;
     }
     let file = tshark().write("flood.pcap", &file.into_writer());
@@ -63,7 +74,11 @@ fn a_message_of_100_mib_is_reassembled_and_shown() {
 
 /// A packet of TCP between these ports, with these numbers.
 fn segment((from, to): (u16, u16), (seq, ack): (u32, u32), payload: &[u8]) -> PcapPacket<'static> {
-    let hosts = if to == 9093 { ([10, 0, 0, 1], [10, 0, 0, 2]) } else { ([10, 0, 0, 2], [10, 0, 0, 1]) };
+    let hosts = if to == 9093 {
+        ([10, 0, 0, 1], [10, 0, 0, 2])
+    } else {
+        ([10, 0, 0, 2], [10, 0, 0, 1])
+    };
     let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts.0, hosts.1, 64);
     let builder = builder.tcp(from, to, seq, 64_000).ack(ack);
     let mut packet = Vec::new();

@@ -53,7 +53,10 @@ fn the_port_of_the_client_does_not_matter() {
 
 #[test]
 fn ports_of_other_protocols_are_left_alone() {
-    let (file, renamed) = (format!("server-{ENIP}.pcap"), on_server_port(&read("seg-split-points.pcap"), ENIP));
+    let (file, renamed) = (
+        format!("server-{ENIP}.pcap"),
+        on_server_port(&read("seg-split-points.pcap"), ENIP),
+    );
     let told = format!("tcp.port=={ENIP},enip");
     let want = shown(&file, &renamed, &[&NO_HEURISTICS[..], &["-d", &told]].concat());
     assert_eq!(shown(&file, &renamed, &NO_HEURISTICS).layers, want.layers);
@@ -65,7 +68,10 @@ fn the_link_does_not_matter() {
     for file in ["link-ipv6.pcap", "link-vlan.pcap", "link-null.pcap", "link-sll2.pcap"] {
         let capture = read(file);
         let renamed = on_server_port(&capture, ODD);
-        assert_same(&shown(file, &capture, &[]), &shown(&format!("odd-{file}"), &renamed, &[]));
+        assert_same(
+            &shown(file, &capture, &[]),
+            &shown(&format!("odd-{file}"), &renamed, &[]),
+        );
     }
 }
 
@@ -73,12 +79,21 @@ fn the_link_does_not_matter() {
 fn real_brokers_are_found_on_any_port() {
     let capture = joined(&["v4-kafka-3.9.pcap", "sasl-kafka-4.4.pcap"].map(read));
     let renamed = on_server_port(&capture, ODD);
-    assert_same(&shown("real.pcap", &capture, &[]), &shown("odd-real.pcap", &renamed, &[]));
+    assert_same(
+        &shown("real.pcap", &capture, &[]),
+        &shown("odd-real.pcap", &renamed, &[]),
+    );
 }
 
 /// Captures in which the client of each connection has an address of its own, or connects anew.
 fn several() -> Vec<u8> {
-    let files = ["typical-v4", "correlation-reordered", "errors-v4", "seg-coalesced", "seg-split-points"];
+    let files = [
+        "typical-v4",
+        "correlation-reordered",
+        "errors-v4",
+        "seg-coalesced",
+        "seg-split-points",
+    ];
     joined(&files.map(|file| read(&format!("{file}.pcap"))))
 }
 
@@ -101,7 +116,11 @@ fn decode_as_works_on_the_port_of_either_end() {
     let odd = on_server_port(&capture, ODD);
     for port in [ODD, client] {
         let decode_as = format!("tcp.port=={port},kraft");
-        let told = shown("told-odd.pcap", &odd, &[&NO_HEURISTICS[..], &["-d", &decode_as]].concat());
+        let told = shown(
+            "told-odd.pcap",
+            &odd,
+            &[&NO_HEURISTICS[..], &["-d", &decode_as]].concat(),
+        );
         assert_same(&want, &told);
     }
 }
@@ -114,7 +133,10 @@ fn a_list_of_ports_may_hold_both_ends() {
     assert_same(&want, &shown("both.pcap", &capture, &["-o", &both]));
     let odd = on_server_port(&capture, ODD);
     let both = format!("kraft.tcp.port:{ODD},{client}");
-    assert_same(&want, &shown("both-odd.pcap", &odd, &[&NO_HEURISTICS[..], &["-o", &both]].concat()));
+    assert_same(
+        &want,
+        &shown("both-odd.pcap", &odd, &[&NO_HEURISTICS[..], &["-o", &both]].concat()),
+    );
 }
 
 #[test]
@@ -159,7 +181,11 @@ fn connections_older_than_the_capture_are_found_at_their_first_request() {
         assert_eq!(shown.value(first[0], "kraft.broker_id"), "1");
         assert_eq!(shown.value(orphan, "kraft.api_key"), "", "its request is not known");
         for [request, response] in [first, next] {
-            assert_eq!(shown.value(response, "kraft.response_to"), request.to_string(), "{passes:?}");
+            assert_eq!(
+                shown.value(response, "kraft.response_to"),
+                request.to_string(),
+                "{passes:?}"
+            );
         }
     }
 }
@@ -171,8 +197,10 @@ fn connections_older_than_the_capture_are_shown_on_known_ports() {
     let orphan = writer.send(&mut connection, Server, &answer(7));
     let first = exchange(&mut writer, &mut connection, 8);
     let mut inside = Connection::midway(EPHEMERAL + 1, CONTROLLER);
-    let strays =
-        [writer.send(&mut inside, Client, &registration(8)[100..]), writer.send(&mut inside, Server, &answer(8)[10..])];
+    let strays = [
+        writer.send(&mut inside, Client, &registration(8)[100..]),
+        writer.send(&mut inside, Server, &answer(8)[10..]),
+    ];
     let next = exchange(&mut writer, &mut inside, 9);
     let shown = shown("joined.pcap", &writer.finish(), &[]);
     assert_eq!(shown.value(orphan, "kraft.correlation_id"), "7");
@@ -225,7 +253,11 @@ struct Implausible {
 fn implausible(sizes: &[u32]) -> Implausible {
     let mut writer = CaptureWriter::new();
     let (mut wrong, mut right) = (Vec::new(), Vec::new());
-    for ((&size, from), client) in sizes.iter().flat_map(|size| [(size, Client), (size, Server)]).zip(EPHEMERAL..) {
+    for ((&size, from), client) in sizes
+        .iter()
+        .flat_map(|size| [(size, Client), (size, Server)])
+        .zip(EPHEMERAL..)
+    {
         let mut connection = writer.open(client, CONTROLLER);
         right.push(exchange(&mut writer, &mut connection, 1));
         let body = if from == Client { registration(2) } else { answer(2) };
@@ -233,15 +265,24 @@ fn implausible(sizes: &[u32]) -> Implausible {
         wrong.push((writer.send(&mut connection, from, &false_size), size as i32));
         right.push(exchange(&mut writer, &mut connection, 3));
     }
-    Implausible { capture: writer.finish(), wrong, right }
+    Implausible {
+        capture: writer.finish(),
+        wrong,
+        right,
+    }
 }
 
 /// The expert item stands below the size prefix.
 fn assert_is_said_at_the_length(pdml: &str) {
     let document = roxmltree::Document::parse(pdml).expect("PDML is XML");
-    let said = document.descendants().filter(|node| node.attribute("name") == Some("kraft.expert.frame_length"));
+    let said = document
+        .descendants()
+        .filter(|node| node.attribute("name") == Some("kraft.expert.frame_length"));
     for node in said {
-        assert!(node.ancestors().any(|above| above.attribute("name") == Some("kraft.length")));
+        assert!(
+            node.ancestors()
+                .any(|above| above.attribute("name") == Some("kraft.length"))
+        );
     }
 }
 
@@ -251,7 +292,11 @@ fn stray_bytes_are_shown_until_the_next_message() {
     let mut connection = writer.open(EPHEMERAL, CONTROLLER);
     // By its port alone, a connection that begins so would be left to others.
     exchange(&mut writer, &mut connection, 0);
-    writer.send(&mut connection, Client, &[&[0xff; 4][..], &registration(1)[4..60]].concat());
+    writer.send(
+        &mut connection,
+        Client,
+        &[&[0xff; 4][..], &registration(1)[4..60]].concat(),
+    );
     let strays = [&registration(1)[60..], &[0; 40], &registration(2)[20..]];
     let strays = strays.map(|bytes| writer.send(&mut connection, Client, bytes));
     let right = exchange(&mut writer, &mut connection, 3);
@@ -264,7 +309,11 @@ fn stray_bytes_are_shown_until_the_next_message() {
 
 #[test]
 fn a_lost_segment_loses_the_messages_that_it_touches() {
-    let Holes { capture, touched, right } = holes();
+    let Holes {
+        capture,
+        touched,
+        right,
+    } = holes();
     let shown = shown("holes.pcap", &capture, &[]);
     for [request, response] in right {
         shown.assert_exchange(request, response);
@@ -286,18 +335,29 @@ struct Holes {
 fn holes() -> Holes {
     let mut writer = CaptureWriter::new();
     let (mut right, mut touched) = (Vec::new(), Vec::new());
-    let holes =
-        [0..100, 50..100, 100..PDU, 0..PDU].into_iter().flat_map(|hole| [(Client, hole.clone()), (Server, hole)]);
+    let holes = [0..100, 50..100, 100..PDU, 0..PDU]
+        .into_iter()
+        .flat_map(|hole| [(Client, hole.clone()), (Server, hole)]);
     for ((from, hole), client) in holes.zip(EPHEMERAL + 100..) {
         let mut connection = writer.open(client, CONTROLLER);
         right.push(exchange(&mut writer, &mut connection, 1));
         for (message, end) in [(registration(2), Client), (answer(2), Server)] {
             let hole = if end == from { hole.clone() } else { PDU..PDU };
-            touched.extend(send_with_hole(&mut writer, &mut connection, end, &padded(message), &hole));
+            touched.extend(send_with_hole(
+                &mut writer,
+                &mut connection,
+                end,
+                &padded(message),
+                &hole,
+            ));
         }
         right.extend([3, 4].map(|id| exchange(&mut writer, &mut connection, id)));
     }
-    Holes { capture: writer.finish(), touched, right }
+    Holes {
+        capture: writer.finish(),
+        touched,
+        right,
+    }
 }
 
 /// A length of messages that are cut up.
@@ -314,7 +374,11 @@ fn send_with_hole(
     let before = writer.send(connection, from, &message[..hole.start]);
     connection.lose(from, hole.len());
     let after = writer.send(connection, from, &message[hole.end..]);
-    if hole.is_empty() { Vec::new() } else { vec![before, after] }
+    if hole.is_empty() {
+        Vec::new()
+    } else {
+        vec![before, after]
+    }
 }
 
 #[test]
@@ -346,7 +410,11 @@ fn overlapping_segments_are_read_when_tcp_puts_them_in_order() {
     let whole = writer.send_again(&mut connection, Client, 30, &request[70..]);
     let response = writer.send(&mut connection, Server, &answer(1));
     let next = exchange(&mut writer, &mut connection, 2);
-    let shown = shown("overlap.pcap", &writer.finish(), &["-o", "tcp.reassemble_out_of_order:TRUE"]);
+    let shown = shown(
+        "overlap.pcap",
+        &writer.finish(),
+        &["-o", "tcp.reassemble_out_of_order:TRUE"],
+    );
     assert_eq!(shown.frames(), [whole, response, next[0], next[1]]);
     shown.assert_exchange(whole, response);
     shown.assert_exchange(next[0], next[1]);
@@ -356,7 +424,11 @@ fn overlapping_segments_are_read_when_tcp_puts_them_in_order() {
 
 /// Connections on an odd port, and such as lose their framing on the port of a controller.
 fn sound_and_broken() -> Vec<u8> {
-    joined(&[on_server_port(&several(), ODD), implausible(&IMPLAUSIBLE).capture, holes().capture])
+    joined(&[
+        on_server_port(&several(), ODD),
+        implausible(&IMPLAUSIBLE).capture,
+        holes().capture,
+    ])
 }
 
 #[test]
@@ -377,11 +449,22 @@ fn one_pass_shows_the_same_damaged_connections_as_two() {
 fn filters_do_not_change_what_is_shown() {
     let capture = sound_and_broken();
     let all = shown("filters.pcap", &capture, &[]).unnumbered();
-    for (read, display) in [("kraft", "kraft.length"), ("tcp", "kraft.length"), ("kraft", "kraft.response_to")] {
+    for (read, display) in [
+        ("kraft", "kraft.length"),
+        ("tcp", "kraft.length"),
+        ("kraft", "kraft.response_to"),
+    ] {
         let filtered = shown("filters.pcap", &capture, &["-R", read, "-Y", display]);
         filtered.assert_links_are_mutual(display == "kraft.length");
-        let want: Vec<_> = all.iter().filter(|pdus| pdus.iter().flatten().any(|item| item.filter == display)).collect();
-        assert_eq!(filtered.unnumbered().iter().collect::<Vec<_>>(), want, "-R {read} -Y {display}");
+        let want: Vec<_> = all
+            .iter()
+            .filter(|pdus| pdus.iter().flatten().any(|item| item.filter == display))
+            .collect();
+        assert_eq!(
+            filtered.unnumbered().iter().collect::<Vec<_>>(),
+            want,
+            "-R {read} -Y {display}"
+        );
     }
 }
 
@@ -393,7 +476,12 @@ fn a_refused_api_versions_request_is_answered_in_the_oldest_version() {
     let mut connection = writer.open(EPHEMERAL, ODD);
     let mut refused = Vec::new();
     for (id, version) in [(1, 4), (2, 5)] {
-        refused.push(said(&mut writer, &mut connection, &api_versions(version, id), &refusal(id)));
+        refused.push(said(
+            &mut writer,
+            &mut connection,
+            &api_versions(version, id),
+            &refusal(id),
+        ));
     }
     let right = exchange(&mut writer, &mut connection, 3);
     let text = pdml_of("refused.pcap", &writer.finish(), &[]);
@@ -408,8 +496,13 @@ fn a_refused_api_versions_request_is_answered_in_the_oldest_version() {
 
 /// The worst severity of all expert items.
 fn worst_severity(pdml: &str) -> u32 {
-    let lines = pdml.lines().filter(|line| line.contains("name=\"_ws.expert.severity\""));
-    lines.filter_map(|line| attribute(line, "show")?.parse().ok()).max().unwrap_or(0)
+    let lines = pdml
+        .lines()
+        .filter(|line| line.contains("name=\"_ws.expert.severity\""));
+    lines
+        .filter_map(|line| attribute(line, "show")?.parse().ok())
+        .max()
+        .unwrap_or(0)
 }
 
 #[test]
@@ -423,7 +516,9 @@ fn sasl_does_not_disturb_pairing() {
         let id = &response.bytes[4..8];
         let is_request = |pdu: &&Captured| pdu.destination == response.source && pdu.connection == response.connection;
         let mut requests = pdus.iter().filter(is_request).filter(|pdu| &pdu.bytes[8..12] == id);
-        let request = requests.next().unwrap_or_else(|| panic!("frame {}: no request", response.frame));
+        let request = requests
+            .next()
+            .unwrap_or_else(|| panic!("frame {}: no request", response.frame));
         shown.assert_exchange(request.frame, response.frame);
         reserved += u32::from(id > &[0x7f, 0xff, 0xff, 0xf7][..]);
     }
@@ -459,7 +554,11 @@ fn raw_sasl_tokens_are_not_read_as_kafka() {
     }
     assert!(!text.contains("sesame"), "a token is shown decoded");
     let infos = tshark().run(&["-r", &file, "-Y", "kraft", "-T", "fields", "-e", "_ws.col.Info"]);
-    assert_eq!(infos.lines().filter(|info| info.starts_with("SASL token")).count(), tokens.len(), "{infos}");
+    assert_eq!(
+        infos.lines().filter(|info| info.starts_with("SASL token")).count(),
+        tokens.len(),
+        "{infos}"
+    );
 }
 
 // TLS.
@@ -510,7 +609,11 @@ fn logged(registration: &Value) -> (Call, Facts) {
         Some(value) => value.to_string(),
         None => String::new(),
     };
-    let facts = ASKED.iter().chain(&ANSWERED).map(|&(filter, path)| (filter, plain(path))).collect();
+    let facts = ASKED
+        .iter()
+        .chain(&ANSWERED)
+        .map(|&(filter, path)| (filter, plain(path)))
+        .collect();
     ((plain("/client_port"), plain("/correlation_id")), facts)
 }
 
@@ -518,11 +621,21 @@ fn decrypted(capture: &Path) -> BTreeMap<Call, Facts> {
     let file = tshark().readable(capture);
     let mut calls: BTreeMap<Call, Facts> = BTreeMap::new();
     for (fields, port, filter) in [
-        (&ASKED[..], "tcp.srcport", "kraft.api_key == 62 && tls && tcp.dstport == 9093"),
-        (&ANSWERED, "tcp.dstport", "kraft.api_key == 62 && tls && tcp.srcport == 9093"),
+        (
+            &ASKED[..],
+            "tcp.srcport",
+            "kraft.api_key == 62 && tls && tcp.dstport == 9093",
+        ),
+        (
+            &ANSWERED,
+            "tcp.dstport",
+            "kraft.api_key == 62 && tls && tcp.srcport == 9093",
+        ),
     ] {
-        let names: Vec<&str> =
-            [port, "kraft.correlation_id"].into_iter().chain(fields.iter().map(|field| field.0)).collect();
+        let names: Vec<&str> = [port, "kraft.correlation_id"]
+            .into_iter()
+            .chain(fields.iter().map(|field| field.0))
+            .collect();
         for row in rows(&file, filter, &names) {
             let facts = calls.entry((row[0].clone(), row[1].clone())).or_default();
             facts.extend(fields.iter().map(|field| field.0).zip(row[2..].iter().cloned()));
@@ -534,9 +647,13 @@ fn decrypted(capture: &Path) -> BTreeMap<Call, Facts> {
 /// The first value of each field in each frame.
 fn rows(file: &str, filter: &str, fields: &[&str]) -> Vec<Vec<String>> {
     let fields = fields.iter().flat_map(|field| ["-e", field]);
-    let arguments = ["-2", "-r", file, "-Y", filter, "-T", "fields", "-E", "occurrence=f"].into_iter().chain(fields);
+    let arguments = ["-2", "-r", file, "-Y", filter, "-T", "fields", "-E", "occurrence=f"]
+        .into_iter()
+        .chain(fields);
     let text = tshark().run(&arguments.collect::<Vec<_>>());
-    text.lines().map(|line| line.split('\t').map(str::to_owned).collect()).collect()
+    text.lines()
+        .map(|line| line.split('\t').map(str::to_owned).collect())
+        .collect()
 }
 
 #[test]
@@ -544,7 +661,10 @@ fn encrypted_brokers_are_found_on_any_port() {
     for capture in encrypted() {
         let bytes = fs::read(&capture).expect("a bundled capture");
         let renamed = on_other_ports(&bytes, |old| if old == CONTROLLER { 40_443 } else { old });
-        let mut both = [shown(name(&capture), &bytes, &[]), shown(&format!("odd-{}", name(&capture)), &renamed, &[])];
+        let mut both = [
+            shown(name(&capture), &bytes, &[]),
+            shown(&format!("odd-{}", name(&capture)), &renamed, &[]),
+        ];
         // On an odd port, the acknowledgments before the first request are not timed.
         let items = both.iter_mut().flat_map(|it| it.trees.values_mut()).flatten().flatten();
         items
@@ -576,8 +696,13 @@ fn pdml_of(file: &str, capture: &[u8], options: &[&str]) -> String {
 impl Shown {
     fn of(pdml: &str) -> Shown {
         let layers = pdml.lines().filter(|line| line.contains("name=\"frame.protocols\""));
-        let layers = layers.filter_map(|line| Some(attribute(line, "show")?.to_owned())).collect();
-        Shown { trees: pdml::pdus(pdml), layers }
+        let layers = layers
+            .filter_map(|line| Some(attribute(line, "show")?.to_owned()))
+            .collect();
+        Shown {
+            trees: pdml::pdus(pdml),
+            layers,
+        }
     }
 
     /// The frames in which something is shown.
@@ -591,22 +716,37 @@ impl Shown {
 
     /// The first value of a field in a frame; empty where it has none.
     fn value(&self, frame: u32, filter: &str) -> &str {
-        self.items(frame).find(|item| item.filter == filter).map_or("", |item| &item.show)
+        self.items(frame)
+            .find(|item| item.filter == filter)
+            .map_or("", |item| &item.show)
     }
 
     /// A request and a response that know each other, and nothing wrong with either.
     fn assert_exchange(&self, request: u32, response: u32) {
-        assert_eq!(self.value(request, "kraft.response_in"), response.to_string(), "frame {request}");
-        assert_eq!(self.value(response, "kraft.response_to"), request.to_string(), "frame {response}");
+        assert_eq!(
+            self.value(request, "kraft.response_in"),
+            response.to_string(),
+            "frame {request}"
+        );
+        assert_eq!(
+            self.value(response, "kraft.response_to"),
+            request.to_string(),
+            "frame {response}"
+        );
         let id = self.value(request, "kraft.correlation_id");
-        assert!(!id.is_empty() && id == self.value(response, "kraft.correlation_id"), "frames {request}, {response}");
+        assert!(
+            !id.is_empty() && id == self.value(response, "kraft.correlation_id"),
+            "frames {request}, {response}"
+        );
     }
 
     /// Where a PDU names its answer, that names the PDU, and the other way round if both are shown.
     fn assert_links_are_mutual(&self, all_are_shown: bool) {
         let links = |filter: &str, is_turned: bool| {
-            let linked =
-                self.trees.iter().flat_map(|(&frame, pdus)| pdus.iter().flatten().map(move |item| (frame, item)));
+            let linked = self
+                .trees
+                .iter()
+                .flat_map(|(&frame, pdus)| pdus.iter().flatten().map(move |item| (frame, item)));
             let links = linked.filter(|(_, item)| item.filter == filter);
             let links = links.map(|(frame, item)| (frame, item.show.parse::<u32>().expect("the number of a frame")));
             let mut links: Vec<_> = links.map(|(a, b)| if is_turned { (b, a) } else { (a, b) }).collect();
@@ -620,7 +760,12 @@ impl Shown {
 
     /// Nothing but raw bytes and why, if anything at all.
     fn assert_raw(&self, frame: u32) {
-        let raw = ["kraft.undecoded", "kraft.expert.unframed", "kraft.length", "kraft.expert.frame_length"];
+        let raw = [
+            "kraft.undecoded",
+            "kraft.expert.unframed",
+            "kraft.length",
+            "kraft.expert.frame_length",
+        ];
         let other: Vec<_> = self.items(frame).filter(|item| !raw.contains(&&*item.filter)).collect();
         assert!(other.is_empty(), "frame {frame}: {other:#?}");
     }
@@ -628,7 +773,10 @@ impl Shown {
     /// One PDU with just these fields.
     fn assert_only(&self, frame: u32, filters: &[&str]) {
         let pdus = self.trees.get(&frame).map_or(&[][..], |pdus| pdus);
-        let got: Vec<Vec<&str>> = pdus.iter().map(|pdu| pdu.iter().map(|item| &*item.filter).collect()).collect();
+        let got: Vec<Vec<&str>> = pdus
+            .iter()
+            .map(|pdu| pdu.iter().map(|item| &*item.filter).collect())
+            .collect();
         assert_eq!(got, [filters], "frame {frame}");
     }
 
@@ -644,7 +792,9 @@ impl Shown {
         ];
         let mut frames: Vec<_> = self.trees.into_values().collect();
         let items = frames.iter_mut().flatten().flatten();
-        items.filter(|item| links.contains(&&*item.filter)).for_each(|item| item.show.clear());
+        items
+            .filter(|item| links.contains(&&*item.filter))
+            .for_each(|item| item.show.clear());
         frames
     }
 }
@@ -657,10 +807,19 @@ fn attribute<'a>(line: &'a str, name: &str) -> Option<&'a str> {
 /// Every frame shows the same protocols and the same items.
 fn assert_same(want: &Shown, got: &Shown) {
     let differ = |frame: &u32| want.trees.get(frame) != got.trees.get(frame);
-    let frames: Vec<u32> = want.trees.keys().chain(got.trees.keys()).copied().filter(differ).collect();
+    let frames: Vec<u32> = want
+        .trees
+        .keys()
+        .chain(got.trees.keys())
+        .copied()
+        .filter(differ)
+        .collect();
     if let Some(frame) = frames.first() {
         let (want, got) = (want.trees.get(frame), got.trees.get(frame));
-        panic!("{} frames differ, the first is {frame}:\n{want:#?}\nis shown as\n{got:#?}", frames.len());
+        panic!(
+            "{} frames differ, the first is {frame}:\n{want:#?}\nis shown as\n{got:#?}",
+            frames.len()
+        );
     }
     assert!(!want.trees.is_empty());
     assert_eq!(want.layers, got.layers);
@@ -675,7 +834,10 @@ fn exchange(writer: &mut CaptureWriter, connection: &mut Connection, id: i32) ->
 
 /// A request and its response; gives their frames.
 fn said(writer: &mut CaptureWriter, connection: &mut Connection, request: &[u8], response: &[u8]) -> [u32; 2] {
-    [writer.send(connection, Client, request), writer.send(connection, Server, response)]
+    [
+        writer.send(connection, Client, request),
+        writer.send(connection, Server, response),
+    ]
 }
 
 /// A registration of a real broker with another correlation id.
@@ -690,7 +852,9 @@ fn answer(id: i32) -> Vec<u8> {
 
 /// What a frame of a bundled capture says, with another correlation id, which stands at `at`.
 fn with_id(frame: u32, at: usize, id: i32) -> Vec<u8> {
-    let pdu = pdus(&bundled("typical-v4.pcap")).into_iter().find(|pdu| pdu.frame == frame);
+    let pdu = pdus(&bundled("typical-v4.pcap"))
+        .into_iter()
+        .find(|pdu| pdu.frame == frame);
     let mut bytes = pdu.expect("a frame with a PDU").bytes;
     bytes[at..at + 4].copy_from_slice(&id.to_be_bytes());
     bytes
@@ -705,7 +869,10 @@ fn read(file: &str) -> Vec<u8> {
 }
 
 fn bundled(file: &str) -> PathBuf {
-    captures().into_iter().find(|path| name(path) == file).unwrap_or_else(|| panic!("{file} is not bundled"))
+    captures()
+        .into_iter()
+        .find(|path| name(path) == file)
+        .unwrap_or_else(|| panic!("{file} is not bundled"))
 }
 
 /// The same message, longer: its last byte, the count of tagged fields, counts one that Kafka does not know.

@@ -38,7 +38,10 @@ const OVERLAPPING: &str = "tcp-overlap.pcap";
 
 #[test]
 fn captures_have_their_golden_findings_and_tables() {
-    let captures: Vec<PathBuf> = all_captures().into_iter().filter(|capture| name(capture) != OVERLAPPING).collect();
+    let captures: Vec<PathBuf> = all_captures()
+        .into_iter()
+        .filter(|capture| name(capture) != OVERLAPPING)
+        .collect();
     in_parallel(&captures, |capture| {
         let text = [findings(capture), story(capture), tables(capture), packet_list(capture)].concat();
         expect_file![capture.with_extension("txt")].assert_eq(&text);
@@ -51,10 +54,17 @@ fn findings(capture: &Path) -> String {
     for line in totals(capture).findings.lines() {
         if let Some((frequency, finding)) = line.split_once(" KRaft  ") {
             let times = frequency.split_whitespace().next().unwrap_or_default();
-            let times = if times == "1" { String::new() } else { format!(" ({times} times)") };
+            let times = if times == "1" {
+                String::new()
+            } else {
+                format!(" ({times} times)")
+            };
             text += &format!("{severity}{times}: {finding}\n");
         } else {
-            severity = SEVERITIES.iter().find(|name| line.starts_with(**name)).unwrap_or(&severity);
+            severity = SEVERITIES
+                .iter()
+                .find(|name| line.starts_with(**name))
+                .unwrap_or(&severity);
         }
     }
     text
@@ -63,8 +73,20 @@ fn findings(capture: &Path) -> String {
 /// The story with all events, instead of the last ones. That tshark prints these texts is tested in `text.rs`.
 fn story(capture: &Path) -> String {
     let report = read_back(capture);
-    let events = table_of(&Report { not_read: Vec::new(), ..report.clone() }, "events");
-    format!("\n{}\n{events}", Report { events: Vec::new(), ..report })
+    let events = table_of(
+        &Report {
+            not_read: Vec::new(),
+            ..report.clone()
+        },
+        "events",
+    );
+    format!(
+        "\n{}\n{events}",
+        Report {
+            events: Vec::new(),
+            ..report
+        }
+    )
 }
 
 /// The tables of the plugin, without the spaces that align them: a longer cell changes only its line.
@@ -99,20 +121,33 @@ fn messages_and_records_have_their_golden_trees() {
     for capture in ["all-4.4.pcap", "old-3.9.pcap"] {
         printed_trees(capture).iter().for_each(|tree| trees.add_message(tree));
     }
-    printed_trees("log-4.4.pcap").iter().for_each(|tree| trees.add_records(tree));
+    printed_trees("log-4.4.pcap")
+        .iter()
+        .for_each(|tree| trees.add_records(tree));
     for (name, (_, _, tree)) in &trees.0 {
         expect_file![folder.join(format!("{name}.txt"))].assert_eq(tree);
     }
-    assert_eq!(fs::read_dir(folder).expect("golden trees").count(), trees.0.len(), "a golden tree has no message");
+    assert_eq!(
+        fs::read_dir(folder).expect("golden trees").count(),
+        trees.0.len(),
+        "a golden tree has no message"
+    );
 }
 
 /// The trees of all messages in a capture that Kafka's own classes wrote.
 fn printed_trees(capture: &str) -> Vec<String> {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures/kafka").join(capture);
+    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("captures/kafka")
+        .join(capture);
     let printed = tshark().run(&["-2", "-r", &tshark().readable(&file), "-Y", "kraft", "-O", "kraft"]);
-    let printed: String = printed.lines().map(|line| format!("{}\n", shortened(without_bytes(line)))).collect();
+    let printed: String = printed
+        .lines()
+        .map(|line| format!("{}\n", shortened(without_bytes(line))))
+        .collect();
     let trees = printed.split("\nApache Kafka (KRaft), ").skip(1);
-    trees.map(|tree| format!("{}\n", tree.split("\nFrame ").next().unwrap_or_default().trim_end())).collect()
+    trees
+        .map(|tree| format!("{}\n", tree.split("\nFrame ").next().unwrap_or_default().trim_end()))
+        .collect()
 }
 
 /// A line without raw bytes and times, which each version of Wireshark prints in its own way.
@@ -132,7 +167,12 @@ fn shortened(line: &str) -> String {
     if !text.starts_with('[') || text.len() < 200 {
         return line.to_owned();
     }
-    let start: String = text.replace(" [truncated]", "").replace("[…] ", "").chars().take(180).collect();
+    let start: String = text
+        .replace(" [truncated]", "")
+        .replace("[…] ", "")
+        .chars()
+        .take(180)
+        .collect();
     format!("{}{start} ...", &line[..line.len() - text.len()])
 }
 
@@ -152,7 +192,10 @@ impl Trees {
     /// A tree begins with `BrokerRegistration v4 Request, `.
     fn add_message(&mut self, tree: &str) {
         let words: Vec<&str> = tree.split([' ', ',', '\n']).take(3).collect();
-        let version = words[1].trim_start_matches('v').parse().unwrap_or_else(|_| panic!("no version: {tree}"));
+        let version = words[1]
+            .trim_start_matches('v')
+            .parse()
+            .unwrap_or_else(|_| panic!("no version: {tree}"));
         self.add(words[0].to_owned() + words[2], version, tree.to_owned());
     }
 
@@ -161,11 +204,19 @@ impl Trees {
         let lines: Vec<&str> = tree.lines().collect();
         let depth = |line: &str| line.len() - line.trim_start().len();
         for (number, line) in lines.iter().enumerate() {
-            let Some((_, kind)) = line.split_once("Record: offset ").and_then(|(_, rest)| rest.split_once(", ")) else {
+            let Some((_, kind)) = line
+                .split_once("Record: offset ")
+                .and_then(|(_, rest)| rest.split_once(", "))
+            else {
                 continue;
             };
-            let inside = lines[number + 1..].iter().take_while(|inner| depth(inner) > depth(line));
-            let text = [line].into_iter().chain(inside).map(|line| format!("{}\n", &line[depth(lines[number])..]));
+            let inside = lines[number + 1..]
+                .iter()
+                .take_while(|inner| depth(inner) > depth(line));
+            let text = [line]
+                .into_iter()
+                .chain(inside)
+                .map(|line| format!("{}\n", &line[depth(lines[number])..]));
             let name: String = kind.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
             self.add(name, 0, text.collect());
         }

@@ -39,10 +39,16 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
         let (has_secrets, ours, theirs) = (reading.has_secrets(), reading.report(), of_tshark(capture));
         if READ_BETTER.contains(&name(capture)) {
             assert!(ours.capture.messages > theirs.capture.messages);
-            assert_eq!((ours.verdict, ours.troubles.len()), (theirs.verdict, theirs.troubles.len()));
+            assert_eq!(
+                (ours.verdict, ours.troubles.len()),
+                (theirs.verdict, theirs.troubles.len())
+            );
         } else if !has_secrets {
             let (ours, theirs) = (json(&ours), json(&theirs));
-            assert_eq!(ours.lines().zip(theirs.lines()).find(|(ours, theirs)| ours != theirs), None);
+            assert_eq!(
+                ours.lines().zip(theirs.lines()).find(|(ours, theirs)| ours != theirs),
+                None
+            );
         }
         !has_secrets
     });
@@ -121,7 +127,10 @@ fn the_command_asks_tshark_for_a_file_with_secrets() {
 fn taken_apart(capture: &Path, name: &str) -> (String, String) {
     let mut bytes = fs::read(capture).expect("it is bundled");
     // The block of secrets has its type and size, the kind of the secrets, their length, and then the key log.
-    let at = bytes.windows(4).position(|kind| kind == b"KSLT").expect("it has secrets");
+    let at = bytes
+        .windows(4)
+        .position(|kind| kind == b"KSLT")
+        .expect("it has secrets");
     let length = u32::from_le_bytes(*bytes[at + 4..].first_chunk().expect("it has a length"));
     let keys = tshark().write(&format!("{name}.keys"), &bytes[at + 8..][..length as usize]);
     let size = u32::from_le_bytes(*bytes[..at].last_chunk().expect("it has a size"));
@@ -141,7 +150,10 @@ fn a_recording_contains_the_keys_of_its_program() {
         tshark().commands().display()
     );
     let (json, said) = tshark().output_under(&["sh", "-c", &script], &[]);
-    assert_eq!(Report::from_json(json.as_bytes()).expect("it prints a report"), of_tshark(capture));
+    assert_eq!(
+        Report::from_json(json.as_bytes()).expect("it prints a report"),
+        of_tshark(capture)
+    );
     assert!(said.ends_with("\nout 600\n") && !said.contains("out.keys"), "{said}");
 }
 
@@ -159,10 +171,15 @@ fn the_command_passes_a_key_log_on() {
 #[test]
 fn both_hosts_give_the_same_page() {
     let (capture, mut page) = (Path::new("captures/ok/failover-kafka-4.4.pcap"), Vec::new());
-    kraft::report(capture).and_then(|report| report.write_html(&mut page)).expect("it is bundled");
+    kraft::report(capture)
+        .and_then(|report| report.write_html(&mut page))
+        .expect("it is bundled");
     for passes in ["-n", "-2"] {
         assert!(
-            tshark().run(&["-q", passes, "-r", &tshark().readable(capture), "-z", "kraft,html"]).as_bytes() == page
+            tshark()
+                .run(&["-q", passes, "-r", &tshark().readable(capture), "-z", "kraft,html"])
+                .as_bytes()
+                == page
         );
     }
 }

@@ -25,15 +25,22 @@ const THEIRS: &str = "frame.protocols contains \"tcp:kafka\"";
 
 #[test]
 fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
-    let mut captures: Vec<_> = all_captures().into_iter().filter(|path| name(path).starts_with("client")).collect();
+    let mut captures: Vec<_> = all_captures()
+        .into_iter()
+        .filter(|path| name(path).starts_with("client"))
+        .collect();
     captures.extend([CLIENTS, "plaintext-to-tls-broker.pcap"].map(case));
     let stories = in_parallel(&captures, |path| {
         let capture = fs::read(path).expect("a capture");
         // The first port like 9092 or 9192.
-        let recorded = ports_asked_for(&capture).find(|port| port % 100 == 92).expect("a client connects");
+        let recorded = ports_asked_for(&capture)
+            .find(|port| port % 100 == 92)
+            .expect("a client connects");
         let [on_9092, on_other] = [KAFKA, OTHER].map(|port| {
-            let file =
-                tshark().write(&format!("{port}-{}", name(path)), &with_broker_on_port(&capture, recorded, port));
+            let file = tshark().write(
+                &format!("{port}-{}", name(path)),
+                &with_broker_on_port(&capture, recorded, port),
+            );
             let story = story_of_tshark(&file);
             assert_eq!(story_of_window(&file), story, "{file}: window and tshark");
             // Without statistics, as when people follow a filter of the story.
@@ -50,19 +57,29 @@ fn clients_get_one_verdict_on_any_port_in_tshark_and_in_the_window() {
 /// The sections and rows that a window would show of tshark's report.
 fn story_of_tshark(file: &str) -> String {
     let sections = diagnosis_table::sections(read(&["-r", file, "-z", "kraft,json"]));
-    let texts = sections.iter().filter(|section| !section.rows.is_empty()).flat_map(|section| {
-        [section.title.to_owned()].into_iter().chain(section.rows.iter().flatten().map(Cell::to_string))
-    });
+    let texts = sections
+        .iter()
+        .filter(|section| !section.rows.is_empty())
+        .flat_map(|section| {
+            [section.title.to_owned()]
+                .into_iter()
+                .chain(section.rows.iter().flatten().map(Cell::to_string))
+        });
     words(&texts.collect::<Vec<_>>())
 }
 
 /// Like the window, sharkd reads the whole file before it opens statistics.
 fn story_of_window(file: &str) -> String {
-    let [_, story] = tshark().sharkd([("load", json!({"file": file})), ("tap", json!({"tap0": "nstat:kraft,story"}))]);
+    let [_, story] = tshark().sharkd([
+        ("load", json!({"file": file})),
+        ("tap", json!({"tap0": "nstat:kraft,story"})),
+    ]);
     let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{file}: {story}")).clone();
     let cells = list(&story["taps"][0]["tables"]).into_iter().flat_map(|section| {
         let rows = list(&section["i"]);
-        [section["t"].clone()].into_iter().chain(rows.into_iter().flat_map(|row| list(&row)))
+        [section["t"].clone()]
+            .into_iter()
+            .chain(rows.into_iter().flat_map(|row| list(&row)))
     });
     let texts = cells.map(|cell| cell.as_str().map_or_else(|| cell.to_string(), str::to_owned));
     words(&texts.collect::<Vec<_>>())
@@ -70,13 +87,21 @@ fn story_of_window(file: &str) -> String {
 
 /// The texts without padding.
 fn words(texts: &[String]) -> String {
-    texts.iter().flat_map(|text| text.split_whitespace()).collect::<Vec<_>>().join(" ")
+    texts
+        .iter()
+        .flat_map(|text| text.split_whitespace())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 fn without_ports(text: &str, ports: [u16; 2]) -> String {
     let parts = text.split_inclusive(|c: char| !c.is_ascii_digit()).map(|part| {
         let (number, rest) = part.split_at(part.find(|c: char| !c.is_ascii_digit()).unwrap_or(part.len()));
-        if number.parse().is_ok_and(|number| ports.contains(&number)) { format!("PORT{rest}") } else { part.into() }
+        if number.parse().is_ok_and(|number| ports.contains(&number)) {
+            format!("PORT{rest}")
+        } else {
+            part.into()
+        }
     });
     parts.collect()
 }
@@ -84,11 +109,18 @@ fn without_ports(text: &str, ports: [u16; 2]) -> String {
 #[test]
 fn all_messages_on_port_9092_are_ours() {
     let file = tshark().readable(&case(CLIENTS));
-    for arguments in
-        [&[][..], &["-2"], &["--disable-protocol", "kafka"], &["-o", "kafka.show_string_bytes_lengths:TRUE"]]
-    {
+    for arguments in [
+        &[][..],
+        &["-2"],
+        &["--disable-protocol", "kafka"],
+        &["-o", "kafka.show_string_bytes_lengths:TRUE"],
+    ] {
         let count = |filter| frames(tshark(), &file, &[arguments, &["-Y", filter]].concat()).len();
-        assert_eq!(["kraft", THEIRS, "_ws.malformed"].map(count), [907, 0, 0], "{arguments:?}");
+        assert_eq!(
+            ["kraft", THEIRS, "_ws.malformed"].map(count),
+            [907, 0, 0],
+            "{arguments:?}"
+        );
     }
 }
 
@@ -100,7 +132,10 @@ fn a_password_on_port_9092_is_not_shown() {
     let details = |arguments: &[&str]| tshark().run(&[&logins, arguments].concat());
     let (text, hex) = ("not-a-secret", "6e6f742d612d736563726574");
     let is_shown = |details: &str| details.contains(text) || details.contains(hex);
-    assert!(is_shown(&details(&["--disable-protocol", "kraft"])), "Wireshark's own dissector shows it");
+    assert!(
+        is_shown(&details(&["--disable-protocol", "kraft"])),
+        "Wireshark's own dissector shows it"
+    );
     let ours = details(&[]);
     assert!(ours.contains("SaslAuthenticate") && !is_shown(&ours), "{ours}");
 }
@@ -108,7 +143,16 @@ fn a_password_on_port_9092_is_not_shown() {
 #[test]
 fn decode_as_gives_port_9092_back() {
     let shown = |tshark: &Tshark, arguments: &[&str]| {
-        let on_port = ["-Y", "tcp.port == 9092", "-T", "fields", "-e", "_ws.col.Protocol", "-e", "_ws.col.Info"];
+        let on_port = [
+            "-Y",
+            "tcp.port == 9092",
+            "-T",
+            "fields",
+            "-e",
+            "_ws.col.Protocol",
+            "-e",
+            "_ws.col.Info",
+        ];
         tshark.run(&[&["-n", "-r", &tshark.readable(&case(CLIENTS))], arguments, &on_port[..]].concat())
     };
     let without = shown(&Tshark::with_plugin("absent-clients", b""), &[]);
@@ -116,7 +160,11 @@ fn decode_as_gives_port_9092_back() {
     let entry = "decode_as_entry: tcp.port,9092,KRaft instead of Kafka,Kafka\n";
     let profile = tshark().folder(".config/wireshark/profiles/given-back");
     fs::write(profile.join("decode_as_entries"), entry).expect("a profile can be written");
-    for arguments in [["-d", "tcp.port==9092,kafka"], ["-C", "given-back"], ["--disable-protocol", "kraft"]] {
+    for arguments in [
+        ["-d", "tcp.port==9092,kafka"],
+        ["-C", "given-back"],
+        ["--disable-protocol", "kraft"],
+    ] {
         assert!(shown(tshark(), &arguments) == without, "{arguments:?}");
     }
     assert!(shown(tshark(), &[]) != without);
@@ -125,7 +173,9 @@ fn decode_as_gives_port_9092_back() {
 /// The names in the table of docs/traffic.md, without that of the protocol.
 fn old_names() -> BTreeSet<String> {
     let page = fs::read_to_string("docs/traffic.md").expect("the page is there");
-    let rows = page.lines().filter_map(|line| line.strip_prefix("| `kafka.")?.split_once('`'));
+    let rows = page
+        .lines()
+        .filter_map(|line| line.strip_prefix("| `kafka.")?.split_once('`'));
     rows.map(|(name, _)| format!("kafka.{name}")).collect()
 }
 
@@ -138,12 +188,20 @@ fn the_page_lists_the_old_filter_names_that_work() {
         .filter(|name| name.starts_with("kafka."))
         .collect();
     let file = tshark().readable(&case(CLIENTS));
-    let (any, fields) = (Vec::from_iter(all.clone()).join(" or "), all.iter().flat_map(|name| ["-e", name]));
-    let arguments: Vec<&str> = ["-r", &file, "-Y", &any, "-T", "fields"].into_iter().chain(fields).collect();
+    let (any, fields) = (
+        Vec::from_iter(all.clone()).join(" or "),
+        all.iter().flat_map(|name| ["-e", name]),
+    );
+    let arguments: Vec<&str> = ["-r", &file, "-Y", &any, "-T", "fields"]
+        .into_iter()
+        .chain(fields)
+        .collect();
     let printed = tshark().run(&arguments);
     let values = printed.lines().flat_map(|line| all.iter().zip(line.split('\t')));
-    let working: BTreeSet<String> =
-        values.filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.to_string()).collect();
+    let working: BTreeSet<String> = values
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, _)| name.to_string())
+        .collect();
     assert!(!working.is_empty());
     assert_eq!(working, old_names());
 }
@@ -156,7 +214,18 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
     for name in old_names() {
         let values = |tshark: &Tshark| {
             let file = tshark.readable(&capture);
-            tshark.run(&["-r", &file, "-Y", &name, "-T", "fields", "-e", "frame.number", "-e", &name])
+            tshark.run(&[
+                "-r",
+                &file,
+                "-Y",
+                &name,
+                "-T",
+                "fields",
+                "-e",
+                "frame.number",
+                "-e",
+                &name,
+            ])
         };
         let expected = values(&absent);
         assert!(!expected.is_empty() || name == "kafka.consumer_group", "{name}");
@@ -168,7 +237,11 @@ fn old_filter_names_find_our_messages_with_the_same_values() {
     let file = tshark().readable(&capture);
     let found = |arguments: &[&str]| frames(tshark(), &file, arguments).len();
     assert_eq!(found(&["-Y", "kafka and kraft"]), 40);
-    assert_eq!(found(&["-Y", "kafka", "--disable-protocol", "kafka"]), 0, "who disables it wants none of it");
+    assert_eq!(
+        found(&["-Y", "kafka", "--disable-protocol", "kafka"]),
+        0,
+        "who disables it wants none of it"
+    );
     let details = tshark().run(&["-r", &file, "-Y", "kafka.topic_name", "-V"]);
     assert!(!details.contains("Kafka (Topic"), "they are hidden");
 }
@@ -197,7 +270,10 @@ fn only_who_asks_gets_the_name_of_each_partition() {
     let asked = fetches(&["-T", "fields", "-e", "kraft.partition_id"]);
     let asked = asked.split([',', '\n']).filter(|value| !value.is_empty()).count();
     let shown = fetches(&["-T", "pdml"]).matches("name=\"kraft.partition_id\"").count();
-    assert!(0 < shown && shown < asked, "{shown} of {asked}: a message shows only the first");
+    assert!(
+        0 < shown && shown < asked,
+        "{shown} of {asked}: a message shows only the first"
+    );
 }
 
 fn frames(tshark: &Tshark, file: &str, arguments: &[&str]) -> BTreeSet<u32> {

@@ -15,11 +15,17 @@ const VERSION: i16 = 12;
 #[test]
 fn changes_of_all_partitions_are_read_to_their_end() {
     let changes = (0..PARTITIONS / OF_BATCH).flat_map(|number| {
-        let records: Vec<Vec<u8>> = (0..OF_BATCH).map(|partition| record(partition, &change(partition))).collect();
+        let records: Vec<Vec<u8>> = (0..OF_BATCH)
+            .map(|partition| record(partition, &change(partition)))
+            .collect();
         batch((number * OF_BATCH).into(), 0, &records)
     });
     // What comes last must be learnt, too.
-    let records = changes.chain(batch(PARTITIONS.into(), 0, &[record(0, &level("metadata.version", 25))]));
+    let records = changes.chain(batch(
+        PARTITIONS.into(),
+        0,
+        &[record(0, &level("metadata.version", 25))],
+    ));
     let (story, tree) = shown(1, &FetchRequest::default(), &fetched(METADATA, records.collect()));
     assert!(story.contains("metadata.version was finalized at level 25"), "{story}");
     let last = "Record Batch: offsets 99000-99999, 1000 records (1000 PartitionChange)";
@@ -35,11 +41,20 @@ fn metadata_of_all_partitions_are_read_to_their_end() {
     };
     let topic = |number| {
         let name = TopicName(StrBytes::from_string(format!("topic-{number}")));
-        MetadataResponseTopic::default().with_name(Some(name)).with_partitions((0..OF_BATCH).map(partition).collect())
+        MetadataResponseTopic::default()
+            .with_name(Some(name))
+            .with_partitions((0..OF_BATCH).map(partition).collect())
     };
     let topics = (0..PARTITIONS / OF_BATCH).map(topic).collect();
-    let (_, tree) = shown(3, &MetadataRequest::default(), &MetadataResponse::default().with_topics(topics));
-    assert!(tree.contains("Topic: topic-99"), "the tree does not have the last topic");
+    let (_, tree) = shown(
+        3,
+        &MetadataRequest::default(),
+        &MetadataResponse::default().with_topics(topics),
+    );
+    assert!(
+        tree.contains("Topic: topic-99"),
+        "the tree does not have the last topic"
+    );
 }
 
 /// The story and the tree of a request and its response. Nothing in it is a finding, other than of severity Chat.
@@ -51,7 +66,9 @@ fn shown(key: u8, request: &impl Encodable, response: &impl Encodable) -> (Strin
     };
     let head = [0, key, 0, VERSION as u8, 0, 0, 0, 1, 0, 1, b'k', 0];
     let request = sized(&head, &|out| request.encode(out, VERSION).expect("a message"));
-    let response = sized(&[0, 0, 0, 1, 0], &|out| response.encode(out, VERSION).expect("a message"));
+    let response = sized(&[0, 0, 0, 1, 0], &|out| {
+        response.encode(out, VERSION).expect("a message")
+    });
     let mut writer = CaptureWriter::new();
     let mut line = writer.open(40_000, 9093);
     writer.send(&mut line, End::Client, &request);
@@ -69,5 +86,9 @@ fn shown(key: u8, request: &impl Encodable, response: &impl Encodable) -> (Strin
 /// A PartitionChangeRecord with a new leader and a new ISR.
 fn change(partition: i32) -> Vec<u8> {
     let isr = [&[0, 9, 3][..], &1i32.to_be_bytes(), &2i32.to_be_bytes()].concat();
-    metadata(5, 0, &[&partition.to_be_bytes(), &[7; 16], &[2], &isr, &[1, 4, 0, 0, 0, 2]])
+    metadata(
+        5,
+        0,
+        &[&partition.to_be_bytes(), &[7; 16], &[2], &isr, &[1, 4, 0, 0, 0, 2]],
+    )
 }

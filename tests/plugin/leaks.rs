@@ -44,20 +44,53 @@ fn nothing_is_lost_whichever_item_fails() {
     let file = tshark().write("leaks.pcap", &swept(&exchanges));
     let limit = format!("gui.max_tree_items:{LIMIT}");
     let valgrind = [VALGRIND, &["--show-leak-kinds=definite"]].concat();
-    let arguments = ["-n", "-o", &limit, "-o", "kraft.tcp.port:9093", "-O", "kraft", "-r", &file];
+    let arguments = [
+        "-n",
+        "-o",
+        &limit,
+        "-o",
+        "kraft.tcp.port:9093",
+        "-O",
+        "kraft",
+        "-r",
+        &file,
+    ];
     // Tables call epan, too.
     let tables = statistics();
     let arguments: Vec<&str> = arguments.into_iter().chain(tables.iter().map(String::as_str)).collect();
     let (shown, said) = tshark().output_under(&valgrind, &arguments);
-    let failed: BTreeSet<&str> = shown.split("Dissector bug, protocol KRaft").skip(1).filter_map(item).collect();
-    println!("{} exchanges, {} different items have failed", exchanges.len(), failed.len());
-    assert!(exchanges.len() > 30 && failed.len() > 150, "too little was tried: {failed:?}");
-    for needed in ["kraft.uuid", "kraft.topic.name", "kraft.null", "kraft.response_to", "kraft.evidence"] {
+    let failed: BTreeSet<&str> = shown
+        .split("Dissector bug, protocol KRaft")
+        .skip(1)
+        .filter_map(item)
+        .collect();
+    println!(
+        "{} exchanges, {} different items have failed",
+        exchanges.len(),
+        failed.len()
+    );
+    assert!(
+        exchanges.len() > 30 && failed.len() > 150,
+        "too little was tried: {failed:?}"
+    );
+    for needed in [
+        "kraft.uuid",
+        "kraft.topic.name",
+        "kraft.null",
+        "kraft.response_to",
+        "kraft.evidence",
+    ] {
         assert!(failed.contains(needed), "{needed} has not failed: {failed:?}");
     }
-    let ours = said.split("are definitely lost").skip(1).filter(|record| is_ours(record));
+    let ours = said
+        .split("are definitely lost")
+        .skip(1)
+        .filter(|record| is_ours(record));
     let (made_once, lost): (Vec<&str>, Vec<&str>) = ours.partition(|record| is_made_once(record));
-    assert!(!made_once.is_empty(), "the plugin's blocks are not recognized in valgrind's report:\n{said}");
+    assert!(
+        !made_once.is_empty(),
+        "the plugin's blocks are not recognized in valgrind's report:\n{said}"
+    );
     assert!(lost.is_empty(), "{} blocks are lost. The first:{}", lost.len(), lost[0]);
 }
 
@@ -68,7 +101,10 @@ fn item(text: &str) -> Option<&str> {
 
 /// Whether valgrind's record of a block has this name in its stack. The next record begins behind an empty line.
 fn has(record: &str, name: &str) -> bool {
-    record.lines().take_while(|line| !line.ends_with("== ")).any(|line| line.contains(name))
+    record
+        .lines()
+        .take_while(|line| !line.ends_with("== "))
+        .any(|line| line.contains(name))
 }
 
 /// Whether Rust code of the plugin has allocated a block.
@@ -114,7 +150,10 @@ fn exchanges() -> Vec<Exchange> {
 fn items(said: &Dissected) -> usize {
     let count = |event: &TapeEvent| match event {
         TapeEvent::Close | TapeEvent::Buffer { .. } => 0,
-        TapeEvent::Leaf { value: FieldValue::Uuid, .. } => 4,
+        TapeEvent::Leaf {
+            value: FieldValue::Uuid,
+            ..
+        } => 4,
         TapeEvent::Fault { .. } => 6,
         TapeEvent::Open { .. } | TapeEvent::Leaf { .. } => 1,
     };
@@ -125,15 +164,30 @@ fn items(said: &Dissected) -> usize {
 fn swept(exchanges: &[Exchange]) -> Vec<u8> {
     let mut writer = CaptureWriter::new();
     let mut line = writer.open(10_000, 9093);
-    writer.send(&mut line, End::Client, &sized(&hex("0003000c 00000001 0001 6b 00 00 00 00 00")));
+    writer.send(
+        &mut line,
+        End::Client,
+        &sized(&hex("0003000c 00000001 0001 6b 00 00 00 00 00")),
+    );
     writer.send(&mut line, End::Server, &sized(&names_of_topics(exchanges)));
     for (number, exchange) in exchanges.iter().enumerate() {
         let mut line = writer.open(10_001 + number as u16, 9093);
         let [asked, answered] = exchange;
         let most = exchange.iter().copied().map(items).max().unwrap_or(0).min(MOST);
-        for more in (LIMIT - BELOW.end - most..LIMIT - BELOW.start).skip(number % EVERY).step_by(EVERY) {
-            writer.send(&mut line, End::Client, &[&filler_request(more)[..], &asked.read.bytes].concat());
-            writer.send(&mut line, End::Server, &[&filler_response(more)[..], &answered.read.bytes].concat());
+        for more in (LIMIT - BELOW.end - most..LIMIT - BELOW.start)
+            .skip(number % EVERY)
+            .step_by(EVERY)
+        {
+            writer.send(
+                &mut line,
+                End::Client,
+                &[&filler_request(more)[..], &asked.read.bytes].concat(),
+            );
+            writer.send(
+                &mut line,
+                End::Server,
+                &[&filler_response(more)[..], &answered.read.bytes].concat(),
+            );
         }
     }
     writer.finish()
@@ -143,22 +197,32 @@ fn swept(exchanges: &[Exchange]) -> Vec<u8> {
 fn names_of_topics(exchanges: &[Exchange]) -> Vec<u8> {
     let ids = exchanges.iter().flatten().flat_map(|said| {
         said.tape.events().iter().filter_map(|event| match *event {
-            TapeEvent::Leaf { field, at, value: FieldValue::Uuid, .. }
-                if schema::field(field).is_some_and(|field| field.names == ValueNames::TopicIds) =>
-            {
+            TapeEvent::Leaf {
+                field,
+                at,
+                value: FieldValue::Uuid,
+                ..
+            } if schema::field(field).is_some_and(|field| field.names == ValueNames::TopicIds) => {
                 said.read.bytes.get(at as usize..at as usize + 16)
             }
             _ => None,
         })
     });
-    let topics = ids.collect::<BTreeSet<_>>().into_iter().enumerate().map(|(number, id)| {
-        let name = TopicName(StrBytes::from_string(format!("topic-{number}")));
-        MetadataResponseTopic::default()
-            .with_name(Some(name))
-            .with_topic_id(uuid::Uuid::from_slice(id).expect("16 bytes"))
-    });
+    let topics = ids
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .enumerate()
+        .map(|(number, id)| {
+            let name = TopicName(StrBytes::from_string(format!("topic-{number}")));
+            MetadataResponseTopic::default()
+                .with_name(Some(name))
+                .with_topic_id(uuid::Uuid::from_slice(id).expect("16 bytes"))
+        });
     let mut bytes = hex("00000001 00");
-    MetadataResponse::default().with_topics(topics.collect()).encode(&mut bytes, 12).expect("a message");
+    MetadataResponse::default()
+        .with_topics(topics.collect())
+        .encode(&mut bytes, 12)
+        .expect("a message");
     bytes
 }
 
@@ -168,18 +232,40 @@ const OTHERS: &str = "7ffffff0";
 /// A CreateTopics request with so many replicas of a partition, each of which is one item, and a Metadata request.
 fn filler_request(replicas: usize) -> Vec<u8> {
     let head = hex("00130000 7ffffff1 0001 6b 00000001 0001 74 00000001 0001 00000001 00000000");
-    let create = [&head[..], &(replicas as u32).to_be_bytes(), &vec![0; 4 * replicas], &[0; 8]].concat();
-    [sized(&create), sized(&hex(&format!("00030000 {OTHERS} 0001 6b 00000000")))].concat()
+    let create = [
+        &head[..],
+        &(replicas as u32).to_be_bytes(),
+        &vec![0; 4 * replicas],
+        &[0; 8],
+    ]
+    .concat();
+    [
+        sized(&create),
+        sized(&hex(&format!("00030000 {OTHERS} 0001 6b 00000000"))),
+    ]
+    .concat()
 }
 
 /// The response to the latter, with so many replicas of a partition.
 fn filler_response(replicas: usize) -> Vec<u8> {
-    let head = hex(&format!("{OTHERS} 00000000 00000001 0000 0001 74 00000001 0000 00000000 00000000"));
-    sized(&[&head[..], &(replicas as u32).to_be_bytes(), &vec![0; 4 * replicas], &[0; 4]].concat())
+    let head = hex(&format!(
+        "{OTHERS} 00000000 00000001 0000 0001 74 00000001 0000 00000000 00000000"
+    ));
+    sized(
+        &[
+            &head[..],
+            &(replicas as u32).to_be_bytes(),
+            &vec![0; 4 * replicas],
+            &[0; 4],
+        ]
+        .concat(),
+    )
 }
 
 fn hex(text: &str) -> Vec<u8> {
-    data_encoding::HEXLOWER.decode(text.replace(' ', "").as_bytes()).expect("bytes in hex")
+    data_encoding::HEXLOWER
+        .decode(text.replace(' ', "").as_bytes())
+        .expect("bytes in hex")
 }
 
 fn sized(body: &[u8]) -> Vec<u8> {
@@ -193,27 +279,45 @@ fn a_closed_capture_leaves_nothing_behind() {
     if !has_valgrind() {
         return;
     }
-    let capture = captures().into_iter().find(|path| name(path) == "v4-kafka-3.9.pcap").expect("a capture");
+    let capture = captures()
+        .into_iter()
+        .find(|path| name(path) == "v4-kafka-3.9.pcap")
+        .expect("a capture");
     let file = tshark().readable(&capture);
     let valgrind = [VALGRIND, &["--show-leak-kinds=all"]].concat();
-    let [once, often] = ["100000", "100"]
-        .map(|packets| left_behind(&tshark().output_under(&valgrind, &["-n", "-M", packets, "-V", "-r", &file]).1));
-    assert!(once > 10_000, "valgrind has not noticed what is registered, only {once} bytes");
+    let [once, often] = ["100000", "100"].map(|packets| {
+        left_behind(
+            &tshark()
+                .output_under(&valgrind, &["-n", "-M", packets, "-V", "-r", &file])
+                .1,
+        )
+    });
+    assert!(
+        once > 10_000,
+        "valgrind has not noticed what is registered, only {once} bytes"
+    );
     assert_eq!(often, once);
 }
 
 /// Whether a line of a stack is in the plugin. Other files have its name in their path.
 fn is_in_plugin(line: &str) -> bool {
-    ["/kraft.so", "kraft::", "kraft_"].iter().any(|name| line.contains(name))
+    ["/kraft.so", "kraft::", "kraft_"]
+        .iter()
+        .any(|name| line.contains(name))
 }
 
 /// The bytes that this dissector has allocated and tshark's end has not freed, by what valgrind has said.
 fn left_behind(said: &str) -> u64 {
-    let lines: Vec<&str> = said.lines().map(|line| line.rsplit("== ").next().unwrap_or_default()).collect();
+    let lines: Vec<&str> = said
+        .lines()
+        .map(|line| line.rsplit("== ").next().unwrap_or_default())
+        .collect();
     let records = lines.split(|line| line.trim().is_empty() || line.starts_with("=="));
     let ours = records.filter(|record| record.iter().any(|line| is_in_plugin(line)));
     ours.filter_map(|record| {
-        let head = record.iter().find(|line| line.contains(" bytes in ") && line.contains(" blocks are "))?;
+        let head = record
+            .iter()
+            .find(|line| line.contains(" bytes in ") && line.contains(" blocks are "))?;
         head.split_whitespace().next()?.replace(',', "").parse::<u64>().ok()
     })
     .sum()

@@ -20,7 +20,9 @@ const ODD: u16 = 29_092;
 const FULL: usize = 1448;
 
 fn send(writer: &mut CaptureWriter, connection: &mut Connection, from: End, bytes: &[u8]) {
-    bytes.chunks(FULL).for_each(|segment| _ = writer.send(connection, from, segment));
+    bytes
+        .chunks(FULL)
+        .for_each(|segment| _ = writer.send(connection, from, segment));
 }
 
 /// Four requests without a pause. None but the first begins where a segment does.
@@ -35,7 +37,11 @@ fn answer_burst(writer: &mut CaptureWriter, connection: &mut Connection) {
 /// The reports of `kraft-story`, and of tshark in one pass and in two.
 fn reports(file: &str) -> [Report; 3] {
     let of_tshark = |passes: &[&str]| read(&[passes, &["-r", file, "-z", "kraft,json"]].concat());
-    [kraft::report(file).expect("it is a capture"), of_tshark(&[]), of_tshark(&["-2"])]
+    [
+        kraft::report(file).expect("it is a capture"),
+        of_tshark(&[]),
+        of_tshark(&["-2"]),
+    ]
 }
 
 /// The messages and the written records in each report.
@@ -45,8 +51,17 @@ fn counts(file: &str) -> [(u64, u64); 3] {
 
 /// The correlation ids of the responses that have their request, as a second pass shows them.
 fn paired(file: &str) -> Vec<i32> {
-    let ids =
-        tshark().run(&["-2", "-r", file, "-Y", "kraft.response_to", "-T", "fields", "-e", "kraft.correlation_id"]);
+    let ids = tshark().run(&[
+        "-2",
+        "-r",
+        file,
+        "-Y",
+        "kraft.response_to",
+        "-T",
+        "fields",
+        "-e",
+        "kraft.correlation_id",
+    ]);
     ids.lines().map(|id| id.parse().expect("it is a number")).collect()
 }
 
@@ -55,7 +70,11 @@ fn snapped(capture: &[u8], length: usize) -> Vec<u8> {
     let mut whole = PcapReader::new(capture).expect("it is a pcap file");
     let mut cut = PcapWriter::with_header(Vec::new(), whole.header()).expect("a vector takes all");
     while let Some(packet) = whole.next_packet() {
-        let PcapPacket { timestamp, orig_len, data } = packet.expect("it is whole");
+        let PcapPacket {
+            timestamp,
+            orig_len,
+            data,
+        } = packet.expect("it is whole");
         let packet = PcapPacket::new(timestamp, orig_len, &data[..data.len().min(length)]);
         cut.write_packet(&packet).expect("a vector takes all");
     }
@@ -94,7 +113,11 @@ fn after_a_hole_over_a_header_the_next_request_is_found_inside_a_segment() {
 fn a_connection_that_begins_with_another_protocol_is_not_searched() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(CLIENT, KAFKA);
-    let upload = [&b"POST /captures HTTP/1.1\r\n\r\n"[..], &request(VERSION, 1, "shop", 100)].concat();
+    let upload = [
+        &b"POST /captures HTTP/1.1\r\n\r\n"[..],
+        &request(VERSION, 1, "shop", 100),
+    ]
+    .concat();
     send(&mut writer, &mut connection, Client, &upload);
     assert_eq!(counts(&tshark().write("upload.pcap", &writer.finish())), [(0, 0); 3]);
 }
@@ -114,14 +137,26 @@ fn the_rest_of_a_response_is_not_called_a_wrong_size() {
 fn each_cut_message_counts_once_and_is_paired() {
     let (mut writer, mut connection) = (CaptureWriter::new(), Connection::midway(CLIENT, ODD));
     for id in 1..=3 {
-        send(&mut writer, &mut connection, Client, &request(VERSION, id, "shop", 5000));
+        send(
+            &mut writer,
+            &mut connection,
+            Client,
+            &request(VERSION, id, "shop", 5000),
+        );
         let response = response(VERSION, id, 100);
-        for part in [&response[..74], &response[74..response.len() - 3], &response[response.len() - 3..]] {
+        for part in [
+            &response[..74],
+            &response[74..response.len() - 3],
+            &response[response.len() - 3..],
+        ] {
             send(&mut writer, &mut connection, Server, part);
         }
     }
     let file = tshark().write("snapped-producer.pcap", &snapped(&writer.finish(), 256));
-    assert_eq!((counts(&file).map(|(messages, _)| messages), paired(&file)), ([6; 3], vec![1, 2, 3]));
+    assert_eq!(
+        (counts(&file).map(|(messages, _)| messages), paired(&file)),
+        ([6; 3], vec![1, 2, 3])
+    );
     assert_eq!(tshark().run(&["-2", "-r", &file, "-Y", "_ws.malformed"]), "");
 }
 
@@ -139,7 +174,9 @@ fn reassembly_out_of_order_loses_all_behind_a_hole() {
     let file = tshark().write("hole-and-preference.pcap", &writer.finish());
     let messages = |is_on: &str| {
         let preference = format!("tcp.reassemble_out_of_order:{is_on}");
-        read(&["-o", &preference, "-r", &file, "-z", "kraft,json"]).capture.messages
+        read(&["-o", &preference, "-r", &file, "-z", "kraft,json"])
+            .capture
+            .messages
     };
     assert_eq!(["FALSE", "TRUE"].map(messages), [9, 1]);
 }

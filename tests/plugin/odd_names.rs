@@ -5,7 +5,10 @@ use crate::support::one_name::capture;
 use crate::support::tshark::{statistics, tshark};
 
 /// A name with control characters, and one with others only. A user cannot have the first one.
-const NAMES: [&str; 2] = ["a\x1b[2J\r\nFORGED\u{9b}\u{85}", "a\u{2028}FORGED\u{2029}\u{202e}\u{2066}\u{200f}"];
+const NAMES: [&str; 2] = [
+    "a\x1b[2J\r\nFORGED\u{9b}\u{85}",
+    "a\u{2028}FORGED\u{2029}\u{202e}\u{2066}\u{200f}",
+];
 
 #[test]
 fn no_name_can_forge_or_reverse_a_line() {
@@ -18,7 +21,9 @@ fn no_name_can_forge_or_reverse_a_line() {
             assert!(text.contains(item), "no {item}");
         }
         let is_odd = |c: char| (c.is_control() && c != '\t') || (!c.is_ascii() && name.contains(c));
-        let odd = text.split('\n').find(|line| line.contains(is_odd) || line.starts_with("FORGED"));
+        let odd = text
+            .split('\n')
+            .find(|line| line.contains(is_odd) || line.starts_with("FORGED"));
         assert_eq!(odd, None);
     }
 }
@@ -26,7 +31,12 @@ fn no_name_can_forge_or_reverse_a_line() {
 #[test]
 fn filters_get_names_as_they_are() {
     let file = tshark().write("exact-names.pcap", &capture(NAMES[1], 0));
-    for field in ["kraft.topic.name", "kraft.client_id", "kraft.group_id", "kraft.sasl.user"] {
+    for field in [
+        "kraft.topic.name",
+        "kraft.client_id",
+        "kraft.group_id",
+        "kraft.sasl.user",
+    ] {
         let text = tshark().run(&["-r", &file, "-Y", field, "-T", "fields", "-e", field]);
         let mut values = text.lines().flat_map(|line| line.split(','));
         let other = values.find(|value| ![NAMES[1], batches::METADATA].contains(value));

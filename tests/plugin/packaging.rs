@@ -14,7 +14,12 @@ const WANTED: [&str; 2] = ["plugin_want_major", "plugin_want_minor"];
 #[test]
 fn wireshark_refuses_a_plugin_for_another_version() {
     let [major, minor] = version();
-    for other in [[major, minor + 2], [major, minor + 1], [major + 1, minor], [major - 1, minor]] {
+    for other in [
+        [major, minor + 2],
+        [major, minor + 1],
+        [major + 1, minor],
+        [major - 1, minor],
+    ] {
         let wanted = format!("{}.{}", other[0], other[1]);
         let tshark = Tshark::with_plugin(&wanted, &compiled_for(other));
         let capture = tshark.readable(&root().join("captures/ok/v4-kafka-3.9.pcap"));
@@ -25,7 +30,10 @@ fn wireshark_refuses_a_plugin_for_another_version() {
         assert_eq!(said.lines().filter(|line| line.contains("kraft")).count(), 1, "{said}");
         assert!(said.contains(&sentence), "{said}");
         assert_eq!(frames.lines().next(), Some("1"), "tshark goes on");
-        assert!(!tshark.run(&["-G", "plugins"]).contains("kraft.so"), "{wanted} is loaded");
+        assert!(
+            !tshark.run(&["-G", "plugins"]).contains("kraft.so"),
+            "{wanted} is loaded"
+        );
     }
 }
 
@@ -33,10 +41,18 @@ fn wireshark_refuses_a_plugin_for_another_version() {
 fn the_package_names_the_authors_of_all_libraries() {
     let manifest = read("Cargo.toml");
     let copyright = read("packaging/debian/copyright");
-    let (_, rest) = manifest.split_once("\n[dependencies]\n").expect("a manifest has dependencies");
-    let names = rest.lines().take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once(" = "));
+    let (_, rest) = manifest
+        .split_once("\n[dependencies]\n")
+        .expect("a manifest has dependencies");
+    let names = rest
+        .lines()
+        .take_while(|line| !line.starts_with('['))
+        .filter_map(|line| line.split_once(" = "));
     // The libraries of the benchmarks are not in the plugin.
-    let of_benchmarks = manifest.lines().find(|line| line.starts_with("bench = ")).expect("they are a feature");
+    let of_benchmarks = manifest
+        .lines()
+        .find(|line| line.starts_with("bench = "))
+        .expect("they are a feature");
     for (name, _) in names.filter(|(name, _)| !of_benchmarks.contains(&format!("\"dep:{name}\""))) {
         assert!(
             copyright.lines().any(|line| line == format!("Files: {name}")),
@@ -58,8 +74,14 @@ fn compiled_for(version: [u32; 2]) -> Vec<u8> {
 /// Where in a library the value of an exported variable lies.
 fn place_of(library: &[u8], name: &str) -> usize {
     let file = object::File::parse(library).expect("the plugin is a library");
-    let symbol = file.dynamic_symbols().find(|symbol| symbol.name() == Ok(name)).expect("the plugin exports it");
-    let section = symbol.section_index().and_then(|index| file.section_by_index(index).ok()).expect("it has a value");
+    let symbol = file
+        .dynamic_symbols()
+        .find(|symbol| symbol.name() == Ok(name))
+        .expect("the plugin exports it");
+    let section = symbol
+        .section_index()
+        .and_then(|index| file.section_by_index(index).ok())
+        .expect("it has a value");
     let (start, _) = section.file_range().expect("its value is in the file");
     (start + symbol.address() - section.address()) as usize
 }

@@ -36,7 +36,10 @@ const PICTURE: u64 = 150_000;
 #[test]
 fn the_pages_show_real_output() {
     let is_bless = env::var_os("UPDATE_EXPECT").is_some();
-    assert!(!is_bless || env::var_os("CI").is_none(), "texts are blessed by people, not by CI");
+    assert!(
+        !is_bless || env::var_os("CI").is_none(),
+        "texts are blessed by people, not by CI"
+    );
     let (mut wrong, mut compared) = (String::new(), 0);
     for path in pages() {
         let page = read(&path);
@@ -45,7 +48,9 @@ fn the_pages_show_real_output() {
         if is_bless {
             fs::write(&path, now).expect("a page can be written");
         } else if page != now {
-            let same = iter::zip(page.lines(), now.lines()).take_while(|(says, is)| says == is).count();
+            let same = iter::zip(page.lines(), now.lines())
+                .take_while(|(says, is)| says == is)
+                .count();
             let line = |page: &str| page.lines().nth(same).unwrap_or("(its end)").to_owned();
             let (says, is) = (line(&page), line(&now));
             let _ = write!(wrong, "\n{}:{}\n  says {says}\n  is   {is}", path.display(), same + 1);
@@ -59,7 +64,9 @@ fn the_pages_show_real_output() {
 fn pages() -> Vec<PathBuf> {
     let folders = [root(), root().join("docs")];
     let files = folders.iter().flat_map(|folder| files(folder));
-    files.filter(|path| path.extension().is_some_and(|e| e == "md")).collect()
+    files
+        .filter(|path| path.extension().is_some_and(|e| e == "md"))
+        .collect()
 }
 
 #[test]
@@ -67,7 +74,11 @@ fn links_in_the_pages_work() {
     let mut missing = Vec::new();
     for page in pages() {
         let text = read(&page);
-        let links = text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(link, _)| link);
+        let links = text
+            .split("](")
+            .skip(1)
+            .filter_map(|rest| rest.split_once(')'))
+            .map(|(link, _)| link);
         let folder = page.parent().expect("a page lies in a folder");
         missing.extend(
             links
@@ -88,10 +99,15 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
     for page in pages() {
         let page = read(&page);
         let in_sentences = page.split('`').skip(1).step_by(2);
-        let is_option =
-            |text: &&str| ["tshark -", "-d ", "-o ", "-z ", "--disable-"].iter().any(|o| text.starts_with(o));
+        let is_option = |text: &&str| {
+            ["tshark -", "-d ", "-o ", "-z ", "--disable-"]
+                .iter()
+                .any(|o| text.starts_with(o))
+        };
         let in_blocks = page.lines().map(str::trim);
-        let texts = in_sentences.chain(in_blocks.filter(|line| line.starts_with("tshark -"))).filter(is_option);
+        let texts = in_sentences
+            .chain(in_blocks.filter(|line| line.starts_with("tshark -")))
+            .filter(is_option);
         // These stand for many.
         let texts = texts.filter(|text| !["NAME", "...", "\n"].iter().any(|part| text.contains(part)));
         // What a shell does with the output is not tshark's.
@@ -99,7 +115,10 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
         asked.extend(texts.map(|text| text.trim_start_matches("tshark ").replace("FILTER", "kraft")));
     }
     for text in &asked {
-        let text = text.replace("kraft.pcap", &capture).replace("FILE", &capture).replace("\"$file\"", &capture);
+        let text = text
+            .replace("kraft.pcap", &capture)
+            .replace("FILE", &capture)
+            .replace("\"$file\"", &capture);
         let file: &[&str] = if text.contains("-r ") { &[] } else { &["-r", &capture] };
         let arguments = [file, &text.split(' ').collect::<Vec<_>>()].concat();
         assert!(!tshark().run(&arguments).is_empty(), "tshark {text} prints nothing");
@@ -111,7 +130,9 @@ fn tshark_accepts_each_command_and_option_in_the_text() {
 #[test]
 fn each_question_is_answered_in_the_capture_that_it_links_to() {
     let page = read(&root().join("docs/questions.md"));
-    let rows = page.lines().filter_map(|line| line.strip_prefix("| [")?.strip_suffix("` |")?.split_once(") | `"));
+    let rows = page
+        .lines()
+        .filter_map(|line| line.strip_prefix("| [")?.strip_suffix("` |")?.split_once(") | `"));
     let mut asked = 0;
     for (question, filter) in rows {
         let (question, capture) = question.split_once("](../").expect("a question links to a capture");
@@ -128,7 +149,10 @@ fn pictures_are_small_and_described() {
     for picture in files(&root().join("docs/images")) {
         let name = picture.file_name().expect("a picture has a name").to_string_lossy();
         let size = fs::metadata(&picture).expect("a picture can be looked at").len();
-        assert!(told.contains(&format!("](images/{name})")), "docs/screens.md does not show {name}");
+        assert!(
+            told.contains(&format!("](images/{name})")),
+            "docs/screens.md does not show {name}"
+        );
         assert!(size < PICTURE, "{name} has {size} bytes, more than {PICTURE}");
     }
 }
@@ -180,19 +204,33 @@ fn printed(command: &str) -> String {
     for capture in command.split([' ', '\'']).filter(|word| word.starts_with("captures/")) {
         let (place, _) = capture.rsplit_once('/').expect("it has a folder");
         tshark().folder(&format!("pages/{place}"));
-        tshark().write(&format!("pages/{capture}"), &fs::read(root().join(capture)).expect("a capture can be read"));
+        tshark().write(
+            &format!("pages/{capture}"),
+            &fs::read(root().join(capture)).expect("a capture can be read"),
+        );
     }
-    let line = format!("cd '{}' && PATH='{}':$PATH && {command}", folder.display(), tshark().commands().display());
+    let line = format!(
+        "cd '{}' && PATH='{}':$PATH && {command}",
+        folder.display(),
+        tshark().commands().display()
+    );
     let (text, _) = tshark().output_under(&["sh", "-c", &line], &[]);
     let is_silent = !["tshark", "kraft-story"].iter().any(|it| command.starts_with(it))
         || command.contains(" -w ")
         || command.contains(" > ");
     assert!(is_silent || !text.trim().is_empty(), "{command} prints nothing");
     if !command.contains(" -O ") {
-        return text.lines().fold(String::new(), |out, line| out + line.trim_end() + "\n");
+        return text
+            .lines()
+            .fold(String::new(), |out, line| out + line.trim_end() + "\n");
     }
-    let trees = text.split("\n\n").filter_map(|packet| packet.find(OURS).map(|at| packet[at..].trim_end()));
-    trees.flat_map(|tree| tree.lines().chain([""])).collect::<Vec<_>>().join("\n")
+    let trees = text
+        .split("\n\n")
+        .filter_map(|packet| packet.find(OURS).map(|at| packet[at..].trim_end()));
+    trees
+        .flat_map(|tree| tree.lines().chain([""]))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 fn readable(capture: &str) -> String {
@@ -239,7 +277,14 @@ fn preferences(out: &mut String) {
     for line in text.lines() {
         if let Some((name, value)) = line.strip_prefix("#kraft.").and_then(|line| line.split_once(": ")) {
             // The last line above tells the type.
-            row(out, &[&code(&format!("kraft.{name}")), value, about.split_last().map_or("", |(_, rest)| rest[0])]);
+            row(
+                out,
+                &[
+                    &code(&format!("kraft.{name}")),
+                    value,
+                    about.split_last().map_or("", |(_, rest)| rest[0]),
+                ],
+            );
         }
         match line.strip_prefix("# ") {
             Some(line) => about.push(line),
@@ -253,16 +298,26 @@ fn preferences(out: &mut String) {
 fn fields(out: &mut String) {
     let mut registered = registered();
     registered.retain(|name, _| !name.starts_with("kraft.expert."));
-    let around: Vec<_> =
-        schema::MESSAGES.iter().filter(|message| header::is_framing(message.id)).map(|m| ("", *m)).collect();
+    let around: Vec<_> = schema::MESSAGES
+        .iter()
+        .filter(|message| header::is_framing(message.id))
+        .map(|m| ("", *m))
+        .collect();
     section("Headers and records", &around, out);
     for api in &schema::APIS {
         let title = format!("{} ({})", api.name, api.request.key);
         section(&title, &[("request ", api.request), ("response ", api.response)], out);
     }
     let is_of_api = |message: &MessageSpec| ["Request", "Response"].iter().any(|end| message.name().ends_with(end));
-    for message in schema::MESSAGES.iter().filter(|m| !header::is_framing(m.id) && !is_of_api(m)) {
-        let number = if message.key < 0 { String::new() } else { format!(" (metadata record {})", message.key) };
+    for message in schema::MESSAGES
+        .iter()
+        .filter(|m| !header::is_framing(m.id) && !is_of_api(m))
+    {
+        let number = if message.key < 0 {
+            String::new()
+        } else {
+            format!(" (metadata record {})", message.key)
+        };
         section(&format!("{}{number}", message.name()), &[("", *message)], out);
     }
     for filter in &schema::FILTERS {
@@ -298,14 +353,25 @@ fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
     }
     head(out, &["name", "type", "messages"]);
     for (filter, places) in rows {
-        row(out, &[&code(filter.name.to_str().expect("names are ASCII")), &kind(filter), &places.join(", ")]);
+        row(
+            out,
+            &[
+                &code(filter.name.to_str().expect("names are ASCII")),
+                &kind(filter),
+                &places.join(", "),
+            ],
+        );
     }
 }
 
 /// `v1-v3`, `v2+`: the versions of a field, of those that its message has.
 fn versions(field: Versions, message: Versions) -> String {
     let (first, last) = (field.first.max(message.first), field.last.min(message.last));
-    if last == message.last { format!("v{first}+") } else { format!("v{first}-v{last}") }
+    if last == message.last {
+        format!("v{first}+")
+    } else {
+        format!("v{first}-v{last}")
+    }
 }
 
 /// What a field holds.
@@ -324,7 +390,11 @@ fn kind(filter: &FilterSpec) -> String {
         FilterType::String => "string",
         FilterType::Bytes => "bytes",
     };
-    let named = if filter.names.all().next().is_some() { ", named" } else { "" };
+    let named = if filter.names.all().next().is_some() {
+        ", named"
+    } else {
+        ""
+    };
     format!("{kind}{named}")
 }
 
@@ -352,7 +422,13 @@ fn registered() -> BTreeMap<String, Registered> {
             other => other,
         };
         let about = columns.get(7).copied().unwrap_or_default().to_owned();
-        (columns[2].to_owned(), Registered { kind: kind.to_owned(), about })
+        (
+            columns[2].to_owned(),
+            Registered {
+                kind: kind.to_owned(),
+                about,
+            },
+        )
     })
     .collect()
 }
@@ -365,10 +441,23 @@ fn findings(out: &mut String) {
     for (title, severity) in [("Errors", Error), ("Warnings", Warn), ("Notes", Note), ("Chats", Chat)] {
         let is_grave = severity >= Warn;
         let _ = writeln!(out, "\n## {title}\n");
-        head(out, &["filter", if is_grave { "cause and remedy, for example" } else { "meaning" }]);
+        head(
+            out,
+            &[
+                "filter",
+                if is_grave {
+                    "cause and remedy, for example"
+                } else {
+                    "meaning"
+                },
+            ],
+        );
         for rule in rules.iter().filter(|rule| rule.severity == severity) {
             let example = examples.get(rule.name).filter(|_| is_grave);
-            row(out, &[&code(&filter(rule)), example.map_or(rule.summary, String::as_str)]);
+            row(
+                out,
+                &[&code(&filter(rule)), example.map_or(rule.summary, String::as_str)],
+            );
         }
     }
 }
@@ -376,7 +465,9 @@ fn findings(out: &mut String) {
 /// The rules for the end of the capture.
 fn conclusions(out: &mut String) {
     head(out, &["rule", "meaning"]);
-    kraft::internals::rules::END_RULES.iter().for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
+    kraft::internals::rules::END_RULES
+        .iter()
+        .for_each(|check| row(out, &[&code(check.rule.name), check.rule.summary]));
 }
 
 fn filter(rule: &ExpertInfo) -> String {
@@ -398,7 +489,9 @@ fn rules() -> Vec<&'static ExpertInfo> {
     // Some rules are about several messages.
     let mut names = BTreeSet::new();
     let rules: Vec<&ExpertInfo> = all.filter(|rule| names.insert(filter(rule))).collect();
-    let registered = registered().into_keys().filter(|name| name.starts_with("kraft.expert."));
+    let registered = registered()
+        .into_keys()
+        .filter(|name| name.starts_with("kraft.expert."));
     assert_eq!(registered.collect::<BTreeSet<_>>(), names);
     rules
 }
@@ -410,14 +503,18 @@ fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     let mut examples = BTreeMap::new();
     for capture in captures {
         let Conversation { talk, analysis } = conversation(&capture);
-        let of_messages = talk.iter().flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
+        let of_messages = talk
+            .iter()
+            .flat_map(|said| told(&analysis, said.summary.id.expect("it is recorded")));
         let of_connections = of_connections(&analysis).into_iter().map(|(_, told)| told);
         for told in of_messages.chain(of_connections) {
             examples.entry(told.rule.name).or_insert(told.text);
         }
     }
     let has_golden_text = |path: &PathBuf| corpus::is_capture(path) && path.with_extension("txt").exists();
-    let golden = corpus::files().into_iter().filter(|path| has_golden_text(path) && !is_extreme(path));
+    let golden = corpus::files()
+        .into_iter()
+        .filter(|path| has_golden_text(path) && !is_extreme(path));
     let troubles = golden.flat_map(|capture| troubles_in(&capture));
     // The tests of rules have a text for each, but with addresses that nobody has. What is said of bytes stands behind a field's name.
     let of_messages = pairs().filter(|pair| fault::FAULT_EXPERT_INFOS.iter().all(|rule| rule.name != pair.rule));
@@ -443,27 +540,48 @@ fn troubles_in(capture: &Path) -> Vec<(String, String)> {
         let text = entry.to_string();
         (entry.rule, strip_prefixes(&text).trim_end_matches('.').to_owned())
     };
-    entries.filter(|entry| entry.severity > Severity::Note).map(trouble).collect()
+    entries
+        .filter(|entry| entry.severity > Severity::Note)
+        .map(trouble)
+        .collect()
 }
 
 // The profile.
 
 /// Captures in which every coloring rule and every filter button of the profile has something to show.
-const SCENES: [&str; 4] =
-    ["ok/errors-v4.pcap", "ok/trouble-no-authority.pcap", "ok/trouble-old-broker.pcap", "bad/malformed-null.pcap"];
+const SCENES: [&str; 4] = [
+    "ok/errors-v4.pcap",
+    "ok/trouble-no-authority.pcap",
+    "ok/trouble-old-broker.pcap",
+    "bad/malformed-null.pcap",
+];
 
 #[test]
 fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
-    let text = in_profile("ok/trouble-old-broker.pcap", &["-2", "-Y", "kraft.api_key == 62", "-T", "tabs"]);
-    let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split('\t').map(str::trim).collect()).collect();
-    let line = |frame: &str| lines.iter().find(|columns| columns[0] == frame).expect("a registration");
+    let text = in_profile(
+        "ok/trouble-old-broker.pcap",
+        &["-2", "-Y", "kraft.api_key == 62", "-T", "tabs"],
+    );
+    let lines: Vec<Vec<&str>> = text
+        .lines()
+        .map(|line| line.split('\t').map(str::trim).collect())
+        .collect();
+    let line = |frame: &str| {
+        lines
+            .iter()
+            .find(|columns| columns[0] == frame)
+            .expect("a registration")
+    };
     let ours = |frame| line(frame)[line(frame).len() - 6..].to_vec();
     let request = "BrokerRegistration v3 Request, broker 2, cluster FG7wh_aHR3--sFBlvgMVSw";
     assert_eq!(ours("107"), ["2", "2", "", "", "", request]);
     let response = "BrokerRegistration v3 Response, UNSUPPORTED_VERSION (35): the broker supports metadata.version 1-19, but \
                     the finalized level is 21 (3.9-IV0)";
     assert_eq!(ours("108"), ["2", "2", "", "", "3", response]);
-    let text = in_profile("cases/report-poison-pill.pcap", &["-Y", "frame.number == 67", "-T", "tabs"]);
+    let text = in_profile(
+        "cases/report-poison-pill.pcap",
+        &["-Y", "frame.number == 67", "-T", "tabs"],
+    );
     assert!(text.contains("\tconsumer-pill-1\tpill\tpill\t"), "{text}");
 }
 
@@ -472,10 +590,14 @@ fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
 fn the_profile_leaves_room_for_the_info_column() {
     const SMALL: u32 = 1280;
     let (columns, widths) = (read(&profile().join("preferences")), read(&profile().join("recent")));
-    let formats = columns.lines().filter_map(|line| line.strip_prefix('\t')?.split('"').nth(3));
+    let formats = columns
+        .lines()
+        .filter_map(|line| line.strip_prefix('\t')?.split('"').nth(3));
     let widths = formats.filter(|format| *format != "%i").map(|format| {
         let format = format.trim_end_matches(":0:R").trim_end_matches(":1:R");
-        let line = widths.lines().find(|line| line.trim_start_matches(['\t', '"']).starts_with(format));
+        let line = widths
+            .lines()
+            .find(|line| line.trim_start_matches(['\t', '"']).starts_with(format));
         let width = line.and_then(|line| line.rsplit_once(' ')?.1.trim_end_matches(',').parse::<u32>().ok());
         width.unwrap_or_else(|| panic!("{format} has no width"))
     });
@@ -486,7 +608,10 @@ fn the_profile_leaves_room_for_the_info_column() {
 #[test]
 fn each_coloring_rule_of_the_profile_colors_something() {
     let rules = read(&profile().join("colorfilters"));
-    let rules: BTreeSet<&str> = rules.lines().filter_map(|line| line.strip_prefix('@')?.split('@').next()).collect();
+    let rules: BTreeSet<&str> = rules
+        .lines()
+        .filter_map(|line| line.strip_prefix('@')?.split('@').next())
+        .collect();
     let asked = ["-2", "--color", "-T", "fields", "-e", "frame.coloring_rule.name"];
     let seen: String = SCENES.iter().map(|capture| in_profile(capture, &asked)).collect();
     let seen: BTreeSet<&str> = seen.lines().filter(|name| !name.is_empty()).collect();
@@ -495,10 +620,14 @@ fn each_coloring_rule_of_the_profile_colors_something() {
 
 #[test]
 fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
-    let lines = ["dfilter_buttons", "io_graphs"].map(|file| read(&profile().join(file))).concat();
+    let lines = ["dfilter_buttons", "io_graphs"]
+        .map(|file| read(&profile().join(file)))
+        .concat();
     for line in lines.lines().filter(|line| line.starts_with('"')) {
         let values: Vec<String> = line.trim_matches('"').split("\",\"").map(unescaped).collect();
-        let [_, label, filter, ..] = &values[..] else { panic!("{line}") };
+        let [_, label, filter, ..] = &values[..] else {
+            panic!("{line}")
+        };
         // Only the window has a selected packet, whose fields a filter can name.
         let filter = filter.split_once(" == ${").map_or(&**filter, |(field, _)| field);
         let mut captures = SCENES.iter().chain(&["cases/report-poison-pill.pcap"]);
@@ -512,7 +641,10 @@ fn each_filter_button_and_each_graph_of_the_profile_finds_something() {
 /// A value as Wireshark reads it from such a file (`uat_load.l`): a quote within one can only be written as `\x22`. A backslash
 /// before a quote ends the line for it.
 fn unescaped(value: &str) -> String {
-    assert!(!value.contains('"') && !value.contains("\\\""), "{value}: Wireshark does not read a quote like this");
+    assert!(
+        !value.contains('"') && !value.contains("\\\""),
+        "{value}: Wireshark does not read a quote like this"
+    );
     value.replace("\\x22", "\"")
 }
 
@@ -530,7 +662,13 @@ fn in_profile(capture: &str, arguments: &[&str]) -> String {
                 .expect("a profile can be copied");
         }
     });
-    tshark().run(&[&["-C", "KRaft", "-r", &readable(&format!("captures/{capture}"))], arguments].concat())
+    tshark().run(
+        &[
+            &["-C", "KRaft", "-r", &readable(&format!("captures/{capture}"))],
+            arguments,
+        ]
+        .concat(),
+    )
 }
 
 // Files.
@@ -546,7 +684,9 @@ fn read(path: &Path) -> String {
 /// The files of a folder.
 fn files(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
-    let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("a folder can be listed").path()).collect();
+    let mut files: Vec<PathBuf> = entries
+        .map(|entry| entry.expect("a folder can be listed").path())
+        .collect();
     files.retain(|path| path.is_file());
     files.sort();
     files
@@ -555,14 +695,20 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 #[test]
 fn the_way_from_an_exception_leads_to_rules_that_exist() {
     let page = read(&root().join("docs/findings.md"));
-    let section = page.split("\n## ").find(|section| section.starts_with("From an exception")).expect("it is there");
+    let section = page
+        .split("\n## ")
+        .find(|section| section.starts_with("From an exception"))
+        .expect("it is there");
     let rows = section.lines().filter(|line| line.starts_with("| `"));
-    let named: Vec<&str> =
-        rows.flat_map(|row| row.rsplit('|').nth(1).unwrap_or_default().split('`').skip(1).step_by(2)).collect();
+    let named: Vec<&str> = rows
+        .flat_map(|row| row.rsplit('|').nth(1).unwrap_or_default().split('`').skip(1).step_by(2))
+        .collect();
     let at_the_end = kraft::internals::rules::END_RULES.iter().map(|check| check.rule.name);
     let known: Vec<&str> = rules().iter().map(|rule| rule.name).chain(at_the_end).collect();
     assert!(named.len() > 50, "{named:?}");
-    named.iter().for_each(|name| assert!(known.contains(name), "no rule is called {name}"));
+    named
+        .iter()
+        .for_each(|name| assert!(known.contains(name), "no rule is called {name}"));
 }
 
 #[test]

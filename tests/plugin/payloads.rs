@@ -17,9 +17,24 @@ const INTERNAL: &str = "captures/cases/payload-internal-topics.pcap";
 
 /// The values of a field in the messages that pass a filter.
 fn values(file: &str, filter: &str, field: &str, more: &[&str]) -> Vec<String> {
-    let arguments = ["-r", file, "-Y", filter, "-T", "fields", "-E", "aggregator=|", "-e", field];
+    let arguments = [
+        "-r",
+        file,
+        "-Y",
+        filter,
+        "-T",
+        "fields",
+        "-E",
+        "aggregator=|",
+        "-e",
+        field,
+    ];
     let shown = tshark().run(&[&arguments, more].concat());
-    shown.split(['\n', '|']).filter(|value| !value.is_empty()).map(str::to_owned).collect()
+    shown
+        .split(['\n', '|'])
+        .filter(|value| !value.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 /// The same for what was written to a topic of [`FORMATS`].
@@ -40,8 +55,15 @@ fn produced(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> St
         let request =
             ProduceRequest::default().with_topic_data(vec![topic.with_partition_data(vec![partition.clone()])]);
         let mut message = Vec::new();
-        header.encode(&mut message, 1).and_then(|()| request.encode(&mut message, 7)).expect("it knows the version");
-        writer.send(&mut connection, End::Client, &[&(message.len() as u32).to_be_bytes()[..], &message].concat());
+        header
+            .encode(&mut message, 1)
+            .and_then(|()| request.encode(&mut message, 7))
+            .expect("it knows the version");
+        writer.send(
+            &mut connection,
+            End::Client,
+            &[&(message.len() as u32).to_be_bytes()[..], &message].concat(),
+        );
     }
     tshark().write(name, &writer.finish())
 }
@@ -49,15 +71,25 @@ fn produced(name: &str, topics: &[&'static str], key: &[u8], value: &[u8]) -> St
 #[test]
 fn values_of_real_serializers_have_their_schema_ids() {
     let file = tshark().readable(Path::new(FORMATS));
-    let ids = values(&file, "kraft.record.value.schema_id", "kraft.record.value.schema_id", &[]);
+    let ids = values(
+        &file,
+        "kraft.record.value.schema_id",
+        "kraft.record.value.schema_id",
+        &[],
+    );
     assert_eq!(ids.concat(), "123123332211", "six are written, and six are read");
-    assert_eq!(values(&file, "kraft.record.value.schema_id == 2", "frame.number", &[]), ["87", "141", "253"]);
+    assert_eq!(
+        values(&file, "kraft.record.value.schema_id == 2", "frame.number", &[]),
+        ["87", "141", "253"]
+    );
 }
 
 #[test]
 fn internal_topics_have_no_schema_ids() {
-    let (file, any) =
-        (tshark().readable(Path::new(INTERNAL)), "kraft.record.key.schema_id or kraft.record.value.schema_id");
+    let (file, any) = (
+        tshark().readable(Path::new(INTERNAL)),
+        "kraft.record.key.schema_id or kraft.record.value.schema_id",
+    );
     assert!(values(&file, "kraft", "kraft.record.key", &[]).len() > 50);
     assert_eq!(tshark().run(&["-r", &file, "-Y", any]), "");
 
@@ -65,13 +97,23 @@ fn internal_topics_have_no_schema_ids() {
     let file = produced("internal.pcap", &topics, b"\0\0\0\0\x07\x02k", b"\0\0\0\0\x08client");
     assert_eq!(values(&file, any, "kraft.topic.name", &[]), topics[1..]);
     assert_eq!(values(&file, "kraft", "kraft.record.key.schema_id", &[]), ["7"]);
-    assert_eq!(tshark().run(&["-r", &file, "-Y", "kraft.record.value.schema_id == 8"]).lines().count(), 1);
+    assert_eq!(
+        tshark()
+            .run(&["-r", &file, "-Y", "kraft.record.value.schema_id == 8"])
+            .lines()
+            .count(),
+        1
+    );
 }
 
 #[test]
 fn json_and_protobuf_start_after_the_prefix() {
     for topic in ["json", "jsonschema"] {
-        let strings = written(topic, "json.value.string", &["-d", &format!("kraft.topic=={topic},json")]);
+        let strings = written(
+            topic,
+            "json.value.string",
+            &["-d", &format!("kraft.topic=={topic},json")],
+        );
         assert_eq!(strings[..3], ["green tea", "a", "b"], "{topic}");
     }
     let numbers = written("proto", "protobuf.field.number", &["-d", "kraft.topic==proto,protobuf"]);
@@ -96,7 +138,20 @@ fn keys_values_and_headers_can_be_printed_as_text() {
 #[test]
 fn a_text_is_whole_and_cannot_control_a_terminal() {
     let long = "grün ".repeat(200) + "end";
-    let file = produced("text.pcap", &["notes"], &[long.as_bytes(), b"\x1b[31m"].concat(), long.as_bytes());
-    assert_eq!(values(&file, "kraft.record.value.text contains \"end\"", "kraft.record.value.text", &[]), [long]);
+    let file = produced(
+        "text.pcap",
+        &["notes"],
+        &[long.as_bytes(), b"\x1b[31m"].concat(),
+        long.as_bytes(),
+    );
+    assert_eq!(
+        values(
+            &file,
+            "kraft.record.value.text contains \"end\"",
+            "kraft.record.value.text",
+            &[]
+        ),
+        [long]
+    );
     assert_eq!(values(&file, "kraft", "kraft.record.key.text", &[]), [""; 0]);
 }

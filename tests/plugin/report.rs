@@ -21,31 +21,46 @@ use crate::support::tshark::tshark;
 const PAGE: &str = include_str!("../../docs/report.md");
 
 /// The lists of entries, each with its section in the story's window.
-const LISTS: [(&str, &str); 3] =
-    [("troubles", "Trouble"), ("earlier", "Trouble that is over"), ("notes", "What else may matter")];
+const LISTS: [(&str, &str); 3] = [
+    ("troubles", "Trouble"),
+    ("earlier", "Trouble that is over"),
+    ("notes", "What else may matter"),
+];
 
 #[test]
 fn the_report_has_the_keys_that_its_page_lists() {
     in_parallel(&all_captures(), |capture| {
         let report = report(capture);
         assert_eq!(keys(report), listed("Keys"));
-        assert_eq!((&report["format"], &report["version"]), (&json!(1), &json!(env!("CARGO_PKG_VERSION"))));
+        assert_eq!(
+            (&report["format"], &report["version"]),
+            (&json!(1), &json!(env!("CARGO_PKG_VERSION")))
+        );
         assert_eq!(keys(&report["capture"]), listed("capture"));
         entries(report).for_each(|entry| assert_eq!(keys(entry), listed("Entries")));
-        entries(report).flat_map(|entry| list(&entry["proof"])).for_each(|it| assert_eq!(keys(it), listed("proof")));
+        entries(report)
+            .flat_map(|entry| list(&entry["proof"]))
+            .for_each(|it| assert_eq!(keys(it), listed("proof")));
         assert_eq!(keys(&report["timeline"]), listed("timeline"));
         for part in ["lanes", "intervals", "lags"] {
-            list(&report["timeline"][part]).iter().for_each(|it| assert_eq!(keys(it), listed(part)));
+            list(&report["timeline"][part])
+                .iter()
+                .for_each(|it| assert_eq!(keys(it), listed(part)));
         }
-        let mut phases = list(&report["timeline"]["lanes"]).iter().flat_map(|lane| list(&lane["phases"]));
+        let mut phases = list(&report["timeline"]["lanes"])
+            .iter()
+            .flat_map(|lane| list(&lane["phases"]));
         assert!(phases.all(|phase| listed("States").contains(text(&phase["state"]))));
         for part in ["not_read", "events"] {
-            list(&report[part]).iter().for_each(|it| assert_eq!(keys(it), listed(part)));
+            list(&report[part])
+                .iter()
+                .for_each(|it| assert_eq!(keys(it), listed(part)));
         }
         assert_eq!(keys(&report["tables"]), listed("tables"));
         for (table, columns) in rows_under("tables") {
             let rows = list(&report["tables"][table.trim_matches('`')]);
-            rows.iter().for_each(|row| assert_eq!(keys(row), words(columns).collect()));
+            rows.iter()
+                .for_each(|row| assert_eq!(keys(row), words(columns).collect()));
         }
     });
 }
@@ -62,12 +77,18 @@ fn the_verdict_follows_from_the_lists() {
         };
         assert_eq!(report["verdict"], expected);
         for it in list(&report["not_read"]) {
-            assert!(listed("Reasons").contains(text(&it["reason"])) && number(&it["count"]) > 0, "{it}");
+            assert!(
+                listed("Reasons").contains(text(&it["reason"])) && number(&it["count"]) > 0,
+                "{it}"
+            );
         }
         expected
     });
     assert!(["trouble", "healthy"].iter().all(|verdict| verdicts.contains(verdict)));
-    assert_eq!(report(Path::new("captures/cases/http-on-9093.pcap"))["verdict"], "no_kafka");
+    assert_eq!(
+        report(Path::new("captures/cases/http-on-9093.pcap"))["verdict"],
+        "no_kafka"
+    );
 }
 
 #[test]
@@ -75,14 +96,36 @@ fn entries_say_who_how_often_and_how_sure() {
     in_parallel(&all_captures(), |capture| {
         let report = report(capture);
         for entry in entries(report) {
-            assert!(["error", "warning", "note"].contains(&text(&entry["severity"])), "{entry}");
-            assert!(["proven", "likely", "symptom"].contains(&text(&entry["certainty"])), "{entry}");
-            assert!(!text(&entry["text"]).is_empty() && entry["remedy"].is_string(), "{entry}");
-            assert!(!list(&entry["who"]).is_empty() && entry["values"].is_object(), "{entry}");
-            let frames = [&json!(1), &entry["first_frame"], &entry["last_frame"], &report["capture"]["frames"]];
+            assert!(
+                ["error", "warning", "note"].contains(&text(&entry["severity"])),
+                "{entry}"
+            );
+            assert!(
+                ["proven", "likely", "symptom"].contains(&text(&entry["certainty"])),
+                "{entry}"
+            );
+            assert!(
+                !text(&entry["text"]).is_empty() && entry["remedy"].is_string(),
+                "{entry}"
+            );
+            assert!(
+                !list(&entry["who"]).is_empty() && entry["values"].is_object(),
+                "{entry}"
+            );
+            let frames = [
+                &json!(1),
+                &entry["first_frame"],
+                &entry["last_frame"],
+                &report["capture"]["frames"],
+            ];
             assert!(frames.map(number).is_sorted() && number(&entry["count"]) > 0, "{entry}");
             let times = [&entry["first_time"], &entry["last_time"], &report["capture"]["start"]].map(text);
-            assert!(times.iter().all(|time| time.find('T') == Some(10) && time.ends_with('Z')), "{entry}");
+            assert!(
+                times
+                    .iter()
+                    .all(|time| time.find('T') == Some(10) && time.ends_with('Z')),
+                "{entry}"
+            );
         }
     });
 }
@@ -90,8 +133,13 @@ fn entries_say_who_how_often_and_how_sure() {
 #[test]
 fn each_filter_of_an_entry_finds_its_packets() {
     let asked = in_parallel(&all_captures(), |capture| {
-        let first =
-            |entry: &Value| format!("({}) and frame.number == {}", text(&entry["filter"]), entry["first_frame"]);
+        let first = |entry: &Value| {
+            format!(
+                "({}) and frame.number == {}",
+                text(&entry["filter"]),
+                entry["first_frame"]
+            )
+        };
         let filters: Vec<String> = entries(report(capture)).map(first).collect();
         assert_each_finds_a_frame(capture, &filters);
         filters.len()
@@ -104,14 +152,26 @@ fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
     if filters.is_empty() {
         return;
     }
-    let (file, options) = (tshark().readable(capture), filters.iter().map(|filter| format!("-zio,phs,{filter}")));
+    let (file, options) = (
+        tshark().readable(capture),
+        filters.iter().map(|filter| format!("-zio,phs,{filter}")),
+    );
     let options: Vec<String> = options.collect();
-    let arguments: Vec<&str> = ["-q", "-r", &file].into_iter().chain(options.iter().map(String::as_str)).collect();
+    let arguments: Vec<&str> = ["-q", "-r", &file]
+        .into_iter()
+        .chain(options.iter().map(String::as_str))
+        .collect();
     let printed = tshark().run(&arguments);
     for filter in filters {
-        let (_, rest) = printed.split_once(&format!("Filter: {filter}\n")).expect("tshark repeats each filter");
+        let (_, rest) = printed
+            .split_once(&format!("Filter: {filter}\n"))
+            .expect("tshark repeats each filter");
         let mut protocols = rest.lines().take_while(|line| !line.starts_with('='));
-        assert!(protocols.any(|line| line.contains(" frames:1 ")), "{filter} finds nothing in {}", name(capture));
+        assert!(
+            protocols.any(|line| line.contains(" frames:1 ")),
+            "{filter} finds nothing in {}",
+            name(capture)
+        );
     }
 }
 
@@ -124,15 +184,28 @@ fn the_window_of_the_story_says_what_the_report_says() {
             let rows: Vec<_> = section(&story, title).filter(|row| !row[5].is_empty()).collect();
             assert_eq!(rows.len(), list(&report[part]).len(), "{}: {title}", name(capture));
             for (row, entry) in rows.iter().zip(list(&report[part])) {
-                assert_eq!(row[1..4], ["first_frame", "count", "last_frame"].map(|key| entry[key].to_string()));
+                assert_eq!(
+                    row[1..4],
+                    ["first_frame", "count", "last_frame"].map(|key| entry[key].to_string())
+                );
                 // After `Error, `, a text goes on in lower case.
                 let says = |key| row[4].to_lowercase().contains(&text(&entry[key]).to_lowercase());
-                assert!(says("text") && says("remedy") && row[5] == entry["filter"], "{row:?} {entry}");
+                assert!(
+                    says("text") && says("remedy") && row[5] == entry["filter"],
+                    "{row:?} {entry}"
+                );
             }
         }
         let events = list(&report["events"]).iter().map(|event| text(&event["text"]));
-        assert!(section(&story, "What happened").map(|row| row[4].clone()).eq(events), "{}", name(capture));
-        assert_eq!(section(&story, "What could not be read").count(), list(&report["not_read"]).len());
+        assert!(
+            section(&story, "What happened").map(|row| row[4].clone()).eq(events),
+            "{}",
+            name(capture)
+        );
+        assert_eq!(
+            section(&story, "What could not be read").count(),
+            list(&report["not_read"]).len()
+        );
         let is_healthy = section(&story, "Trouble").any(|row| row[4].starts_with("No trouble found"));
         assert_eq!(is_healthy, report["verdict"] == "healthy", "{}", name(capture));
     });
@@ -150,15 +223,21 @@ fn a_report_that_is_read_back_gives_the_same_json() {
 #[test]
 fn a_filter_chooses_what_the_report_is_about() {
     let file = tshark().readable(Path::new("captures/ok/trouble-old-broker.pcap"));
-    let verdicts = ["kraft.broker_id == 2", "kraft.broker_id == 1 and kraft.api_key == 63", "udp"]
-        .map(|filter| parsed(&["-r", &file, "-z", &format!("kraft,json,{filter}")])["verdict"].clone());
+    let verdicts = [
+        "kraft.broker_id == 2",
+        "kraft.broker_id == 1 and kraft.api_key == 63",
+        "udp",
+    ]
+    .map(|filter| parsed(&["-r", &file, "-z", &format!("kraft,json,{filter}")])["verdict"].clone());
     assert_eq!(verdicts, ["trouble", "healthy", "no_kafka"]);
 }
 
 #[test]
 fn a_note_and_a_warning_with_the_same_text_are_two_events() {
     let events = list(&report(Path::new("captures/ok/tls-expired-certificate.pcap"))["events"]);
-    let expired = events.iter().filter(|event| text(&event["text"]).contains("expired on"));
+    let expired = events
+        .iter()
+        .filter(|event| text(&event["text"]).contains("expired on"));
     assert!(expired.map(|event| number(&event["frame"])).eq([20, 44]));
 }
 
@@ -172,7 +251,12 @@ fn bytes_are_counted_beyond_32_bits() {
         request[..4].copy_from_slice(&(SIZE - 4).to_be_bytes());
         writer.send(&mut line, End::Client, &request);
     }
-    let arguments = ["-r", &tshark().write("many-bytes.pcap", &writer.finish()), "-o", "kraft.desegment:FALSE"];
+    let arguments = [
+        "-r",
+        &tshark().write("many-bytes.pcap", &writer.finish()),
+        "-o",
+        "kraft.desegment:FALSE",
+    ];
     assert_total(&arguments, ("clients", "bytes"), 50 * u64::from(SIZE));
 }
 
@@ -190,9 +274,15 @@ fn records_are_counted_beyond_32_bits() {
 
 /// The first row of a table has this number, in JSON and when it is printed.
 fn assert_total(arguments: &[&str], (table, key): (&str, &str), total: u64) {
-    assert_eq!(parsed(&[arguments, &["-z", "kraft,json"]].concat())["tables"][table][0][key], total);
+    assert_eq!(
+        parsed(&[arguments, &["-z", "kraft,json"]].concat())["tables"][table][0][key],
+        total
+    );
     let printed = tshark().run(&[arguments, &["-q", "-z", &format!("kraft,{table}")]].concat());
-    assert!(printed.split('|').any(|cell| cell.trim() == total.to_string()), "{printed}");
+    assert!(
+        printed.split('|').any(|cell| cell.trim() == total.to_string()),
+        "{printed}"
+    );
 }
 
 /// A Produce request with a batch that says that it has so many records.
@@ -233,14 +323,22 @@ fn entries(report: &Value) -> impl Iterator<Item = &Value> {
 
 /// The rows of a section of a window.
 fn section(all: &[TableSection], title: &str) -> impl Iterator<Item = Vec<String>> {
-    let section = all.iter().find(|section| section.title == title).expect("there is such a section");
+    let section = all
+        .iter()
+        .find(|section| section.title == title)
+        .expect("there is such a section");
     section.rows.iter().map(|row| row.iter().map(Cell::to_string).collect())
 }
 
 /// The rows of the table under a heading of the page.
 fn rows_under(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let (_, rest) = PAGE.split_once(&format!("# {heading}\n")).expect("the page has the heading");
-    let lines = rest.lines().take_while(|line| !line.starts_with('#')).filter(|line| line.starts_with("| `"));
+    let (_, rest) = PAGE
+        .split_once(&format!("# {heading}\n"))
+        .expect("the page has the heading");
+    let lines = rest
+        .lines()
+        .take_while(|line| !line.starts_with('#'))
+        .filter(|line| line.starts_with("| `"));
     lines.filter_map(|line| line[2..].split_once(" | "))
 }
 
@@ -255,7 +353,12 @@ fn words(cell: &str) -> impl Iterator<Item = &str> {
 }
 
 fn keys(value: &Value) -> BTreeSet<&str> {
-    value.as_object().unwrap_or_else(|| panic!("{value} is no object")).keys().map(String::as_str).collect()
+    value
+        .as_object()
+        .unwrap_or_else(|| panic!("{value} is no object"))
+        .keys()
+        .map(String::as_str)
+        .collect()
 }
 
 /// A value that must be a list.

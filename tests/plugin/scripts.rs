@@ -14,10 +14,18 @@ fn a_user_without_root_is_told_what_root_must_run() {
     let old_rust = "offered_by_apt() { if [[ $1 == cargo ]]; then echo 0.66.0; else echo 1.85.0; fi; }";
 
     let said = refusal(&format!("{no_root}; has_lists() {{ false; }}; install_needs cargo"));
-    assert!(said.contains("\n    apt-get update ") && !said.contains("rustup"), "{said}");
+    assert!(
+        said.contains("\n    apt-get update ") && !said.contains("rustup"),
+        "{said}"
+    );
 
-    let said = refusal(&format!("{no_root}; has_lists() {{ :; }}; {old_rust}; install_needs cargo certificates"));
-    assert!(said.contains("    env ") && said.contains(" cargo-web ca-certificates\n"), "{said}");
+    let said = refusal(&format!(
+        "{no_root}; has_lists() {{ :; }}; {old_rust}; install_needs cargo certificates"
+    ));
+    assert!(
+        said.contains("    env ") && said.contains(" cargo-web ca-certificates\n"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -27,7 +35,10 @@ fn a_plugin_that_does_not_load_does_not_replace_the_old_one() {
     let built = folder.join("built");
     fs::write(&built, "new").expect("a file can be written");
     let put = format!("put_plugin '{}' '{}'", built.display(), plugin.display());
-    let loads = format!("tshark() {{ printf 'kraft.so \\t0.1.0\\tdissector\\t%s\\n' '{}'; }}", plugin.display());
+    let loads = format!(
+        "tshark() {{ printf 'kraft.so \\t0.1.0\\tdissector\\t%s\\n' '{}'; }}",
+        plugin.display()
+    );
 
     // The first installation, then an upgrade.
     for old in [None, Some("old")] {
@@ -41,7 +52,11 @@ fn a_plugin_that_does_not_load_does_not_replace_the_old_one() {
     let run = in_script("install.sh", &format!("{loads}; {put}"));
     assert!(run.status.success(), "{run:?}");
     assert_eq!(fs::read_to_string(&plugin).expect("the plugin is installed"), "new");
-    assert_eq!(fs::read_dir(folder.join("epan")).expect("a folder").count(), 1, "nothing else is left");
+    assert_eq!(
+        fs::read_dir(folder.join("epan")).expect("a folder").count(),
+        1,
+        "nothing else is left"
+    );
 }
 
 #[test]
@@ -56,8 +71,17 @@ fn a_command_that_does_not_run_does_not_replace_the_old_one() {
 
     let said = refusal(&put("/bin/false"));
     assert!(said.contains("The new kraft-story does not run"), "{said}");
-    assert!(Command::new(prefix.join("bin/kraft-story")).status().expect("the old one is there").success());
-    assert_eq!(fs::read_dir(prefix.join("bin")).expect("a folder").count(), 1, "nothing else is left");
+    assert!(
+        Command::new(prefix.join("bin/kraft-story"))
+            .status()
+            .expect("the old one is there")
+            .success()
+    );
+    assert_eq!(
+        fs::read_dir(prefix.join("bin")).expect("a folder").count(),
+        1,
+        "nothing else is left"
+    );
 }
 
 #[test]
@@ -75,7 +99,10 @@ fn the_command_of_a_package_is_neither_replaced_nor_removed() {
     assert!(said.contains("belongs to the package theirs"), "{said}");
 
     let run = in_script("install.sh", &format!("{machine}; remove_programs"));
-    assert!(run.status.success() && prefix.join("bin/kraft-story").exists(), "{run:?}");
+    assert!(
+        run.status.success() && prefix.join("bin/kraft-story").exists(),
+        "{run:?}"
+    );
 }
 
 #[test]
@@ -83,12 +110,18 @@ fn uninstalling_removes_the_command_and_keeps_its_folders() {
     let prefix = fresh("uninstall");
     let machine = format!("prefix() {{ echo '{}'/\"$1\"; }}; copies() {{ :; }}", prefix.display());
 
-    let run =
-        in_script("install.sh", &format!("{machine}; put_command /bin/true \"$(prefix Personal)\"; remove_programs"));
+    let run = in_script(
+        "install.sh",
+        &format!("{machine}; put_command /bin/true \"$(prefix Personal)\"; remove_programs"),
+    );
 
     assert!(run.status.success(), "{run:?}");
     for folder in ["Personal/bin", "Personal/share/man/man1"] {
-        assert_eq!(fs::read_dir(prefix.join(folder)).expect("the folder stays").count(), 0, "{folder}");
+        assert_eq!(
+            fs::read_dir(prefix.join(folder)).expect("the folder stays").count(),
+            0,
+            "{folder}"
+        );
     }
 }
 
@@ -98,7 +131,10 @@ fn a_user_is_told_if_the_shell_does_not_find_the_new_command() {
     let warning = |path: &str| {
         let put = "put_command /bin/true \"$FOLDER/new\"; put_command /bin/true \"$FOLDER/old\"";
         let commands = format!("{put}; PATH=\"{path}\" warn_of_path \"$FOLDER/new/bin/kraft-story\"");
-        let run = script(&root(), "install.sh", &commands).env("FOLDER", &folder).output().expect("bash runs");
+        let run = script(&root(), "install.sh", &commands)
+            .env("FOLDER", &folder)
+            .output()
+            .expect("bash runs");
         String::from_utf8(run.stderr).expect("install.sh writes UTF-8")
     };
 
@@ -111,7 +147,10 @@ fn a_user_is_told_if_the_shell_does_not_find_the_new_command() {
 fn all_users_can_read_the_profile_of_a_root_with_umask_077() {
     let clone = fresh("umask");
     let copied = Command::new("sh")
-        .args(["-c", r#"umask 077 && cp -R Cargo.toml install.sh scripts packaging "$0""#])
+        .args([
+            "-c",
+            r#"umask 077 && cp -R Cargo.toml install.sh scripts packaging "$0""#,
+        ])
         .arg(&clone)
         .current_dir(root())
         .status();
@@ -140,7 +179,10 @@ fn uninstalling_keeps_a_profile_that_its_user_changed() {
         fs::write(folder.join(changed), "changed").expect("a file can be written");
         let run = in_script("install.sh", &remove);
         let said = String::from_utf8_lossy(&run.stdout);
-        assert!(run.status.success() && said.contains(if is_kept { "kept " } else { "removed " }), "{run:?}");
+        assert!(
+            run.status.success() && said.contains(if is_kept { "kept " } else { "removed " }),
+            "{run:?}"
+        );
         assert_eq!(folder.exists(), is_kept, "{changed}");
     }
 }
@@ -162,8 +204,14 @@ fn uninstalling_removes_only_empty_folders_of_wireshark() {
 fn a_package_names_its_maintainer_as_they_are_called() {
     let run = in_script("packaging/package", "control 4.0");
     let control = String::from_utf8(run.stdout).expect("a description is UTF-8");
-    assert!(control.contains(&format!("\nMaintainer: {NAME} <kraft@example.org>\n")), "{control}");
-    assert!(control.contains("wireshark-common (>= 4.0~), wireshark-common (<< 4.1~)"), "{control}");
+    assert!(
+        control.contains(&format!("\nMaintainer: {NAME} <kraft@example.org>\n")),
+        "{control}"
+    );
+    assert!(
+        control.contains("wireshark-common (>= 4.0~), wireshark-common (<< 4.1~)"),
+        "{control}"
+    );
 }
 
 #[test]
@@ -173,18 +221,35 @@ fn a_package_can_be_built_in_any_folder_and_does_not_name_it() {
         fs::create_dir_all(folder.join("src")).expect("a folder can be made");
         fs::write(folder.join(name), text).expect("a file can be written");
     };
-    file("Cargo.toml", "[package]\nname = \"place\"\nversion = \"0.0.0\"\n[workspace]\n");
-    file("Cargo.lock", "version = 3\n[[package]]\nname = \"place\"\nversion = \"0.0.0\"\n");
-    file("src/main.rs", r#"include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/place.rs"));"#);
+    file(
+        "Cargo.toml",
+        "[package]\nname = \"place\"\nversion = \"0.0.0\"\n[workspace]\n",
+    );
+    file(
+        "Cargo.lock",
+        "version = 3\n[[package]]\nname = \"place\"\nversion = \"0.0.0\"\n",
+    );
+    file(
+        "src/main.rs",
+        r#"include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/place.rs"));"#,
+    );
     file("src/place.rs", "fn main() { print!(\"{}\", file!()) }");
 
     let build = format!(
         "cd \"$FOLDER\"; cargo='{}'; build_reproducibly target/package >&2; target/package/release/place",
         env!("CARGO")
     );
-    let run = script(&root(), "packaging/package", &build).env("FOLDER", &folder).output().expect("bash runs");
+    let run = script(&root(), "packaging/package", &build)
+        .env("FOLDER", &folder)
+        .output()
+        .expect("bash runs");
 
-    assert_eq!(String::from_utf8_lossy(&run.stdout), "./src/place.rs", "{}", String::from_utf8_lossy(&run.stderr));
+    assert_eq!(
+        String::from_utf8_lossy(&run.stdout),
+        "./src/place.rs",
+        "{}",
+        String::from_utf8_lossy(&run.stderr)
+    );
 }
 
 /// What install.sh says when it stops.
@@ -207,14 +272,21 @@ fn script(checkout: &Path, name: &str, commands: &str) -> Command {
     let text = fs::read_to_string(checkout.join(name)).expect("a script can be read");
     let functions = text.strip_suffix("main \"$@\"\n").expect("the last line calls main");
     let mut bash = Command::new("bash");
-    bash.arg("-c").arg(format!("umask 077\n{functions}{commands}")).arg(name).current_dir(checkout);
+    bash.arg("-c")
+        .arg(format!("umask 077\n{functions}{commands}"))
+        .arg(name)
+        .current_dir(checkout);
     bash.env("DEBFULLNAME", NAME).env("DEBEMAIL", "kraft@example.org");
     bash
 }
 
 /// The permissions of a file.
 fn mode(path: &Path) -> u32 {
-    fs::metadata(path).unwrap_or_else(|error| panic!("{}: {error}", path.display())).permissions().mode() & 0o777
+    fs::metadata(path)
+        .unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+        .permissions()
+        .mode()
+        & 0o777
 }
 
 /// An empty folder.

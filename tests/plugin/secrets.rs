@@ -11,11 +11,19 @@ use crate::support::tshark::{statistics, tshark};
 fn wireshark_shows_and_exports_no_password() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(51_515, 9093);
-    for bytes in [alter_configs(0), alter_configs(1), create_topics(), of_an_unknown_version()] {
+    for bytes in [
+        alter_configs(0),
+        alter_configs(1),
+        create_topics(),
+        of_an_unknown_version(),
+    ] {
         writer.send(&mut connection, End::Client, &bytes);
     }
     let file = tshark().write("passwords.pcap", &writer.finish());
-    for output in [&["-V", "-O", "kraft"][..], &["-T", "fields", "-e", "kraft.config.value", "-e", "_ws.col.Info"]] {
+    for output in [
+        &["-V", "-O", "kraft"][..],
+        &["-T", "fields", "-e", "kraft.config.value", "-e", "_ws.col.Info"],
+    ] {
         let text = tshark().run(&[&["-r", &file, "-Y", "kraft"], output].concat());
         assert!(text.contains(SIZE), "{text}");
         assert!(!text.contains(PASSWORD), "{text}");
@@ -31,8 +39,14 @@ fn wireshark_shows_and_exports_no_password() {
     };
     let counts = ["kraft.secret", "kraft.undecoded"].map(|name| hidden(name).count());
     assert_eq!(counts, [3, 1], "{shown}");
-    assert!(hidden("kraft.secret").all(|field| field.contains("value=\"\"")), "{shown}");
-    assert!(hidden("kraft.undecoded").all(|field| field.contains("show=\"\"")), "{shown}");
+    assert!(
+        hidden("kraft.secret").all(|field| field.contains("value=\"\"")),
+        "{shown}"
+    );
+    assert!(
+        hidden("kraft.undecoded").all(|field| field.contains("show=\"\"")),
+        "{shown}"
+    );
 }
 
 /// The bytes of the capture themselves are everywhere in Wireshark. This is about what the plugin makes of them.
@@ -40,14 +54,20 @@ fn wireshark_shows_and_exports_no_password() {
 fn wireshark_shows_and_exports_no_secret() {
     let file = tshark().write("secret-places.pcap", &capture());
     let fields = tshark().run(&["-G", "fields"]);
-    let names = fields.lines().filter_map(|line| line.split('\t').nth(2).filter(|name| name.starts_with("kraft")));
+    let names = fields
+        .lines()
+        .filter_map(|line| line.split('\t').nth(2).filter(|name| name.starts_with("kraft")));
     let names: Vec<&str> = names.flat_map(|name| ["-e", name]).collect();
     let tables = statistics();
     let tables: Vec<&str> = tables.iter().map(String::as_str).collect();
     let outputs = [
         vec!["-V", "-O", "kraft"],
         vec!["-2", "-V", "-O", "kraft"],
-        [&["-T", "fields", "-e", "_ws.col.Info", "-e", "_ws.expert.message"], &names[..]].concat(),
+        [
+            &["-T", "fields", "-e", "_ws.col.Info", "-e", "_ws.expert.message"],
+            &names[..],
+        ]
+        .concat(),
         vec!["-T", "json", "-J", "kraft"],
         vec!["-T", "ek", "-J", "kraft"],
         vec!["-T", "pdml"],
@@ -55,10 +75,20 @@ fn wireshark_shows_and_exports_no_secret() {
     ];
     for output in outputs {
         let text = tshark().run(&[&["-r", &file], &output[..]].concat());
-        let text = if output.contains(&"pdml") { without_raw_bytes(&text) } else { text };
+        let text = if output.contains(&"pdml") {
+            without_raw_bytes(&text)
+        } else {
+            text
+        };
         let is_tree = output.contains(&"-V");
-        assert!(!is_tree || text.matches("bytes, not shown").count() > 1000, "little is decoded:\n{text}");
-        assert!(text.contains("Fetch") || text.contains("kraft"), "{output:?} shows nothing: {text}");
+        assert!(
+            !is_tree || text.matches("bytes, not shown").count() > 1000,
+            "little is decoded:\n{text}"
+        );
+        assert!(
+            text.contains("Fetch") || text.contains("kraft"),
+            "{output:?} shows nothing: {text}"
+        );
         assert_eq!(leak(&text), None, "{output:?}");
     }
 }
@@ -73,11 +103,21 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
         // Correlation id, throttle time, one resource with error 44, its text, broker 3.
         let head = [0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 44, 0, text.len() as u8];
         let response = [&head[..], text.as_bytes(), &[4, 0, 1, b'3']].concat();
-        writer.send(&mut connection, End::Server, &[&(response.len() as u32).to_be_bytes()[..], &response].concat());
+        writer.send(
+            &mut connection,
+            End::Server,
+            &[&(response.len() as u32).to_be_bytes()[..], &response].concat(),
+        );
     }
     let file = tshark().write("echoes.pcap", &writer.finish());
     let story = ["-q", "-z", "kraft,story", "-z", "expert"];
-    for output in [&[][..], &["-V"], &["-2", "-V"], &["-T", "fields", "-e", "kraft.response.error_message"], &story] {
+    for output in [
+        &[][..],
+        &["-V"],
+        &["-2", "-V"],
+        &["-T", "fields", "-e", "kraft.response.error_message"],
+        &story,
+    ] {
         let text = tshark().run(&[&["-r", &file], output].concat());
         assert!(text.contains(SIZE) && !text.contains(PASSWORD), "{output:?}: {text}");
     }
@@ -91,7 +131,15 @@ fn capture() -> Vec<u8> {
         if let Some(asked) = &case.asked {
             writer.send(&mut connection, End::Client, asked);
         }
-        writer.send(&mut connection, if case.sender == Side::A { End::Client } else { End::Server }, &case.bytes);
+        writer.send(
+            &mut connection,
+            if case.sender == Side::A {
+                End::Client
+            } else {
+                End::Server
+            },
+            &case.bytes,
+        );
     }
     writer.finish()
 }

@@ -34,13 +34,19 @@ const OF_RECORDS: [&str; 8] = [
 ];
 
 /// Recordings whose tables are in `tests/plugin/statistics/`.
-const GOLDEN: [&str; 4] =
-    ["trouble-old-broker.pcap", "trouble-duplicate-id.pcap", "v4-kafka-3.9.pcap", "request-without-response.pcap"];
+const GOLDEN: [&str; 4] = [
+    "trouble-old-broker.pcap",
+    "trouble-duplicate-id.pcap",
+    "v4-kafka-3.9.pcap",
+    "request-without-response.pcap",
+];
 
 #[test]
 fn recordings_give_their_golden_tables() {
     for recording in GOLDEN {
-        let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plugin/statistics").join(recording);
+        let golden = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("tests/plugin/statistics")
+            .join(recording);
         let text = indented(&tree(&totals(&capture(recording)).statistics));
         expect_file![golden.with_extension("txt")].assert_eq(&text);
     }
@@ -53,9 +59,18 @@ fn statistics_agree_with_the_protocol_tree() {
         let (mut expected, without_api) = expected(&shown);
         let mut counted: BTreeMap<String, u32> = tree(printed).into_iter().collect();
         // The protocol tree does not tell which way a PDU without API goes.
-        let kinds = ["Messages/Requests with an unreadable header", "Messages/Responses without request", "Other data"];
+        let kinds = [
+            "Messages/Requests with an unreadable header",
+            "Messages/Responses without request",
+            "Other data",
+        ];
         let kinds_counted = kinds.map(|kind| counted.remove(kind).unwrap_or(0));
-        assert_eq!(kinds_counted.iter().sum::<u32>(), without_api, "{}: {counted:?}", name(capture));
+        assert_eq!(
+            kinds_counted.iter().sum::<u32>(),
+            without_api,
+            "{}: {counted:?}",
+            name(capture)
+        );
         *expected.entry("Messages".to_owned()).or_default() += kinds_counted[0] + kinds_counted[1];
         counted.retain(|path, _| !path.starts_with("Other data/"));
         let differ = differing(&counted, &expected);
@@ -67,7 +82,12 @@ fn statistics_agree_with_the_protocol_tree() {
 #[test]
 fn filtered_statistics_are_the_same_in_one_pass_and_two() {
     for recording in ["trouble-duplicate-id.pcap", "request-without-response.pcap"].map(capture) {
-        for filter in ["kraft.broker_id", "kraft.error_code", "kraft.api_key == 62", "frame.number < 30"] {
+        for filter in [
+            "kraft.broker_id",
+            "kraft.error_code",
+            "kraft.api_key == 62",
+            "frame.number < 30",
+        ] {
             let passes = [&[][..], &["-2"]].map(|passes| statistics(&recording, passes, filter));
             assert_eq!(passes[0], passes[1], "{} {filter}", name(&recording));
         }
@@ -78,24 +98,52 @@ fn filtered_statistics_are_the_same_in_one_pass_and_two() {
 fn a_filter_does_not_hide_that_a_request_was_answered() {
     let recording = capture("trouble-duplicate-id.pcap");
     let all: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "")).into_iter().collect();
-    let asked: BTreeMap<String, u32> =
-        tree(&statistics(&recording, &[], "kraft.broker_id == 1 and not kraft.response_to")).into_iter().collect();
-    let answered: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "kraft.error_code")).into_iter().collect();
+    let asked: BTreeMap<String, u32> = tree(&statistics(
+        &recording,
+        &[],
+        "kraft.broker_id == 1 and not kraft.response_to",
+    ))
+    .into_iter()
+    .collect();
+    let answered: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "kraft.error_code"))
+        .into_iter()
+        .collect();
     let row = |rows: &BTreeMap<String, u32>, path: &str| rows.get(path).copied();
-    for path in ["Requests without response/BrokerRegistration", "Brokers/Broker 1/BrokerRegistration/Without response"]
-    {
+    for path in [
+        "Requests without response/BrokerRegistration",
+        "Brokers/Broker 1/BrokerRegistration/Without response",
+    ] {
         assert_eq!([row(&all, path), row(&asked, path)], [Some(0); 2], "{path}");
     }
-    let (requests, refused) = ("Brokers/Broker 1/BrokerRegistration", "Brokers/Broker 1/BrokerRegistration/Refused");
-    assert_eq!([&all, &asked, &answered].map(|rows| row(rows, requests)), [Some(6), Some(6), Some(0)]);
-    assert_eq!([&all, &asked, &answered].map(|rows| row(rows, refused)), [Some(5), None, Some(5)]);
+    let (requests, refused) = (
+        "Brokers/Broker 1/BrokerRegistration",
+        "Brokers/Broker 1/BrokerRegistration/Refused",
+    );
+    assert_eq!(
+        [&all, &asked, &answered].map(|rows| row(rows, requests)),
+        [Some(6), Some(6), Some(0)]
+    );
+    assert_eq!(
+        [&all, &asked, &answered].map(|rows| row(rows, refused)),
+        [Some(5), None, Some(5)]
+    );
 }
 
 #[test]
 fn trees_and_tables_with_filters_of_their_own_do_not_disturb_each_other() {
     let recording = capture("trouble-old-broker.pcap");
     let file = tshark().readable(&recording);
-    let arguments = ["-q", "-z", "kraft,tree,kraft.broker_id == 2", "-z", "kraft,tree", "-z", "kraft,srt", "-r", &file];
+    let arguments = [
+        "-q",
+        "-z",
+        "kraft,tree,kraft.broker_id == 2",
+        "-z",
+        "kraft,tree",
+        "-z",
+        "kraft,srt",
+        "-r",
+        &file,
+    ];
     let printed = tshark().run(&arguments);
     let tables: Vec<&str> = printed.split("Kafka KRaft:").skip(1).collect();
     let of_one = |filter| tree(&statistics(&recording, &[], filter));
@@ -118,8 +166,14 @@ fn the_protocol_hierarchy_includes_the_plugin() {
     for passes in [&[][..], &["-2"]] {
         let arguments = [passes, &["-q", "-r", &file, "-z", "io,phs"]].concat();
         let hierarchy = tshark().run(&arguments);
-        let row = hierarchy.lines().find(|line| line.trim_start().starts_with("kraft ")).unwrap_or_default();
-        assert!(frames > 0 && row.contains(&format!("frames:{frames} ")), "{frames} frames: {hierarchy}");
+        let row = hierarchy
+            .lines()
+            .find(|line| line.trim_start().starts_with("kraft "))
+            .unwrap_or_default();
+        assert!(
+            frames > 0 && row.contains(&format!("frames:{frames} ")),
+            "{frames} frames: {hierarchy}"
+        );
     }
 }
 
@@ -128,8 +182,17 @@ fn statistics_include_messages_whose_tree_fails() {
     let recording = capture("v4-kafka-3.9.pcap");
     // The filter makes tshark build trees; the limit then stops them while ours is painted.
     let cut = statistics(&recording, &["-o", "gui.max_tree_items:200"], "frame");
-    let shown = tshark().run(&["-o", "gui.max_tree_items:200", "-r", &tshark().readable(&recording), "-V"]);
-    assert!(shown.contains("protocol KRaft: Adding kraft."), "the limit was not met in a tree of ours");
+    let shown = tshark().run(&[
+        "-o",
+        "gui.max_tree_items:200",
+        "-r",
+        &tshark().readable(&recording),
+        "-V",
+    ]);
+    assert!(
+        shown.contains("protocol KRaft: Adding kraft."),
+        "the limit was not met in a tree of ours"
+    );
     assert_eq!(tree(&cut), tree(&statistics(&recording, &[], "")));
 }
 
@@ -138,25 +201,38 @@ fn differing<'a>(
     counted: &'a BTreeMap<String, u32>,
     expected: &'a BTreeMap<String, u32>,
 ) -> BTreeMap<&'a str, [Option<&'a u32>; 2]> {
-    let both = counted.keys().chain(expected.keys()).map(|path| (&path[..], [counted.get(path), expected.get(path)]));
+    let both = counted
+        .keys()
+        .chain(expected.keys())
+        .map(|path| (&path[..], [counted.get(path), expected.get(path)]));
     both.filter(|(_, [counted, expected])| counted != expected).collect()
 }
 
 fn capture(wanted: &str) -> PathBuf {
-    captures().into_iter().find(|path| name(path) == wanted).unwrap_or_else(|| panic!("{wanted} is missing"))
+    captures()
+        .into_iter()
+        .find(|path| name(path) == wanted)
+        .unwrap_or_else(|| panic!("{wanted} is missing"))
 }
 
 /// What tshark prints of a capture: the tree of those frames that pass the filter, and the table of all response times.
 fn statistics(capture: &Path, options: &[&str], filter: &str) -> String {
     let file = tshark().readable(capture);
-    let tree = if filter.is_empty() { "kraft,tree".to_owned() } else { format!("kraft,tree,{filter}") };
+    let tree = if filter.is_empty() {
+        "kraft,tree".to_owned()
+    } else {
+        format!("kraft,tree,{filter}")
+    };
     tshark().run(&[options, &["-q", "-z", &tree, "-z", "kraft,srt", "-r", &file]].concat())
 }
 
 /// The rows of the first tree of counters in what tshark prints, each as the path to it and its count.
 fn tree(printed: &str) -> Vec<(String, u32)> {
     let mut lines = printed.lines().skip_while(|line| !line.starts_with("Topic / Item"));
-    let column = lines.next().and_then(|head| head.find("Count")).expect("a tree of counters has a column of counts");
+    let column = lines
+        .next()
+        .and_then(|head| head.find("Count"))
+        .expect("a tree of counters has a column of counts");
     let mut above: Vec<&str> = Vec::new();
     let rows = lines.skip(1).take_while(|line| line.len() > column).map(|line| {
         let (name, numbers) = line.split_at(column);
@@ -171,8 +247,9 @@ fn tree(printed: &str) -> Vec<(String, u32)> {
 fn indented(rows: &[(String, u32)]) -> String {
     let mut out = String::new();
     for (path, count) in rows {
-        let (above, name) =
-            path.rsplit_once('/').map_or((0, &path[..]), |(above, name)| (above.split('/').count(), name));
+        let (above, name) = path
+            .rsplit_once('/')
+            .map_or((0, &path[..]), |(above, name)| (above.split('/').count(), name));
         let _ = writeln!(out, "{:above$}{name}: {count}", "");
     }
     out
@@ -200,7 +277,15 @@ fn response_times(printed: &str) -> BTreeMap<i16, Times> {
         assert_eq!(title[1..].join(" "), name, "{line}");
         let seconds = |word: &str| word.parse::<f64>().expect("a time is a number");
         let [least, most, average] = [1, 2, 3].map(|column| seconds(numbers[column]));
-        (key, Times { calls: numbers[0].parse().expect("calls are counted"), least, most, average })
+        (
+            key,
+            Times {
+                calls: numbers[0].parse().expect("calls are counted"),
+                least,
+                most,
+                average,
+            },
+        )
     });
     rows.collect()
 }
@@ -213,13 +298,21 @@ fn hold_against(times: &BTreeMap<i16, Times>, shown: &[Pdu], capture: &str) {
     let mut expected: BTreeMap<i16, Vec<f64>> = BTreeMap::new();
     for pdu in shown {
         if let (Some(key), Some(time)) = (pdu.number("kraft.api_key"), pdu.value("kraft.time")) {
-            expected.entry(key).or_default().push(time.parse().expect("a time is a number"));
+            expected
+                .entry(key)
+                .or_default()
+                .push(time.parse().expect("a time is a number"));
         }
     }
     let apis = times.keys().filter(|key| **key != WAITS);
     assert!(apis.eq(expected.keys()), "{capture}: {times:?}, not {expected:?}");
     for (key, all) in expected {
-        let Times { calls, least, most, average } = times[&key];
+        let Times {
+            calls,
+            least,
+            most,
+            average,
+        } = times[&key];
         // The table counts from the first byte of a request, and `kraft.time` from its last.
         let is_large = |pdu: &Pdu| {
             pdu.number("kraft.api_key") == Some(key)
@@ -227,7 +320,9 @@ fn hold_against(times: &BTreeMap<i16, Times>, shown: &[Pdu], capture: &str) {
                 && pdu.value("kraft.length").is_some_and(|it| it.len() > 3)
         };
         let has_segments = api(key) == "Produce"
-            || ["tcp-", "seg-", "seen-on-", "pcap-"].iter().any(|start| capture.starts_with(start))
+            || ["tcp-", "seg-", "seen-on-", "pcap-"]
+                .iter()
+                .any(|start| capture.starts_with(start))
             || shown.iter().any(is_large);
         assert_eq!(calls as usize, all.len(), "{capture}: API key {key}");
         if let Some(waits) = times.get(&WAITS).filter(|_| matches!(api(key), "Fetch" | "ShareFetch")) {
@@ -237,7 +332,9 @@ fn hold_against(times: &BTreeMap<i16, Times>, shown: &[Pdu], capture: &str) {
             continue;
         }
         let mean = all.iter().sum::<f64>() / all.len() as f64;
-        let (min, max) = all.iter().fold((f64::MAX, f64::MIN), |(min, max), time| (min.min(*time), max.max(*time)));
+        let (min, max) = all.iter().fold((f64::MAX, f64::MIN), |(min, max), time| {
+            (min.min(*time), max.max(*time))
+        });
         for (got, want) in [(least, min), (most, max), (average, mean)] {
             let is_right = (got - want).abs() < 1.5e-6 || (has_segments && got > want);
             assert!(is_right, "{capture}: API key {key}: {got}, not {want}");
@@ -253,7 +350,10 @@ struct Pdu {
 
 impl Pdu {
     fn value(&self, filter: &str) -> Option<&str> {
-        self.items.iter().find(|item| item.filter == filter).map(|item| &*item.show)
+        self.items
+            .iter()
+            .find(|item| item.filter == filter)
+            .map(|item| &*item.show)
     }
 
     fn number<T: std::str::FromStr>(&self, filter: &str) -> Option<T> {
@@ -263,24 +363,35 @@ impl Pdu {
     /// The errors in a response at whatever depth, except those in the normal course of a healthy client.
     fn errors(&self) -> BTreeSet<i64> {
         let codes = self.items.iter().filter(|item| ERROR_FILTERS.contains(&*item.filter));
-        let codes = codes.filter_map(|item| item.show.parse().ok()).filter(|code| *code != 0);
-        codes.filter(|code| !is_routine(self.number("kraft.api_key").unwrap_or(-1), *code)).collect()
+        let codes = codes
+            .filter_map(|item| item.show.parse().ok())
+            .filter(|code| *code != 0);
+        codes
+            .filter(|code| !is_routine(self.number("kraft.api_key").unwrap_or(-1), *code))
+            .collect()
     }
 
     /// What names a request: its frame and its correlation id.
     fn call(&self) -> (Option<u32>, Option<i32>) {
-        (self.number("kraft.response_to").or(Some(self.frame)), self.number("kraft.correlation_id"))
+        (
+            self.number("kraft.response_to").or(Some(self.frame)),
+            self.number("kraft.correlation_id"),
+        )
     }
 
     /// Rules that speak of it.
     fn rules(&self) -> impl Iterator<Item = &str> {
-        self.items.iter().filter_map(|item| item.filter.strip_prefix("kraft.expert."))
+        self.items
+            .iter()
+            .filter_map(|item| item.filter.strip_prefix("kraft.expert."))
     }
 }
 
 /// The filters of error codes.
 static ERROR_FILTERS: LazyLock<HashSet<&str>> = LazyLock::new(|| {
-    let filters = schema::FILTERS.iter().filter(|filter| filter.names == ValueNames::ErrorCodes);
+    let filters = schema::FILTERS
+        .iter()
+        .filter(|filter| filter.names == ValueNames::ErrorCodes);
     filters.filter_map(|filter| filter.name.to_str().ok()).collect()
 });
 
@@ -289,9 +400,13 @@ fn shown(capture: &Path) -> Vec<Pdu> {
     let frames = printed(capture).pdus.iter();
     let pdus = frames.flat_map(|(&frame, pdus)| pdus.iter().map(move |items| Pdu { frame, items }));
     // What is said of connections stands in frames without messages. Only an answer in another protocol is a PDU.
-    let rules = EVENT_RULES.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
+    let rules = EVENT_RULES
+        .iter()
+        .flat_map(|check| check.rules)
+        .filter(|rule| !FOREIGN.rules.contains(rule));
     let of_connections: Vec<&str> = rules.map(|rule| rule.name).collect();
-    pdus.filter(|pdu| !pdu.rules().any(|rule| of_connections.contains(&rule))).collect()
+    pdus.filter(|pdu| !pdu.rules().any(|rule| of_connections.contains(&rule)))
+        .collect()
 }
 
 fn api(key: i16) -> &'static str {
@@ -322,7 +437,11 @@ fn expected(shown: &[Pdu]) -> (BTreeMap<String, u32>, u32) {
             continue;
         };
         let is_known = schema::api(key).is_some_and(|api| api.versions().contains(version));
-        let version = if is_known { format!("v{version}") } else { "unknown version".to_owned() };
+        let version = if is_known {
+            format!("v{version}")
+        } else {
+            "unknown version".to_owned()
+        };
         let api = api(key);
         let broker = brokers.get(&pdu.call()).map(|id| format!("Broker {id}"));
         if pdu.value("kraft.response_to").is_some() {
@@ -361,23 +480,35 @@ impl Counts {
         self.raise(&["Brokers", broker, api], 3);
         self.raise(&["Brokers", broker, api, "Without response"], waits.into());
         for (rule, row) in [("retry", "Retries"), ("restart", "Restarts")] {
-            pdu.rules().filter(|told| *told == rule).for_each(|_| self.raise(&["Brokers", broker, api, row], 1));
+            pdu.rules()
+                .filter(|told| *told == rule)
+                .for_each(|_| self.raise(&["Brokers", broker, api, row], 1));
         }
     }
 
     fn answer(&mut self, pdu: &Pdu, api: &str, broker: Option<&str>) {
-        pdu.errors().into_iter().for_each(|code| self.raise(&["Errors", &error(code), api], 3));
-        let Some(code) = pdu.number("kraft.error_code") else { return };
+        pdu.errors()
+            .into_iter()
+            .for_each(|code| self.raise(&["Errors", &error(code), api], 3));
+        let Some(code) = pdu.number("kraft.error_code") else {
+            return;
+        };
         let refusal = (code != 0).then(|| error(code));
         match (broker, &refusal) {
             (Some(broker), Some(error)) => {
-                let end = if error.starts_with("REQUEST_TIMED_OUT") { "Timed out" } else { "Refused" };
+                let end = if error.starts_with("REQUEST_TIMED_OUT") {
+                    "Timed out"
+                } else {
+                    "Refused"
+                };
                 self.raise(&["Brokers", broker, api, end, error], 2);
             }
             (Some(broker), None) => self.raise(&["Brokers", broker, api, "Accepted"], 1),
             (None, _) => {}
         }
-        let is_fenced = pdu.value("kraft.is_fenced").is_some_and(|value| value != "0" && value != "False");
+        let is_fenced = pdu
+            .value("kraft.is_fenced")
+            .is_some_and(|value| value != "0" && value != "False");
         if let (Some(broker), None, true) = (broker, &refusal, is_fenced) {
             self.raise(&["Brokers", broker, api, "Fenced"], 1);
         }
@@ -387,7 +518,11 @@ impl Counts {
 /// The brokers that requests name.
 fn brokers(shown: &[Pdu]) -> HashMap<(Option<u32>, Option<i32>), i32> {
     let named = |pdu: &Pdu| Some((pdu.call(), pdu.number("kraft.broker_id")?));
-    shown.iter().filter(|pdu| pdu.value("kraft.response_to").is_none()).filter_map(named).collect()
+    shown
+        .iter()
+        .filter(|pdu| pdu.value("kraft.response_to").is_none())
+        .filter_map(named)
+        .collect()
 }
 
 /// The row of each rule: what Wireshark calls its severity, and its summary.

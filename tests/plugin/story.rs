@@ -44,9 +44,13 @@ fn tables_are_the_same_in_one_pass_and_two() {
 #[test]
 fn filtered_tables_are_the_same_in_one_pass_and_two() {
     for recording in FILTERED.map(capture) {
-        for filter in
-            ["kraft.broker_id", "kraft.error_code", "kraft.api_key == 63", "frame.number > 60", "tcp.stream > 1"]
-        {
+        for filter in [
+            "kraft.broker_id",
+            "kraft.error_code",
+            "kraft.api_key == 63",
+            "frame.number > 60",
+            "tcp.stream > 1",
+        ] {
             let passes = [&[][..], &["-2"]].map(|passes| text_of_tables(&recording, passes, filter));
             assert_eq!(passes[0], passes[1], "{} {filter}", name(&recording));
         }
@@ -56,9 +60,11 @@ fn filtered_tables_are_the_same_in_one_pass_and_two() {
 #[test]
 fn a_filter_chooses_which_repetitions_are_counted() {
     let recording = capture("trouble-broker-port.pcap");
-    for (filter, expected) in
-        [("", (127, 380, 900)), ("frame.number<=200", (127, 37, 200)), ("frame.number>200", (202, 343, 900))]
-    {
+    for (filter, expected) in [
+        ("", (127, 380, 900)),
+        ("frame.number<=200", (127, 37, 200)),
+        ("frame.number>200", (202, 343, 900)),
+    ] {
         for passes in [&[][..], &["-2"]] {
             let (file, json) = (tshark().readable(&recording), option("json", filter));
             let report = read(&[passes, &["-r", &file, "-z", &json]].concat());
@@ -71,7 +77,12 @@ fn a_filter_chooses_which_repetitions_are_counted() {
             );
             // The trouble is what it is at the end, whatever the filter.
             let troubles = report.troubles.iter().filter(|it| is_it(&it.text));
-            assert!(troubles.map(|it| (it.first_frame, it.count, it.last_frame)).eq([(127, 380, 900)]), "{report}");
+            assert!(
+                troubles
+                    .map(|it| (it.first_frame, it.count, it.last_frame))
+                    .eq([(127, 380, 900)]),
+                "{report}"
+            );
         }
     }
 }
@@ -96,7 +107,9 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
         let mut told: BTreeMap<i32, [u32; 2]> = BTreeMap::new();
         for row in rows(&brokers) {
             let count = |column: &str| row[column].parse::<u32>().expect("a count is a number");
-            let counts = told.entry(row["Broker"].parse().expect("an id is a number")).or_default();
+            let counts = told
+                .entry(row["Broker"].parse().expect("an id is a number"))
+                .or_default();
             *counts = [counts[0] + count("Attempts"), counts[1] + count("Heartbeats")];
         }
         // Those that only the metadata log names.
@@ -114,16 +127,36 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
     let of = |filter: &str, id: &str| {
         let [brokers, ..] = tables(&recording, &[], filter);
         let all = rows(&brokers);
-        let row = all.iter().find(|row| row["Broker"] == id).unwrap_or_else(|| panic!("{filter}: {brokers:#?}"));
-        ["Broker", "State", "Address", "Process", "Registered", "Attempts", "Unfenced", "Heartbeats", "Longest gap"]
-            .map(|column| row[column].clone())
+        let row = all
+            .iter()
+            .find(|row| row["Broker"] == id)
+            .unwrap_or_else(|| panic!("{filter}: {brokers:#?}"));
+        [
+            "Broker",
+            "State",
+            "Address",
+            "Process",
+            "Registered",
+            "Attempts",
+            "Unfenced",
+            "Heartbeats",
+            "Longest gap",
+        ]
+        .map(|column| row[column].clone())
     };
     for id in ["1", "2"] {
-        let [all, filtered] = [of("", id), of(&format!("kraft.broker_id == {id} and kraft.client_id"), id)];
+        let [all, filtered] = [
+            of("", id),
+            of(&format!("kraft.broker_id == {id} and kraft.client_id"), id),
+        ];
         assert_eq!(all, filtered);
         // The filter that the row names does the same.
         let [brokers, ..] = tables_in(&totals(&recording).statistics);
-        let named = rows(&brokers).into_iter().find(|row| row["Broker"] == id).expect("it has a row")["Filter"].clone();
+        let named = rows(&brokers)
+            .into_iter()
+            .find(|row| row["Broker"] == id)
+            .expect("it has a row")["Filter"]
+            .clone();
         assert_eq!(of(&named, id), all);
     }
     assert_eq!(rows(&tables(&recording, &[], "kraft.broker_id == 2")[0]).len(), 1);
@@ -133,8 +166,11 @@ fn a_filter_for_requests_keeps_their_responses_in_the_table() {
 fn every_filter_of_a_row_finds_something() {
     for recording in ["failover-kafka-4.4.pcap", "failover-kafka-3.3.pcap"].map(capture) {
         let [brokers, quorum] = tables_in(&totals(&recording).statistics);
-        let filters: BTreeSet<String> =
-            [&brokers, &quorum].into_iter().flat_map(|table| rows(table)).map(|row| row["Filter"].clone()).collect();
+        let filters: BTreeSet<String> = [&brokers, &quorum]
+            .into_iter()
+            .flat_map(|table| rows(table))
+            .map(|row| row["Filter"].clone())
+            .collect();
         assert!(filters.len() > 4, "{filters:?}");
         for filter in filters {
             assert!(!filter.is_empty(), "{}: a row has no filter", name(&recording));
@@ -172,7 +208,10 @@ fn the_tables_of_other_traffic_only_say_that_there_is_no_kafka() {
 }
 
 fn capture(wanted: &str) -> PathBuf {
-    captures().into_iter().find(|path| name(path) == wanted).unwrap_or_else(|| panic!("{wanted} is missing"))
+    captures()
+        .into_iter()
+        .find(|path| name(path) == wanted)
+        .unwrap_or_else(|| panic!("{wanted} is missing"))
 }
 
 /// The lines of the tables that tshark prints of a capture: their heads, their sections, their rows.
@@ -200,5 +239,6 @@ fn rows(table: &[String]) -> Vec<BTreeMap<String, String>> {
     let cells = |line: &String| line.split(" |").map(|cell| cell.trim().to_owned()).collect::<Vec<_>>();
     let head = cells(table.first().expect("a table has a head"));
     let rows = table[1..].iter().filter(|line| line.ends_with('|'));
-    rows.map(|line| head.iter().cloned().zip(cells(line)).collect()).collect()
+    rows.map(|line| head.iter().cloned().zip(cells(line)).collect())
+        .collect()
 }

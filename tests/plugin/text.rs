@@ -15,7 +15,11 @@ use crate::support::corpus::{all_captures, in_parallel, name};
 use crate::support::printed::{table, totals};
 use crate::support::tshark::tshark;
 
-const SCREEN: Style = Style { width: Some(80), height: Some(24), color: false };
+const SCREEN: Style = Style {
+    width: Some(80),
+    height: Some(24),
+    color: false,
+};
 
 /// It has a trouble, two notes, and 16 events.
 const OLD_BROKER: &str = "captures/ok/trouble-old-broker.pcap";
@@ -25,7 +29,11 @@ fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
     in_parallel(&all_captures(), |capture| {
         let (report, printed) = (read_back(capture), &totals(capture).statistics);
         let expected = format!("\n{report}{}", table_of(&report, "events"));
-        assert!(printed.ends_with(&expected), "{}: {printed}\ndoes not end with{expected}", name(capture));
+        assert!(
+            printed.ends_with(&expected),
+            "{}: {printed}\ndoes not end with{expected}",
+            name(capture)
+        );
     });
 }
 
@@ -40,7 +48,11 @@ fn only_a_healthy_story_begins_with_no_trouble_found() {
             Verdict::Trouble => "Kafka, ",
         };
         assert!(report.to_string().starts_with(beginning), "{report}");
-        assert_eq!(report.to_string().contains("\nTrouble\n"), report.verdict == Verdict::Trouble, "{report}");
+        assert_eq!(
+            report.to_string().contains("\nTrouble\n"),
+            report.verdict == Verdict::Trouble,
+            "{report}"
+        );
     });
 }
 
@@ -51,11 +63,17 @@ fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
         let text = report.to_string();
         let history = text.split_once("\nWhat happened").map_or("", |(_, history)| history);
         for entry in [&report.troubles, &report.earlier, &report.notes].into_iter().flatten() {
-            let parts =
-                [format!("\n  {}", entry.text), entry.remedy.to_string(), format!(" Filter: {}\n", entry.filter)];
+            let parts = [
+                format!("\n  {}", entry.text),
+                entry.remedy.to_string(),
+                format!(" Filter: {}\n", entry.filter),
+            ];
             assert!(parts.iter().all(|part| text.contains(part)), "{entry}\n{text}");
             assert!(!history.contains(&format!("{} (", entry.text)), "{entry}\n{text}");
-            assert!(!history.contains(&format!("{}. {} (", entry.text, entry.remedy)), "{entry}\n{text}");
+            assert!(
+                !history.contains(&format!("{}. {} (", entry.text, entry.remedy)),
+                "{entry}\n{text}"
+            );
         }
     });
 }
@@ -63,7 +81,10 @@ fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
 #[test]
 fn the_history_keeps_a_refusal_but_not_its_reason() {
     let text = read_back(Path::new(OLD_BROKER)).to_string();
-    assert!(text.contains("was refused: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)\n"), "{text}");
+    assert!(
+        text.contains("was refused: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)\n"),
+        "{text}"
+    );
     assert_eq!(
         ["supports metadata.version 1-19", "No rack"].map(|words| text.matches(words).count()),
         [1, 1],
@@ -77,13 +98,22 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
         let report = read_back(capture);
         let text = text_of(&report, SCREEN);
         let is_unbreakable = |line: &str| line.starts_with("  Filter: ") || !line.trim().contains(' ');
-        assert!(text.lines().all(|line| line.chars().count() <= 80 || is_unbreakable(line)), "{text}");
-        let has_more = ["\nTrouble that is over\n", "\nNotes\n", "\nWhat happened"].iter().any(|it| text.contains(it));
+        assert!(
+            text.lines()
+                .all(|line| line.chars().count() <= 80 || is_unbreakable(line)),
+            "{text}"
+        );
+        let has_more = ["\nTrouble that is over\n", "\nNotes\n", "\nWhat happened"]
+            .iter()
+            .any(|it| text.contains(it));
         assert!(text.lines().count() <= 22 || !has_more, "{text}");
         // Wrapping loses nothing.
         let pipe = report.to_string();
         assert_eq!(words(&text_of(&report, Style { height: None, ..SCREEN })), words(&pipe));
-        assert_eq!(text.contains("\nLeft out: "), pipe.contains("\nLeft out: ") || words(&text) != words(&pipe));
+        assert_eq!(
+            text.contains("\nLeft out: "),
+            pipe.contains("\nLeft out: ") || words(&text) != words(&pipe)
+        );
         text.contains("\nWhat happened last\n")
     });
     assert!(cut.into_iter().filter(|is_cut| *is_cut).count() > 20);
@@ -92,9 +122,15 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
 #[test]
 fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
     let mut report = read_back(Path::new(OLD_BROKER));
-    (report.troubles, report.events) = (vec![report.troubles[0].clone(); 5000], vec![report.events[0].clone(); 3000]);
+    (report.troubles, report.events) = (
+        vec![report.troubles[0].clone(); 5000],
+        vec![report.events[0].clone(); 3000],
+    );
     let [pipe, screen] = [Style::PLAIN, SCREEN].map(|style| text_of(&report, style));
-    assert_eq!([&pipe, &screen].map(|text| text.matches("Upgrade this broker").count()), [50, 10]);
+    assert_eq!(
+        [&pipe, &screen].map(|text| text.matches("Upgrade this broker").count()),
+        [50, 10]
+    );
     let foot = |entries, events| {
         format!(
             "\nLeft out: {entries}. See --json, or tshark -z kraft,json\n\
@@ -102,28 +138,53 @@ fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
         )
     };
     assert!(pipe.ends_with(&foot("4950 troubles", "2950 events")), "{pipe}");
-    assert!(screen.ends_with(&foot("4990 troubles, 2 notes", "3000 events")), "{screen}");
+    assert!(
+        screen.ends_with(&foot("4990 troubles, 2 notes", "3000 events")),
+        "{screen}"
+    );
     assert_eq!(table_of(&report, "events").lines().count(), 3001);
 }
 
 #[test]
 fn times_have_a_date_if_the_capture_goes_past_midnight() {
     let mut report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
-    assert!(report.to_string().contains("\n  21:04:36 to 21:04:42, 4 times, first in frame 123."), "{report}");
+    assert!(
+        report
+            .to_string()
+            .contains("\n  21:04:36 to 21:04:42, 4 times, first in frame 123."),
+        "{report}"
+    );
     report.capture.end = report.capture.end.map(|end| end + TimeDelta::from_secs(86_400));
-    for part in ["21:04:30 to 2026-12-01 21:04:42 UTC", "\n  2026-11-30 21:04:36 to 2026-11-30 21:04:42, 4 times"] {
+    for part in [
+        "21:04:30 to 2026-12-01 21:04:42 UTC",
+        "\n  2026-11-30 21:04:36 to 2026-11-30 21:04:42, 4 times",
+    ] {
         assert!(report.to_string().contains(part), "{report}");
     }
 }
 
 #[test]
 fn news_say_when_a_trouble_begins_and_that_it_is_over() {
-    let trouble = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap")).troubles.remove(0);
-    let trouble = Entry { text: "It fails".to_owned().into(), remedy: "Mend it".to_owned().into(), ..trouble };
-    let news = [None, Some(trouble.last_time)]
-        .map(|ended| kraft::ProblemUpdate { problem: trouble.clone(), resolved_at: ended });
+    let trouble = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"))
+        .troubles
+        .remove(0);
+    let trouble = Entry {
+        text: "It fails".to_owned().into(),
+        remedy: "Mend it".to_owned().into(),
+        ..trouble
+    };
+    let news = [None, Some(trouble.last_time)].map(|ended| kraft::ProblemUpdate {
+        problem: trouble.clone(),
+        resolved_at: ended,
+    });
     let news = news.map(|news| written(|out| news.write_text(Style::PLAIN, out)));
-    assert_eq!(news, ["Trouble since 21:04:36 UTC: It fails.\n  Mend it.\n", "Over at 21:04:42 UTC: It fails.\n"]);
+    assert_eq!(
+        news,
+        [
+            "Trouble since 21:04:36 UTC: It fails.\n  Mend it.\n",
+            "Over at 21:04:42 UTC: It fails.\n"
+        ]
+    );
 }
 
 /// The plugin replaces them before it writes JSON, but a file may come from anywhere.
@@ -131,33 +192,67 @@ fn news_say_when_a_trouble_begins_and_that_it_is_over() {
 fn control_characters_in_json_do_not_reach_the_terminal() {
     let json = written(|out| read_back(Path::new(OLD_BROKER)).write_json(out));
     let odd = r"\u001b[2J\r\nFORGED\u009b\u202e";
-    let json = json.replace("127.0.0.1", odd).replace("Upgrade", odd).replace("kraft.expert", odd);
+    let json = json
+        .replace("127.0.0.1", odd)
+        .replace("Upgrade", odd)
+        .replace("kraft.expert", odd);
     let report = Report::from_json(json.as_bytes()).expect("it is a report");
     for style in [Style::PLAIN, SCREEN] {
         let tables = ["brokers", "events"].map(|name| written(|out| report.write_table(name, style, out)));
         let news = written(|out| {
-            kraft::ProblemUpdate { problem: report.troubles[0].clone(), resolved_at: None }.write_text(style, out)
+            kraft::ProblemUpdate {
+                problem: report.troubles[0].clone(),
+                resolved_at: None,
+            }
+            .write_text(style, out)
         });
         for text in tables.into_iter().chain([text_of(&report, style), news]) {
             let is_odd = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
-            assert!(text.contains("FORGED") && !text.contains("\nFORGED") && !text.contains(is_odd), "{text:?}");
+            assert!(
+                text.contains("FORGED") && !text.contains("\nFORGED") && !text.contains(is_odd),
+                "{text:?}"
+            );
         }
     }
 }
 
 #[test]
 fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
-    let (report, file) = (read_back(Path::new(OLD_BROKER)), tshark().readable(Path::new(OLD_BROKER)));
+    let (report, file) = (
+        read_back(Path::new(OLD_BROKER)),
+        tshark().readable(Path::new(OLD_BROKER)),
+    );
     let on_terminal = |size: &str, variables: &[&str]| {
         let script = format!("script -qec \"stty {size}; $* 2>/dev/null\" /dev/null");
-        let under = [&["env", "-u", "NO_COLOR", "SHELL=/bin/sh"], variables, &["sh", "-c", &script, "sh"]].concat();
-        tshark().output_under(&under, &["-q", "-r", &file, "-z", "kraft,story"]).0.replace("\r\n", "\n")
+        let under = [
+            &["env", "-u", "NO_COLOR", "SHELL=/bin/sh"],
+            variables,
+            &["sh", "-c", &script, "sh"],
+        ]
+        .concat();
+        tshark()
+            .output_under(&under, &["-q", "-r", &file, "-z", "kraft,story"])
+            .0
+            .replace("\r\n", "\n")
     };
-    let (large, size) = (Style { width: Some(100), height: Some(30), color: false }, "cols 100 rows 30");
+    let (large, size) = (
+        Style {
+            width: Some(100),
+            height: Some(30),
+            color: false,
+        },
+        "cols 100 rows 30",
+    );
     let colored = on_terminal(size, &["TERM=xterm"]);
-    assert!(colored.contains("\n\x1b[31m  Broker 2: The broker supports"), "{colored:?}");
+    assert!(
+        colored.contains("\n\x1b[31m  Broker 2: The broker supports"),
+        "{colored:?}"
+    );
     assert_eq!(colored, text_of(&report, Style { color: true, ..large }));
-    assert_eq!(on_terminal(size, &["TERM=xterm", "NO_COLOR=1"]), text_of(&report, large));
+    assert_eq!(
+        on_terminal(size, &["TERM=xterm", "NO_COLOR=1"]),
+        text_of(&report, large)
+    );
     assert_eq!(on_terminal("cols 0 rows 0", &["TERM=dumb"]), text_of(&report, SCREEN));
 }
 
@@ -167,7 +262,14 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
         let report = read_back(capture);
         for (table_name, title) in (0..REPORT_TAP).map(|number| Tap::new(number).names()) {
             let theirs = table(&totals(capture).statistics, title);
-            let pipe = table_of(&Report { not_read: Vec::new(), ..report.clone() }, table_name).replace('|', "¦");
+            let pipe = table_of(
+                &Report {
+                    not_read: Vec::new(),
+                    ..report.clone()
+                },
+                table_name,
+            )
+            .replace('|', "¦");
             let screen = words(&written(|out| report.write_table(table_name, SCREEN, out))).replace('|', "¦");
             let rows: Vec<&String> = theirs[1..].iter().filter(|line| line.ends_with('|')).collect();
             // A section has a title and a head.
@@ -175,8 +277,15 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
             assert_eq!(ours.len(), rows.len(), "{}: {pipe}", name(capture));
             for (row, line) in rows.into_iter().zip(ours) {
                 // tshark must print a number in each column for numbers.
-                for cell in row.split('|').map(str::trim).filter(|cell| !["-1", "0", "0.000"].contains(cell)) {
-                    assert!(line.contains(cell) && screen.contains(&words(cell)), "{cell} is not in {line}\n{screen}");
+                for cell in row
+                    .split('|')
+                    .map(str::trim)
+                    .filter(|cell| !["-1", "0", "0.000"].contains(cell))
+                {
+                    assert!(
+                        line.contains(cell) && screen.contains(&words(cell)),
+                        "{cell} is not in {line}\n{screen}"
+                    );
                 }
             }
         }

@@ -9,7 +9,21 @@ const CODECS: &str = "captures/ok/codecs-kafka-4.4.pcap";
 
 fn fields(arguments: &[&str]) -> Vec<String> {
     let capture = tshark().readable(Path::new(CODECS));
-    let all = [&["-r", &capture, "-Y", "json", "-T", "fields", "-e", "json.key", "-e", "_ws.col.Protocol"], arguments];
+    let all = [
+        &[
+            "-r",
+            &capture,
+            "-Y",
+            "json",
+            "-T",
+            "fields",
+            "-e",
+            "json.key",
+            "-e",
+            "_ws.col.Protocol",
+        ],
+        arguments,
+    ];
     tshark().run(&all.concat()).lines().map(str::to_owned).collect()
 }
 
@@ -19,7 +33,10 @@ fn decode_as_works_for_the_messages_of_a_topic() {
     for topic in ["codec-none", "codec-gzip", "codec-snappy", "codec-lz4", "codec-zstd"] {
         let lines = fields(&["-d", &format!("kraft.topic=={topic},json")]);
         assert!(lines.len() >= 2, "{topic}: {lines:?}");
-        assert!(lines.iter().all(|line| line.contains("order,item,price,paid\tKRaft")), "{topic}: {lines:?}");
+        assert!(
+            lines.iter().all(|line| line.contains("order,item,price,paid\tKRaft")),
+            "{topic}: {lines:?}"
+        );
     }
     assert_eq!(fields(&["-d", "kraft.topic==another,json"]), Vec::<String>::new());
 }
@@ -42,20 +59,51 @@ fn lua_dissectors_can_decode_keys_and_values() {
         end
         DissectorTable.get("kraft.topic.key"):add("codec-lz4", told)
     "#;
-    let (script, capture) = (tshark().write("topics.lua", script.as_bytes()), tshark().readable(Path::new(CODECS)));
-    let arguments = ["-X", &format!("lua_script:{script}"), "-r", &capture, "-Y", "told.value", "-T", "fields"];
+    let (script, capture) = (
+        tshark().write("topics.lua", script.as_bytes()),
+        tshark().readable(Path::new(CODECS)),
+    );
+    let arguments = [
+        "-X",
+        &format!("lua_script:{script}"),
+        "-r",
+        &capture,
+        "-Y",
+        "told.value",
+        "-T",
+        "fields",
+    ];
     let shown = tshark().run(&[&arguments[..], &["-e", "told.value", "-e", "kraft.record.offset"]].concat());
     // Though it fails at every key, all keys of a message reach it, and the message is whole. One key is no text.
     let first = shown.lines().next().expect("a message");
-    assert!(first.starts_with("order-0,note-0,order-0,") && first.ends_with("\t0,1,2,3,4"), "{shown}");
-    assert_eq!(shown.lines().count(), 4, "three that were produced and one that was fetched: {shown}");
+    assert!(
+        first.starts_with("order-0,note-0,order-0,") && first.ends_with("\t0,1,2,3,4"),
+        "{shown}"
+    );
+    assert_eq!(
+        shown.lines().count(),
+        4,
+        "three that were produced and one that was fetched: {shown}"
+    );
 }
 
 #[test]
 fn the_info_column_names_topics_whose_messages_have_only_ids() {
     let capture = tshark().readable(Path::new(CODECS));
-    let shown = tshark().run(&["-r", &capture, "-Y", "kraft.api_key in {0, 1}", "-T", "fields", "-e", "_ws.col.Info"]);
-    assert!(shown.starts_with("Produce v13 Request, codec-none-0, 355 bytes, acks all\n"), "{shown}");
+    let shown = tshark().run(&[
+        "-r",
+        &capture,
+        "-Y",
+        "kraft.api_key in {0, 1}",
+        "-T",
+        "fields",
+        "-e",
+        "_ws.col.Info",
+    ]);
+    assert!(
+        shown.starts_with("Produce v13 Request, codec-none-0, 355 bytes, acks all\n"),
+        "{shown}"
+    );
     assert!(shown.contains("\nFetch v18 Response, codec-zstd-0, "), "{shown}");
 }
 
@@ -64,7 +112,10 @@ fn text_is_shown_as_text_and_stays_bytes_for_filters() {
     let capture = tshark().readable(Path::new(CODECS));
     let shown = tshark().run(&["-r", &capture, "-O", "kraft", "-Y", "kraft.record.key == \"order-1\""]);
     assert!(shown.contains("Record Header: trace = trace-1\n"), "{shown}");
-    assert!(shown.contains("Key: order-1\n") && shown.contains("Value: {\"order\":"), "{shown}");
+    assert!(
+        shown.contains("Key: order-1\n") && shown.contains("Value: {\"order\":"),
+        "{shown}"
+    );
 }
 
 #[test]

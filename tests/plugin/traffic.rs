@@ -25,9 +25,17 @@ fn disabled_is_like_not_installed() {
         let renamed = on_other_ports(&capture, |old| if old == KAFKA { port } else { old });
         let file = format!("off-{port}.pcap");
         let without = rows(&absent, &file, &renamed, &[]);
-        assert_eq!(rows(tshark(), &file, &renamed, &["--disable-protocol", "kraft"]), without, "port {port}");
+        assert_eq!(
+            rows(tshark(), &file, &renamed, &["--disable-protocol", "kraft"]),
+            without,
+            "port {port}"
+        );
         if port != CONTROLLER && port != KAFKA {
-            assert_eq!(rows(tshark(), &file, &renamed, &["--disable-heuristic", "kraft_tcp"]), without, "port {port}");
+            assert_eq!(
+                rows(tshark(), &file, &renamed, &["--disable-heuristic", "kraft_tcp"]),
+                without,
+                "port {port}"
+            );
         }
     }
 }
@@ -35,7 +43,9 @@ fn disabled_is_like_not_installed() {
 /// The ports that the plugin stands before.
 fn gated_ports() -> Vec<u16> {
     let decodes = tshark().run(&["-G", "decodes"]);
-    let gates = decodes.lines().filter(|line| line.starts_with("tcp.port\t") && line.contains("\tkraft.gate."));
+    let gates = decodes
+        .lines()
+        .filter(|line| line.starts_with("tcp.port\t") && line.contains("\tkraft.gate."));
     gates.filter_map(|line| line.split('\t').nth(1)?.parse().ok()).collect()
 }
 
@@ -56,7 +66,9 @@ fn responses_that_look_like_requests_do_not_open_connections() {
 #[test]
 fn responses_are_not_taken_for_requests_on_the_default_ports() {
     let mut writer = CaptureWriter::new();
-    let topics = [0u8, 0, 0, 1, 0, 6, b'o', b'r', b'd', b'e', b'r', b's', 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
+    let topics = [
+        0u8, 0, 0, 1, 0, 6, b'o', b'r', b'd', b'e', b'r', b's', 0, 0, 0, 1, 0, 0, 0, 0, 0, 0,
+    ];
     // Of a Produce response, ids from 65536 on read as a Fetch, the topic as the client id.
     let response = [&[0, 0, 0, 50, 0, 1, 0, 7][..], &topics, &[0; 24]].concat();
     for port in [CONTROLLER, KAFKA] {
@@ -67,7 +79,11 @@ fn responses_are_not_taken_for_requests_on_the_default_ports() {
     let capture = writer.finish();
     for passes in [&[][..], &["-2"]] {
         let rows = rows(tshark(), "responses.pcap", &capture, passes);
-        let ours: Vec<_> = rows.iter().filter(|row| row[1] == "KRaft").map(|row| &row[2][..]).collect();
+        let ours: Vec<_> = rows
+            .iter()
+            .filter(|row| row[1] == "KRaft")
+            .map(|row| &row[2][..])
+            .collect();
         assert_eq!(ours, ["Response, its request was not captured"; 4]);
     }
 }
@@ -86,7 +102,10 @@ fn other_protocols_with_a_length_prefix_are_left_alone() {
     }
     let capture = writer.finish();
     for passes in [&[][..], &["-2"]] {
-        assert_eq!(rows(tshark(), "lengths.pcap", &capture, passes), rows(&absent, "lengths.pcap", &capture, passes));
+        assert_eq!(
+            rows(tshark(), "lengths.pcap", &capture, passes),
+            rows(&absent, "lengths.pcap", &capture, passes)
+        );
     }
 }
 
@@ -118,15 +137,24 @@ fn a_server_that_has_used_kafka_is_recognized_again() {
         for (port, request) in [(61_000, first), (61_001, &metadata)] {
             let mut connection = writer.open(port, 29_092);
             writer.send(&mut connection, End::Client, request);
-            writer.send(&mut connection, End::Server, &[&[0, 0, 0, 16, 0, 0, 0, 1][..], &[0; 12]].concat());
+            writer.send(
+                &mut connection,
+                End::Server,
+                &[&[0, 0, 0, 16, 0, 0, 0, 1][..], &[0; 12]].concat(),
+            );
         }
         writer.finish()
     };
     let ours = |first: &[u8], passes| {
-        rows(tshark(), &format!("again-{}.pcap", first.len()), &capture(first), passes)
-            .iter()
-            .filter(|row| row[1] == "KRaft")
-            .count()
+        rows(
+            tshark(),
+            &format!("again-{}.pcap", first.len()),
+            &capture(first),
+            passes,
+        )
+        .iter()
+        .filter(|row| row[1] == "KRaft")
+        .count()
     };
     for passes in [&[][..], &["-2"]] {
         assert_eq!([ours(&named, passes), ours(&metadata, passes)], [4, 0]);
@@ -148,23 +176,38 @@ fn http_on_the_port_of_controllers_stays_http() {
     let capture = case("http-on-9093.pcap");
     for arguments in [&[][..], &["-2"], &["-o", "kraft.tcp.port:9092,9093"]] {
         let rows = rows(tshark(), "http.pcap", &capture, arguments);
-        assert_eq!(rows.iter().filter(|row| row[1].starts_with("HTTP")).count(), 8, "{rows:?}");
+        assert_eq!(
+            rows.iter().filter(|row| row[1].starts_with("HTTP")).count(),
+            8,
+            "{rows:?}"
+        );
         assert!(rows.iter().all(|row| row[1] != "KRaft"));
     }
     let told = rows(tshark(), "http.pcap", &capture, &["-d", "tcp.port==9093,kraft"]);
-    assert_eq!(told.iter().filter(|row| row[1] == "KRaft").count(), 8, "Decode As means it: {told:?}");
+    assert_eq!(
+        told.iter().filter(|row| row[1] == "KRaft").count(),
+        8,
+        "Decode As means it: {told:?}"
+    );
 }
 
 #[test]
 fn http_on_port_9092_is_shown_as_on_a_port_of_nobody() {
     let protocols = |port: u16, passes: &[&str]| {
-        let renamed = on_other_ports(&case("http-on-9093.pcap"), |old| if old == CONTROLLER { port } else { old });
+        let renamed = on_other_ports(
+            &case("http-on-9093.pcap"),
+            |old| if old == CONTROLLER { port } else { old },
+        );
         let rows = rows(tshark(), &format!("http-{port}.pcap"), &renamed, passes);
         rows.into_iter().map(|[_, protocol, ..]| protocol).collect::<Vec<_>>()
     };
     for passes in [&[][..], &["-2"]] {
         let on_9092 = protocols(KAFKA, passes);
-        assert_eq!(on_9092.iter().filter(|protocol| protocol.starts_with("HTTP")).count(), 8, "{on_9092:?}");
+        assert_eq!(
+            on_9092.iter().filter(|protocol| protocol.starts_with("HTTP")).count(),
+            8,
+            "{on_9092:?}"
+        );
         assert_eq!(on_9092, protocols(39_092, passes));
     }
 }
@@ -174,7 +217,10 @@ fn a_port_can_be_given_back() {
     let capture = case("foreign-bytes-between.pcap");
     let kraft = |arguments: &[&str]| {
         let arguments = [&["--disable-heuristic", "kraft_tcp"], arguments].concat();
-        rows(tshark(), "given-back.pcap", &capture, &arguments).iter().filter(|row| row[1] == "KRaft").count()
+        rows(tshark(), "given-back.pcap", &capture, &arguments)
+            .iter()
+            .filter(|row| row[1] == "KRaft")
+            .count()
     };
     assert_eq!(kraft(&[]), 6);
     assert_eq!(kraft(&["-o", "kraft.tcp.port:9092-9093"]), 6);
@@ -185,10 +231,23 @@ fn a_port_can_be_given_back() {
 #[test]
 fn port_9092_needs_neither_a_handshake_nor_the_heuristic() {
     let midway = without_handshake(&case("produce-ids-65536.pcap"));
-    for arguments in [&[][..], &["-2"], &["--disable-heuristic", "kraft_tcp"], &["--disable-protocol", "kafka"]] {
+    for arguments in [
+        &[][..],
+        &["-2"],
+        &["--disable-heuristic", "kraft_tcp"],
+        &["--disable-protocol", "kafka"],
+    ] {
         let rows = rows(tshark(), "midway-9092.pcap", &midway, arguments);
-        let produce = |what| rows.iter().filter(|row| row[1] == "KRaft" && row[2].contains(what)).count();
-        assert_eq!([" Request", " Response"].map(produce), [20, 20], "{arguments:?}: {rows:?}");
+        let produce = |what| {
+            rows.iter()
+                .filter(|row| row[1] == "KRaft" && row[2].contains(what))
+                .count()
+        };
+        assert_eq!(
+            [" Request", " Response"].map(produce),
+            [20, 20],
+            "{arguments:?}: {rows:?}"
+        );
     }
 }
 
@@ -202,7 +261,10 @@ fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
     };
     for passes in [&[][..], &["-2"]] {
         let on_9092 = protocols(KAFKA, passes);
-        assert!(on_9092.iter().filter(|protocol| *protocol == "KRaft").count() > 300, "{on_9092:?}");
+        assert!(
+            on_9092.iter().filter(|protocol| *protocol == "KRaft").count() > 300,
+            "{on_9092:?}"
+        );
         assert_eq!(on_9092, protocols(CONTROLLER, passes));
     }
 }
@@ -228,25 +290,53 @@ fn a_proxy_header_and_the_request_behind_it_are_both_read() {
         let shown = rows(tshark(), file, &capture, &[]);
         assert_eq!(shown, rows(tshark(), file, &capture, &["-2"]));
         // From 4.4 on Wireshark names the header on the packets that follow, too.
-        assert!(shown.iter().filter(|row| row[3].contains("proxy")).count() >= 4, "{shown:?}");
+        assert!(
+            shown.iter().filter(|row| row[3].contains("proxy")).count() >= 4,
+            "{shown:?}"
+        );
         // In 4.2, the header comes before the request in the column.
-        assert_eq!(shown.iter().filter(|row| row[2].contains("ApiVersions v4 Request")).count(), 4, "{shown:?}");
-        assert_eq!(shown.iter().filter(|row| row[2].starts_with("ApiVersions v4 Response")).count(), 4, "{shown:?}");
+        assert_eq!(
+            shown
+                .iter()
+                .filter(|row| row[2].contains("ApiVersions v4 Request"))
+                .count(),
+            4,
+            "{shown:?}"
+        );
+        assert_eq!(
+            shown
+                .iter()
+                .filter(|row| row[2].starts_with("ApiVersions v4 Response"))
+                .count(),
+            4,
+            "{shown:?}"
+        );
     }
 }
 
 #[test]
 fn tls_behind_a_proxy_header_stays_tls() {
-    let (_, hello) = PROTOCOLS.iter().find(|(name, _)| *name == "TLS").expect("it has a sample");
+    let (_, hello) = PROTOCOLS
+        .iter()
+        .find(|(name, _)| *name == "TLS")
+        .expect("it has a sample");
     let (mut writer, mut random) = (CaptureWriter::new(), Random::new());
     let mut connection = writer.open(61_000, CONTROLLER);
     let header = b"PROXY TCP4 192.0.2.1 192.0.2.2 50000 9093\r\n";
-    writer.send(&mut connection, End::Client, &[&header[..], &hello(&mut random)].concat());
+    writer.send(
+        &mut connection,
+        End::Client,
+        &[&header[..], &hello(&mut random)].concat(),
+    );
     writer.send(&mut connection, End::Server, &hello(&mut random));
     let capture = writer.finish();
     for passes in [&[][..], &["-2"]] {
         let rows = rows(tshark(), "proxy-tls.pcap", &capture, passes);
-        assert_eq!(rows.iter().filter(|row| row[1].starts_with("TLS")).count(), 2, "{rows:?}");
+        assert_eq!(
+            rows.iter().filter(|row| row[1].starts_with("TLS")).count(),
+            2,
+            "{rows:?}"
+        );
     }
 }
 
@@ -254,16 +344,43 @@ fn tls_behind_a_proxy_header_stays_tls() {
 fn answers_in_another_protocol_are_reported() {
     let of = |file: &str| {
         let path = tshark().write(file, &case(file));
-        let fields =
-            ["-2", "-r", &path, "-Y", "kraft", "-T", "fields", "-e", "kraft.response_in", "-e", "_ws.expert.message"];
+        let fields = [
+            "-2",
+            "-r",
+            &path,
+            "-Y",
+            "kraft",
+            "-T",
+            "fields",
+            "-e",
+            "kraft.response_in",
+            "-e",
+            "_ws.expert.message",
+        ];
         tshark().run(&fields)
     };
     let answers = of("answers-of-other-protocols.pcap");
-    assert_eq!(answers.matches("but the client speaks plaintext").count(), 1, "said once: {answers}");
-    assert_eq!(answers.matches("is a web server, not Kafka").count(), 1, "said once: {answers}");
+    assert_eq!(
+        answers.matches("but the client speaks plaintext").count(),
+        1,
+        "said once: {answers}"
+    );
+    assert_eq!(
+        answers.matches("is a web server, not Kafka").count(),
+        1,
+        "said once: {answers}"
+    );
     assert_eq!(answers.matches("is not Kafka's protocol").count(), 4, "{answers}");
-    assert!(answers.lines().all(|line| line.starts_with('\t')), "nothing is answered: {answers}");
-    assert_eq!(of("tls-against-plaintext.pcap").matches("but the client speaks plaintext").count(), 1);
+    assert!(
+        answers.lines().all(|line| line.starts_with('\t')),
+        "nothing is answered: {answers}"
+    );
+    assert_eq!(
+        of("tls-against-plaintext.pcap")
+            .matches("but the client speaks plaintext")
+            .count(),
+        1
+    );
     let between = of("foreign-bytes-between.pcap");
     assert_eq!(
         between.lines().filter(|line| !line.starts_with('\t')).count(),
@@ -277,7 +394,16 @@ fn negative_response_times_are_not_counted() {
     let file = tshark().write("early.pcap", &case("answers-3s-early.pcap"));
     let table = tshark().run(&["-q", "-r", &file, "-z", "kraft,srt"]);
     assert!(!table.contains("BrokerHeartbeat"), "{table}");
-    let times = tshark().run(&["-r", &file, "-Y", "kraft.time < 0", "-T", "fields", "-e", "frame.number"]);
+    let times = tshark().run(&[
+        "-r",
+        &file,
+        "-Y",
+        "kraft.time < 0",
+        "-T",
+        "fields",
+        "-e",
+        "frame.number",
+    ]);
     assert_eq!(times.lines().count(), 4, "they are shown on the packets: {times}");
 }
 
@@ -293,7 +419,10 @@ fn the_second_pass_shows_what_the_first_did() {
             let [one, two] = [&[][..], &["-2"]].map(|passes| rows(tshark(), &file, &capture, passes));
             // Some of Wireshark's own heuristics take other bytes for theirs only once.
             let is_ours = |row: &[String; 4]| row[3].contains("kraft");
-            let differs = one.iter().zip(&two).find(|(one, two)| one != two && (is_ours(one) || is_ours(two)));
+            let differs = one
+                .iter()
+                .zip(&two)
+                .find(|(one, two)| one != two && (is_ours(one) || is_ours(two)));
             assert!(one.len() == two.len() && differs.is_none(), "{file}: {differs:?}");
         }
     });
@@ -305,7 +434,9 @@ fn rows(tshark: &Tshark, file: &str, capture: &[u8], arguments: &[&str]) -> Vec<
     let fields = ["frame.number", "_ws.col.Protocol", "_ws.col.Info", "frame.protocols"];
     let fields: Vec<&str> = fields.iter().flat_map(|field| ["-e", field]).collect();
     let said = tshark.run(&[&["-n", "-r", &file], arguments, &["-T", "fields"], &fields].concat());
-    let rows = said.lines().map(|line| line.split('\t').map(str::to_owned).collect::<Vec<_>>());
+    let rows = said
+        .lines()
+        .map(|line| line.split('\t').map(str::to_owned).collect::<Vec<_>>());
     rows.filter_map(|row| row.try_into().ok()).collect()
 }
 

@@ -17,27 +17,52 @@ use crate::support::tshark::tshark;
 
 /// A filter for all that is said of connections in frames without messages.
 fn filter() -> String {
-    let rules = EVENT_RULES.iter().flat_map(|check| check.rules).filter(|rule| !FOREIGN.rules.contains(rule));
-    rules.map(|rule| format!("kraft.expert.{}", rule.name)).collect::<Vec<_>>().join(" || ")
+    let rules = EVENT_RULES
+        .iter()
+        .flat_map(|check| check.rules)
+        .filter(|rule| !FOREIGN.rules.contains(rule));
+    rules
+        .map(|rule| format!("kraft.expert.{}", rule.name))
+        .collect::<Vec<_>>()
+        .join(" || ")
 }
 
 /// Number, evidence, expert messages and repetitions of each frame in which something is said of its connection.
 fn said(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
-    let (filter, fields) = (filter(), ["frame.number", "kraft.evidence", "_ws.expert.message", "kraft.occurrences"]);
+    let (filter, fields) = (
+        filter(),
+        [
+            "frame.number",
+            "kraft.evidence",
+            "_ws.expert.message",
+            "kraft.occurrences",
+        ],
+    );
     let fields: Vec<&str> = fields.iter().flat_map(|field| ["-e", field]).collect();
     let arguments = [&["-n", "-r", file, "-Y", &filter, "-T", "fields"], arguments, &fields].concat();
-    tshark().run(&arguments).lines().map(|line| line.split('\t').map(str::to_owned).collect()).collect()
+    tshark()
+        .run(&arguments)
+        .lines()
+        .map(|line| line.split('\t').map(str::to_owned).collect())
+        .collect()
 }
 
 /// The lines of the packet list with these frames. Not by the field `_ws.col.info`: from Wireshark 4.4 on it holds what the column
 /// said before what is said of connections was added.
 fn listed(file: &str) -> Vec<String> {
-    tshark().run(&["-2", "-n", "-r", file, "-Y", &filter()]).lines().map(str::to_owned).collect()
+    tshark()
+        .run(&["-2", "-n", "-r", file, "-Y", &filter()])
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
 fn findings_about_connections_are_the_same_in_wireshark() {
-    let captures: Vec<PathBuf> = captures().into_iter().filter(|path| !name(path).contains("malformed")).collect();
+    let captures: Vec<PathBuf> = captures()
+        .into_iter()
+        .filter(|path| !name(path).contains("malformed"))
+        .collect();
     let in_all_forms = some_of(captures.clone(), 3);
     let rules = in_parallel(&captures, |path| {
         let analysis = conversation(path).analysis;
@@ -52,14 +77,22 @@ fn findings_about_connections_are_the_same_in_wireshark() {
             let evidence = told.evidence.map_or(String::new(), |(_, frame)| frame.to_string());
             assert_eq!((&row[0], &row[1]), (&frame.to_string(), &evidence), "{file}: {row:?}");
             assert!(row[2].ends_with(&told.text), "{file}: {row:?}: {}", told.text);
-            assert_eq!(row[3], told.times.map_or(String::new(), |times| times.to_string()), "{file}: {row:?}");
+            assert_eq!(
+                row[3],
+                told.times.map_or(String::new(), |times| times.to_string()),
+                "{file}: {row:?}"
+            );
         }
         if in_all_forms.contains(&path.to_owned()) {
             for (line, (_, told)) in listed(&file).iter().zip(&told) {
                 assert!(line.ends_with(&format!(" [{}]", told.rule.summary)), "{file}: {line}");
             }
             let once: Vec<String> = said(&file, &[]).into_iter().map(|row| row[0].clone()).collect();
-            assert_eq!(once, shown.into_iter().map(|row| row[0].clone()).collect::<Vec<_>>(), "{file}: in one pass");
+            assert_eq!(
+                once,
+                shown.into_iter().map(|row| row[0].clone()).collect::<Vec<_>>(),
+                "{file}: in one pass"
+            );
         }
         told.iter().map(|(_, told)| told.rule.name).collect()
     });
@@ -85,7 +118,10 @@ fn disabled_findings_about_connections_disappear() {
 #[test]
 fn a_port_that_was_given_back_has_no_findings() {
     // Nothing but attempts that are refused, twenty a second.
-    let refused = tshark().write("refused.pcap", &pcap(&frames("captures/ok/trouble-controller-down.pcap")[106..400]));
+    let refused = tshark().write(
+        "refused.pcap",
+        &pcap(&frames("captures/ok/trouble-controller-down.pcap")[106..400]),
+    );
     let rules = |arguments: &[&str]| said(&refused, arguments).len();
     assert_eq!((rules(&[]), rules(&["-2"])), (1, 1));
     assert_eq!(rules(&["-o", "kraft.tcp.port:19093"]), 0);
@@ -116,14 +152,23 @@ fn a_listener_that_requires_sasl_closes_plain_connections() {
     let said: Vec<String> = said(&file, &["-2"]).into_iter().map(|row| row[2].clone()).collect();
     // The last request is a Metadata request, which a controller refuses with or without a login.
     let [first] = &said[..] else { panic!("{said:?}") };
-    assert!(first.contains("10.1.0.1:9093 closed the connection instead of answering."), "{first}");
+    assert!(
+        first.contains("10.1.0.1:9093 closed the connection instead of answering."),
+        "{first}"
+    );
 }
 
 /// A server that does not answer a login. A client that does not go on with one may just have ended.
 #[test]
 fn unfinished_logins_are_reported() {
     let request = |key: i16, version: i16, body: &[u8]| {
-        let header = [&key.to_be_bytes()[..], &version.to_be_bytes(), &[0, 0, 0, 1, 0, 3], b"b-1"].concat();
+        let header = [
+            &key.to_be_bytes()[..],
+            &version.to_be_bytes(),
+            &[0, 0, 0, 1, 0, 3],
+            b"b-1",
+        ]
+        .concat();
         sized(&[&header, body].concat())
     };
     let shakes = request(17, 1, b"\0\x06GSSAPI");
@@ -158,7 +203,10 @@ fn unfinished_logins_are_reported() {
         let said = said(&file, passes);
         assert_eq!(said.len(), says.len(), "{passes:?}: {said:?}");
         for ((row, frame), says) in said.iter().zip(&closed).zip(says) {
-            assert!(row[0] == frame.to_string() && row[2].ends_with(says), "{passes:?}: {row:?}");
+            assert!(
+                row[0] == frame.to_string() && row[2].ends_with(says),
+                "{passes:?}: {row:?}"
+            );
         }
     }
 }
@@ -173,14 +221,35 @@ fn sized(message: &[u8]) -> Vec<u8> {
 fn unanswered_registrations_say_why() {
     let texts = |file: &str, passes: &[&str]| {
         let file = tshark().readable(&Path::new("captures/cases").join(file));
-        let fields = ["-r", &file, "-Y", "kraft.expert.retry", "-T", "fields", "-e", "_ws.expert.message"];
+        let fields = [
+            "-r",
+            &file,
+            "-Y",
+            "kraft.expert.retry",
+            "-T",
+            "fields",
+            "-e",
+            "_ws.expert.message",
+        ];
         tshark().run(&[passes, &fields].concat())
     };
     for passes in [&[][..], &["-2"]] {
         let closed = texts("no-sasl-on-sasl-listener.pcap", passes);
-        assert_eq!(closed.matches("got no answer: the server closed the last connection.").count(), 1, "{closed}");
+        assert_eq!(
+            closed
+                .matches("got no answer: the server closed the last connection.")
+                .count(),
+            1,
+            "{closed}"
+        );
         let given_up = texts("registration-never-answered.pcap", passes);
-        assert_eq!(given_up.matches("got no answer and closed the last connection.").count(), 3, "{given_up}");
+        assert_eq!(
+            given_up
+                .matches("got no answer and closed the last connection.")
+                .count(),
+            3,
+            "{given_up}"
+        );
     }
 }
 
@@ -191,7 +260,10 @@ fn where_reassembly_is_off_nothing_is_malformed() {
         for passes in [&[][..], &["-2"]] {
             let shown = tshark().run(&[passes, &["-r", &file, "-o", preference, "-V"]].concat());
             assert!(!shown.contains("Malformed"), "{preference}: {shown}");
-            assert!(shown.contains("Unreassembled") && shown.contains("Reassembly is off"), "{preference}: {shown}");
+            assert!(
+                shown.contains("Unreassembled") && shown.contains("Reassembly is off"),
+                "{preference}: {shown}"
+            );
             assert!(!shown.contains("framing"), "{preference}: {shown}");
         }
     }
@@ -202,13 +274,21 @@ fn requests_are_not_called_unanswered_if_the_server_was_not_captured() {
     let file = tshark().readable(Path::new("captures/cases/only-requests.pcap"));
     for passes in [&[][..], &["-2"]] {
         let tree = tshark().run(&[passes, &["-q", "-r", &file, "-z", "kraft,tree"]].concat());
-        let row =
-            |name: &str| tree.lines().find_map(|line| line.trim_start().strip_prefix(name)?.split_whitespace().next());
+        let row = |name: &str| {
+            tree.lines()
+                .find_map(|line| line.trim_start().strip_prefix(name)?.split_whitespace().next())
+        };
         assert_eq!(
-            (row("Requests, server side not captured"), row("Requests without response")),
+            (
+                row("Requests, server side not captured"),
+                row("Requests without response")
+            ),
             (Some("4"), Some("0"))
         );
-        assert_eq!((row("Server side not captured"), row("Without response")), (Some("2"), None));
+        assert_eq!(
+            (row("Server side not captured"), row("Without response")),
+            (Some("2"), None)
+        );
     }
 }
 
@@ -220,7 +300,10 @@ fn every_server_that_uses_kafka_is_watched() {
     let renamed = on_other_ports(&capture, |port| if port == 9093 { BROKER } else { port });
     let texts = |name, capture: &[u8]| {
         let file = tshark().write(name, capture);
-        said(&file, &["-2"]).iter().map(|row| row[2].replace(":9292 ", ":9093 ")).collect::<Vec<_>>()
+        said(&file, &["-2"])
+            .iter()
+            .map(|row| row[2].replace(":9292 ", ":9093 "))
+            .collect::<Vec<_>>()
     };
     let expected = texts("on-9093.pcap", &capture);
     assert!(!expected.is_empty());

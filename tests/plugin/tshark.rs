@@ -72,9 +72,15 @@ fn the_protocol_tree_agrees_with_the_tape() {
         let mut expected = Pdus::new();
         let Conversation { talk, analysis } = conversation(capture);
         for said in &talk {
-            expected.entry(said.read.frame).or_default().push(Drawing::items(said, &analysis));
+            expected
+                .entry(said.read.frame)
+                .or_default()
+                .push(Drawing::items(said, &analysis));
         }
-        let frames = expected.keys().chain(tree.keys()).collect::<std::collections::BTreeSet<_>>();
+        let frames = expected
+            .keys()
+            .chain(tree.keys())
+            .collect::<std::collections::BTreeSet<_>>();
         let differences = frames.into_iter().filter_map(|frame| {
             let [want, got] = [&expected, &tree].map(|pdus| pdus.get(frame).map_or(&[][..], Vec::as_slice));
             difference(want, got).map(|what| format!("{} frame {frame}: {what}", name(capture)))
@@ -82,7 +88,12 @@ fn the_protocol_tree_agrees_with_the_tape() {
         differences.collect::<Vec<_>>()
     });
     let wrong = wrong.concat();
-    assert!(wrong.is_empty(), "{} frames differ:\n{}", wrong.len(), wrong[..wrong.len().min(20)].join("\n"));
+    assert!(
+        wrong.is_empty(),
+        "{} frames differ:\n{}",
+        wrong.len(),
+        wrong[..wrong.len().min(20)].join("\n")
+    );
 }
 
 #[test]
@@ -93,8 +104,13 @@ fn one_pass_shows_the_same_trees_as_two() {
         let mut two = in_two_passes(capture).into_owned();
         let mut one = shown(capture, options(capture));
         // Answers, names of topics with the frames that tell them, and repetitions are known when they were seen.
-        const LATE: [&str; 5] =
-            ["kraft.response_in", "kraft.topic.name", "kraft.evidence", "kraft.occurrences", "kraft.last_occurrence"];
+        const LATE: [&str; 5] = [
+            "kraft.response_in",
+            "kraft.topic.name",
+            "kraft.evidence",
+            "kraft.occurrences",
+            "kraft.last_occurrence",
+        ];
         for pdu in one.values_mut().chain(two.values_mut()).flatten() {
             pdu.retain(|item| !LATE.contains(&&*item.filter));
         }
@@ -106,34 +122,55 @@ fn one_pass_shows_the_same_trees_as_two() {
 fn a_tshark_that_fails_is_noticed() {
     let file = tshark().readable(Path::new("captures/ok/errors-v4.pcap"));
     let output = tshark().attempt(&["-r", &file, "-Y", "kraft.no_such_field"]);
-    assert!(String::from_utf8_lossy(&output.stderr).contains("kraft.no_such_field"), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("kraft.no_such_field"),
+        "{output:?}"
+    );
     assert!(catch_unwind(|| texts(output, &[])).is_err());
 }
 
 #[test]
 fn the_info_column_describes_the_message() {
-    let capture = captures().into_iter().find(|path| name(path) == "errors-v4.pcap").expect("a bundled capture");
+    let capture = captures()
+        .into_iter()
+        .find(|path| name(path) == "errors-v4.pcap")
+        .expect("a bundled capture");
     let columns = ["-T", "fields", "-e", "_ws.col.Protocol", "-e", "_ws.col.Info"];
     let file = tshark().readable(&capture);
     let text = tshark().run(&[&["-r", &file, "-Y", "kraft.api_key == 62"], &columns[..]].concat());
     let lines: Vec<&str> = text.lines().collect();
-    assert_eq!(lines[0], "KRaft\tBrokerRegistration v4 Request, broker 4, cluster 3iGUV1m1HTdSD1vw6s_3qA");
+    assert_eq!(
+        lines[0],
+        "KRaft\tBrokerRegistration v4 Request, broker 4, cluster 3iGUV1m1HTdSD1vw6s_3qA"
+    );
     assert_eq!(
         lines[1],
         "KRaft\tBrokerRegistration v4 Response, DUPLICATE_BROKER_REGISTRATION (101): node.id 4 is taken"
     );
-    assert!(lines.iter().any(|line| line.starts_with("KRaft\tBrokerRegistration v4 Response, epoch ")), "{text}");
+    assert!(
+        lines
+            .iter()
+            .any(|line| line.starts_with("KRaft\tBrokerRegistration v4 Response, epoch ")),
+        "{text}"
+    );
 }
 
 /// Wireshark 4.6 can show a field in a column with the same details as in the tree.
 #[test]
 fn a_column_with_details_shows_both_forms_of_an_id() {
-    let capture = captures().into_iter().find(|path| name(path) == "v4-kafka-3.9.pcap").expect("a bundled capture");
+    let capture = captures()
+        .into_iter()
+        .find(|path| name(path) == "v4-kafka-3.9.pcap")
+        .expect("a bundled capture");
     let file = tshark().readable(&capture);
     let column = "gui.column.format:\"Process\",\"%Cus:kraft.incarnation_id:0:D\"";
     let text = tshark().run(&["-r", &file, "-Y", "kraft.incarnation_id", "-o", column]);
     let first = text.lines().next().map(str::trim);
-    let details = if tshark().run(&["--version"]).contains(" 4.6.") { " (iMTeYHbzSR-qG8-v6TG2Qw)" } else { "" };
+    let details = if tshark().run(&["--version"]).contains(" 4.6.") {
+        " (iMTeYHbzSR-qG8-v6TG2Qw)"
+    } else {
+        ""
+    };
     assert_eq!(first, Some(&*format!("88c4de60-76f3-491f-aa1b-cfafe931b643{details}")));
 }
 
@@ -152,13 +189,30 @@ struct Drawing<'a> {
 impl<'a> Drawing<'a> {
     /// The items that a PDU should be shown with, generated ones and expert items included.
     fn items(said: &'a Dissected, analysis: &'a Analysis) -> Vec<Item> {
-        let findings = said.summary.id.map(|id| analysis.journal.findings_of(id)).unwrap_or_default();
-        let mut drawing =
-            Drawing { said, analysis, findings, open: vec![&said.read.bytes], unpacked: None, items: Vec::new() };
+        let findings = said
+            .summary
+            .id
+            .map(|id| analysis.journal.findings_of(id))
+            .unwrap_or_default();
+        let mut drawing = Drawing {
+            said,
+            analysis,
+            findings,
+            open: vec![&said.read.bytes],
+            unpacked: None,
+            items: Vec::new(),
+        };
         let events = said.tape.events();
         for (i, event) in events.iter().enumerate() {
             match *event {
-                TapeEvent::Open { field, at, len, prefix, count, .. } => {
+                TapeEvent::Open {
+                    field,
+                    at,
+                    len,
+                    prefix,
+                    count,
+                    ..
+                } => {
                     let field_of = schema::field(field).expect("a field of the schema");
                     if field_of.filter.is_some() {
                         drawing.opened(field_of, at, len, prefix, count, node_events(&events[i..]));
@@ -172,7 +226,12 @@ impl<'a> Drawing<'a> {
                     }
                 }
                 TapeEvent::Fault { fault, .. } => {
-                    drawing.add(&format!("kraft.expert.{}", fault.expert_info().name), 0, 0, String::new());
+                    drawing.add(
+                        &format!("kraft.expert.{}", fault.expert_info().name),
+                        0,
+                        0,
+                        String::new(),
+                    );
                 }
                 TapeEvent::Buffer { number, .. } => {
                     *drawing.open.last_mut().expect("it is open") = said.tape.buffer(number);
@@ -196,12 +255,16 @@ impl<'a> Drawing<'a> {
     }
 
     fn add(&mut self, filter: &str, at: u32, len: u32, show: String) {
-        self.items.push(Item { unpacked: self.unpacked.is_some(), ..item(filter, at, len, show) });
+        self.items.push(Item {
+            unpacked: self.unpacked.is_some(),
+            ..item(filter, at, len, show)
+        });
     }
 
     fn findings_at(&mut self, place: ByteRange) {
         let at_place = self.findings.iter().filter(|finding| finding.place == place);
-        self.items.extend(at_place.flat_map(|finding| found(finding, self.analysis)));
+        self.items
+            .extend(at_place.flat_map(|finding| found(finding, self.analysis)));
     }
 
     fn opened(&mut self, field: &FieldSpec, at: u32, len: u32, prefix: u8, count: u32, node: &[TapeEvent]) {
@@ -223,19 +286,31 @@ impl<'a> Drawing<'a> {
             FieldValue::Int(_) if matches!(field.kind, FieldType::Float64) => {
                 self.add(filter, at, len, ESCAPED.to_owned())
             }
-            FieldValue::Int(n) if field.filter().is_some_and(|filter| filter.filter_type == FilterType::Crc) => {
+            FieldValue::Int(n)
+                if field
+                    .filter()
+                    .is_some_and(|filter| filter.filter_type == FilterType::Crc) =>
+            {
                 self.add(filter, at, len, format!("{n:#010x}"));
             }
             FieldValue::Int(n) => self.add(filter, at, len, n.to_string()),
             FieldValue::Bool(byte) => self.add(filter, at, len, u8::from(byte != 0).to_string()),
             FieldValue::Null => {
-                let len = if matches!(field.kind, FieldType::Records) { 0 } else { len };
+                let len = if matches!(field.kind, FieldType::Records) {
+                    0
+                } else {
+                    len
+                };
                 self.add("kraft.null", at, len, String::new());
             }
             FieldValue::Text { .. } => self.add(filter, at, len, text(payload_of(pdu, at, len, value))),
             FieldValue::Bytes { prefix } => {
                 let bytes = payload(pdu, at, len, prefix);
-                let len = if bytes.is_empty() && matches!(field.kind, FieldType::Records) { 0 } else { len };
+                let len = if bytes.is_empty() && matches!(field.kind, FieldType::Records) {
+                    0
+                } else {
+                    len
+                };
                 self.add(filter, at, len, hex(bytes));
             }
             FieldValue::Hidden { .. } => {
@@ -268,7 +343,12 @@ impl<'a> Drawing<'a> {
                 self.add("kraft.evidence", 0, 0, seen.frame.to_string());
             }
             None if id == METADATA_TOPIC_ID => {
-                self.add("kraft.topic.name", 0, 0, String::from_utf8_lossy(METADATA_TOPIC).into_owned());
+                self.add(
+                    "kraft.topic.name",
+                    0,
+                    0,
+                    String::from_utf8_lossy(METADATA_TOPIC).into_owned(),
+                );
             }
             None => {}
         }
@@ -285,7 +365,9 @@ impl<'a> Drawing<'a> {
 }
 
 fn filter_of(field: &FieldSpec) -> &'static str {
-    field.filter().map_or("", |filter| filter.name.to_str().expect("names are ASCII"))
+    field
+        .filter()
+        .map_or("", |filter| filter.name.to_str().expect("names are ASCII"))
 }
 
 fn payload_of(pdu: &[u8], at: u32, len: u32, value: FieldValue) -> &[u8] {
@@ -295,15 +377,24 @@ fn payload_of(pdu: &[u8], at: u32, len: u32, value: FieldValue) -> &[u8] {
 /// What a rule has found: an expert item, its evidence if that explains it, and its repetitions.
 fn found(finding: &Finding, analysis: &Analysis) -> Vec<Item> {
     let rule = finding.rule;
-    let evidence =
-        finding.evidence.filter(|_| rule.evidence == Evidence::Cause).and_then(|id| analysis.state.pdus.frame_ref(id));
+    let evidence = finding
+        .evidence
+        .filter(|_| rule.evidence == Evidence::Cause)
+        .and_then(|id| analysis.state.pdus.frame_ref(id));
     let expert = item(&format!("kraft.expert.{}", rule.name), 0, 0, String::new());
     let evidence = evidence.map(|seen| item("kraft.evidence", 0, 0, seen.frame.to_string()));
     let repeated = analysis.occurrences(finding).map(|streak| {
-        [("kraft.occurrences", streak.count), ("kraft.last_occurrence", streak.last.frame)]
-            .map(|(name, number)| item(name, 0, 0, number.to_string()))
+        [
+            ("kraft.occurrences", streak.count),
+            ("kraft.last_occurrence", streak.last.frame),
+        ]
+        .map(|(name, number)| item(name, 0, 0, number.to_string()))
     });
-    [expert].into_iter().chain(evidence).chain(repeated.into_iter().flatten()).collect()
+    [expert]
+        .into_iter()
+        .chain(evidence)
+        .chain(repeated.into_iter().flatten())
+        .collect()
 }
 
 /// The link to another message of the same broker that a finding gives.
@@ -313,7 +404,12 @@ fn link(finding: &Finding, analysis: &Analysis) -> Option<Item> {
         Evidence::PreviousRegistration => "kraft.previous_registration",
         Evidence::Cause => return None,
     };
-    Some(item(filter, 0, 0, analysis.state.pdus.frame_ref(finding.evidence?)?.frame.to_string()))
+    Some(item(
+        filter,
+        0,
+        0,
+        analysis.state.pdus.frame_ref(finding.evidence?)?.frame.to_string(),
+    ))
 }
 
 /// What is not in the bytes of the PDU.
@@ -324,7 +420,10 @@ fn generated(said: &Dissected, analysis: &Analysis) -> Vec<Item> {
         items.push(item("kraft.api_key", 0, 0, key.to_string()));
         items.push(item("kraft.api_version", 0, 0, version.to_string()));
         let names_broker = schema::api(key).is_some_and(|api| api.request.top_level("BrokerId").is_some());
-        let named = summary.id.filter(|_| names_broker).and_then(|id| analysis.state.pdus.named_broker(id));
+        let named = summary
+            .id
+            .filter(|_| names_broker)
+            .and_then(|id| analysis.state.pdus.named_broker(id));
         if let Some(NamedBroker::Id(id)) = named {
             items.push(item("kraft.broker_id", 0, 0, id.to_string()));
         }
@@ -339,17 +438,33 @@ fn generated(said: &Dissected, analysis: &Analysis) -> Vec<Item> {
     if let Some(TimeDelta(ns)) = summary.response_time {
         let sign = if ns < 0 { "-" } else { "" };
         let (ns, second) = (ns.unsigned_abs(), 1_000_000_000);
-        items.push(item("kraft.time", 0, 0, format!("{sign}{}.{:09}", ns / second, ns % second)));
+        items.push(item(
+            "kraft.time",
+            0,
+            0,
+            format!("{sign}{}.{:09}", ns / second, ns % second),
+        ));
     }
     if let Some((queue, service)) = analysis.timing_of(summary).and_then(|timing| timing.queue_and_service) {
         items.push(item("kraft.queue_time", 0, 0, format!("{:.9}", queue.as_secs_f64())));
-        items.push(item("kraft.service_time", 0, 0, format!("{:.9}", service.as_secs_f64())));
+        items.push(item(
+            "kraft.service_time",
+            0,
+            0,
+            format!("{:.9}", service.as_secs_f64()),
+        ));
     }
     items
 }
 
 fn item(filter: &str, at: u32, len: u32, show: String) -> Item {
-    Item { filter: filter.to_owned(), at: if len == 0 { 0 } else { at }, len, show, unpacked: false }
+    Item {
+        filter: filter.to_owned(),
+        at: if len == 0 { 0 } else { at },
+        len,
+        show,
+        unpacked: false,
+    }
 }
 
 /// Stands for what Wireshark writes in its own way: a text with control characters, a floating point number; and for what
@@ -358,7 +473,11 @@ const ESCAPED: &str = "(escaped)";
 
 fn text(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes).into_owned();
-    if text.contains(char::is_control) { ESCAPED.to_owned() } else { text }
+    if text.contains(char::is_control) {
+        ESCAPED.to_owned()
+    } else {
+        text
+    }
 }
 
 pub fn hex(bytes: &[u8]) -> String {
@@ -371,7 +490,10 @@ pub fn hex(bytes: &[u8]) -> String {
 /// The first difference between what should be shown of a frame and what is.
 fn difference(want: &[Vec<Item>], got: &[Vec<Item>]) -> Option<String> {
     // What is shown raw between PDUs is none, and the offline reader has nothing of it.
-    let got: Vec<_> = got.iter().filter(|items| items.iter().all(|item| item.filter != UNFRAMED)).collect();
+    let got: Vec<_> = got
+        .iter()
+        .filter(|items| items.iter().all(|item| item.filter != UNFRAMED))
+        .collect();
     if want.len() != got.len() {
         return Some(format!("{} PDUs, not {}", got.len(), want.len()));
     }
@@ -385,8 +507,14 @@ fn difference(want: &[Vec<Item>], got: &[Vec<Item>]) -> Option<String> {
 
 /// Whether an item repeats what the message is about, under a name that is the same in all messages. `plugin::found` tests these.
 fn is_subject(item: &Item) -> bool {
-    const SUBJECTS: [&str; 6] =
-        ["kraft.error", "kraft.topic.name", "kraft.partition_id", "kraft.group_id", "kraft.client_id", "kraft.lag"];
+    const SUBJECTS: [&str; 6] = [
+        "kraft.error",
+        "kraft.topic.name",
+        "kraft.partition_id",
+        "kraft.group_id",
+        "kraft.client_id",
+        "kraft.lag",
+    ];
     item.len == 0 && SUBJECTS.contains(&&*item.filter)
 }
 
@@ -399,15 +527,24 @@ fn agree(want: &Item, got: &Item) -> bool {
 
 #[test]
 fn expert_statistics_have_complete_texts() {
-    let capture = captures().into_iter().find(|path| name(path) == "trouble-fast-restart.pcap").expect("a capture");
+    let capture = captures()
+        .into_iter()
+        .find(|path| name(path) == "trouble-fast-restart.pcap")
+        .expect("a capture");
     let told = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable(&capture)]);
-    assert!(told.contains("   4   Response              KRaft  Broker 1 has likely restarted: wait until"), "{told}");
+    assert!(
+        told.contains("   4   Response              KRaft  Broker 1 has likely restarted: wait until"),
+        "{told}"
+    );
     assert!(told.contains(" look for a second broker with this node.id\n"), "{told}");
 }
 
 #[test]
 fn a_broker_id_finds_both_directions() {
-    let capture = captures().into_iter().find(|path| name(path) == "v4-kafka-3.9.pcap").expect("a bundled capture");
+    let capture = captures()
+        .into_iter()
+        .find(|path| name(path) == "v4-kafka-3.9.pcap")
+        .expect("a bundled capture");
     let file = tshark().readable(&capture);
     let count = |filter: &str| tshark().run(&["-r", &file, "-Y", filter]).lines().count();
     // What is fetched of the metadata log tells of brokers, too.

@@ -11,7 +11,10 @@ pub fn pdu(captured: &[u8], connection: ConnectionId, sender: Side, frame: u32) 
     Pdu {
         captured,
         length: captured.len() as u32,
-        frame: FrameRef { frame, time: Timestamp(0) },
+        frame: FrameRef {
+            frame,
+            time: Timestamp(0),
+        },
         connection,
         sender,
         server: Some(Side::B),

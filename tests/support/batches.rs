@@ -33,18 +33,42 @@ pub fn written(time_ms: i64, base_offset: i64, attributes: i16, count: i32, payl
     .concat();
     let length = (after_crc.len() + 9) as i32;
     let (epoch, magic, crc) = (7i32.to_be_bytes(), [2u8], crc32c::crc32c(&after_crc).to_be_bytes());
-    [&base_offset.to_be_bytes()[..], &length.to_be_bytes(), &epoch, &magic, &crc, &after_crc].concat()
+    [
+        &base_offset.to_be_bytes()[..],
+        &length.to_be_bytes(),
+        &epoch,
+        &magic,
+        &crc,
+        &after_crc,
+    ]
+    .concat()
 }
 
 /// A record without key and headers.
 pub fn record(offset_delta: i32, value: &[u8]) -> Vec<u8> {
-    let body = [&[0, 0][..], &varint(offset_delta), &[1], &varint(value.len() as i32), value, &[0]].concat();
+    let body = [
+        &[0, 0][..],
+        &varint(offset_delta),
+        &[1],
+        &varint(value.len() as i32),
+        value,
+        &[0],
+    ]
+    .concat();
     [&varint(body.len() as i32)[..], &body].concat()
 }
 
 /// The first record of a batch, with a key.
 pub fn keyed(key: &[u8], value: &[u8]) -> Vec<u8> {
-    let body = [&[0, 0, 0][..], &varint(key.len() as i32), key, &varint(value.len() as i32), value, &[0]].concat();
+    let body = [
+        &[0, 0, 0][..],
+        &varint(key.len() as i32),
+        key,
+        &varint(value.len() as i32),
+        value,
+        &[0],
+    ]
+    .concat();
     [&varint(body.len() as i32)[..], &body].concat()
 }
 
@@ -82,18 +106,53 @@ pub fn unregister(broker: i32, epoch: i64) -> Vec<u8> {
 
 /// FeatureLevelRecord v0.
 pub fn level(feature: &str, level: i16) -> Vec<u8> {
-    metadata(12, 0, &[&[feature.len() as u8 + 1], feature.as_bytes(), &level.to_be_bytes(), &[0]])
+    metadata(
+        12,
+        0,
+        &[
+            &[feature.len() as u8 + 1],
+            feature.as_bytes(),
+            &level.to_be_bytes(),
+            &[0],
+        ],
+    )
 }
 
 /// RegisterBrokerRecord v0, without listeners and features.
 pub fn register(broker: i32, incarnation: [u8; 16], epoch: i64) -> Vec<u8> {
-    metadata(0, 0, &[&broker.to_be_bytes(), &incarnation, &epoch.to_be_bytes(), &[1, 1, 0, 1, 0]])
+    metadata(
+        0,
+        0,
+        &[
+            &broker.to_be_bytes(),
+            &incarnation,
+            &epoch.to_be_bytes(),
+            &[1, 1, 0, 1, 0],
+        ],
+    )
 }
 
 /// The same with a listener on port 9092 of this host.
 pub fn register_at(host: &str, broker: i32, incarnation: [u8; 16], epoch: i64) -> Vec<u8> {
-    let listener = [&[1, host.len() as u8 + 1][..], host.as_bytes(), &9092_u16.to_be_bytes(), &[0, 0, 0]].concat();
-    metadata(0, 0, &[&broker.to_be_bytes(), &incarnation, &epoch.to_be_bytes(), &[2], &listener, &[1, 0, 1, 0]])
+    let listener = [
+        &[1, host.len() as u8 + 1][..],
+        host.as_bytes(),
+        &9092_u16.to_be_bytes(),
+        &[0, 0, 0],
+    ]
+    .concat();
+    metadata(
+        0,
+        0,
+        &[
+            &broker.to_be_bytes(),
+            &incarnation,
+            &epoch.to_be_bytes(),
+            &[2],
+            &listener,
+            &[1, 0, 1, 0],
+        ],
+    )
 }
 
 /// A Fetch response that brings these bytes of a topic's partition 0.
@@ -108,7 +167,15 @@ pub fn fetched(topic: &'static str, records: Vec<u8>) -> FetchResponse {
 /// A batch of one control record of this type.
 pub fn control(base_offset: i64, kind: i16, value: &[u8]) -> Vec<u8> {
     let key = [&[0, 0][..], &kind.to_be_bytes()].concat();
-    let body = [&[0, 0, 0][..], &varint(4), &key, &varint(value.len() as i32), value, &[0]].concat();
+    let body = [
+        &[0, 0, 0][..],
+        &varint(4),
+        &key,
+        &varint(value.len() as i32),
+        value,
+        &[0],
+    ]
+    .concat();
     batch(base_offset, 1 << 5, &[[&varint(body.len() as i32)[..], &body].concat()])
 }
 

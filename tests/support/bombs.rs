@@ -22,7 +22,14 @@ pub enum Form {
 }
 
 /// All of them.
-pub const FORMS: [Form; 6] = [Form::Gzip, Form::SnappyRaw, Form::SnappyJava, Form::Lz4, Form::OldLz4, Form::Zstd];
+pub const FORMS: [Form; 6] = [
+    Form::Gzip,
+    Form::SnappyRaw,
+    Form::SnappyJava,
+    Form::Lz4,
+    Form::OldLz4,
+    Form::Zstd,
+];
 
 /// Bytes of a block, where the form has blocks.
 pub const BLOCK: usize = 64 << 10;
@@ -85,7 +92,9 @@ pub fn gzip(plain: &[u8], level: flate2::Compression) -> Vec<u8> {
 }
 
 fn snappy(plain: &[u8]) -> Vec<u8> {
-    snap::raw::Encoder::new().compress_vec(plain).expect("it is short enough")
+    snap::raw::Encoder::new()
+        .compress_vec(plain)
+        .expect("it is short enough")
 }
 
 /// A frame of blocks that do not know each other, whose header's checksum covers its bytes from here on.
@@ -116,5 +125,10 @@ pub fn zstd(zeros: usize) -> Vec<u8> {
 
 /// A frame of zstd that is skipped, with so many bytes in it.
 pub fn skipped(len: usize) -> Vec<u8> {
-    [&0x184d_2a50_u32.to_le_bytes()[..], &(len as u32).to_le_bytes(), &vec![0; len]].concat()
+    [
+        &0x184d_2a50_u32.to_le_bytes()[..],
+        &(len as u32).to_le_bytes(),
+        &vec![0; len],
+    ]
+    .concat()
 }

@@ -53,9 +53,18 @@ pub struct Connection {
 impl CaptureWriter {
     /// A capture without packets, of the same kind as the bundled ones.
     pub fn new() -> CaptureWriter {
-        let header = PcapHeader { snaplen: 1 << 18, endianness: Endianness::Little, ..PcapHeader::default() };
+        let header = PcapHeader {
+            snaplen: 1 << 18,
+            endianness: Endianness::Little,
+            ..PcapHeader::default()
+        };
         let file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
-        CaptureWriter { file, frames: 0, time: Duration::from_secs(1_700_000_000), is_begun: false }
+        CaptureWriter {
+            file,
+            frames: 0,
+            time: Duration::from_secs(1_700_000_000),
+            is_begun: false,
+        }
     }
 
     /// A connection from its first packet on.
@@ -96,7 +105,10 @@ impl CaptureWriter {
 
     /// Somebody tries to connect, and the server refuses it.
     pub fn refuse(&mut self, client: u16, server: u16) {
-        let mut connection = Connection { ports: [client, server], next: [0, 0] };
+        let mut connection = Connection {
+            ports: [client, server],
+            next: [0, 0],
+        };
         self.packet(&connection, End::Client, 0, &[], Flag::Syn);
         connection.next[End::Client as usize] = 1;
         self.packet(&connection, End::Server, 0, &[], Flag::Rst);
@@ -110,7 +122,12 @@ impl CaptureWriter {
     /// The bytes that were written since the last call. Only the first ones have a header.
     pub fn take(&mut self) -> Vec<u8> {
         let bytes = std::mem::replace(&mut self.file, CaptureWriter::new().file).into_writer();
-        bytes[if std::mem::replace(&mut self.is_begun, true) { PCAP_HEADER } else { 0 }..].to_vec()
+        bytes[if std::mem::replace(&mut self.is_begun, true) {
+            PCAP_HEADER
+        } else {
+            0
+        }..]
+            .to_vec()
     }
 
     /// The file.
@@ -150,7 +167,10 @@ impl CaptureWriter {
 impl Connection {
     /// A connection that began before the capture.
     pub fn midway(client: u16, server: u16) -> Connection {
-        Connection { ports: [client, server], next: [5000, 9000] }
+        Connection {
+            ports: [client, server],
+            next: [5000, 9000],
+        }
     }
 
     /// Bytes that were sent, but not captured.
@@ -168,7 +188,11 @@ pub fn joined(captures: &[Vec<u8>]) -> Vec<u8> {
         if joined.is_empty() {
             joined.extend(header);
         }
-        assert_eq!(joined[..PCAP_HEADER], *header, "captures of different kinds cannot be one");
+        assert_eq!(
+            joined[..PCAP_HEADER],
+            *header,
+            "captures of different kinds cannot be one"
+        );
         joined.extend(packets);
     }
     joined
@@ -191,7 +215,10 @@ pub fn on_other_ports(capture: &[u8], renamed: impl Fn(u16) -> u16) -> Vec<u8> {
 pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
     let mut copy = on_other_ports(capture, |port| if port == old { new } else { port });
     let [old, new] = [old, new].map(|port| i32::from(port).to_be_bytes());
-    for payload in packets(capture).into_iter().filter_map(|(link, packet)| Some(tcp(link, packet)?.payload())) {
+    for payload in packets(capture)
+        .into_iter()
+        .filter_map(|(link, packet)| Some(tcp(link, packet)?.payload()))
+    {
         for advertised in payload.windows(4).filter(|bytes| *bytes == old) {
             let at = advertised.as_ptr().addr() - capture.as_ptr().addr();
             copy[at..at + 4].copy_from_slice(&new);
@@ -202,8 +229,12 @@ pub fn with_broker_on_port(capture: &[u8], old: u16, new: u16) -> Vec<u8> {
 
 /// The ports that clients try to connect to, in the order of the packets.
 pub fn ports_asked_for(capture: &[u8]) -> impl Iterator<Item = u16> {
-    let segments = packets(capture).into_iter().filter_map(|(link, packet)| tcp(link, packet));
-    segments.filter(|tcp| tcp.syn() && !tcp.ack()).map(|tcp| tcp.destination_port())
+    let segments = packets(capture)
+        .into_iter()
+        .filter_map(|(link, packet)| tcp(link, packet));
+    segments
+        .filter(|tcp| tcp.syn() && !tcp.ack())
+        .map(|tcp| tcp.destination_port())
 }
 
 /// The packets of a capture, as parts of it.

@@ -38,19 +38,37 @@ impl PduObserver for Collector {
     const NEEDS_HISTORY: bool = true;
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, _: &Tape, analysis: &Analysis) {
-        let Pdu { captured, length, frame: FrameRef { frame, time }, connection, sender, .. } = *pdu;
+        let Pdu {
+            captured,
+            length,
+            frame: FrameRef { frame, time },
+            connection,
+            sender,
+            ..
+        } = *pdu;
         let known = analysis.state.connection(connection);
         let [source, destination] =
             [sender, sender.other()].map(|side| address(known.endpoints[side as usize], analysis));
         let (server, bytes) = (pdu.server.or(known.client.map(Side::other)), captured.to_vec());
-        let read = Captured { frame, time, connection, source, destination, server, bytes, length };
+        let read = Captured {
+            frame,
+            time,
+            connection,
+            source,
+            destination,
+            server,
+            bytes,
+            length,
+        };
         self.0.extend((!pdu.is_stray).then_some((read, summary.id)));
     }
 }
 
 /// Reads captures. Returns their PDUs with the ids for a later look, and the analysis at the end.
 pub fn first_pass(captures: Reader) -> (Vec<(Captured, Option<PduId>)>, Analysis) {
-    let mut run = captures.observe(Collector(Vec::new())).unwrap_or_else(|error| panic!("{error}"));
+    let mut run = captures
+        .observe(Collector(Vec::new()))
+        .unwrap_or_else(|error| panic!("{error}"));
     while run.step() != ReadStep::End {}
     (run.processor.sink.observer.0, run.processor.sink.analysis)
 }
@@ -65,7 +83,10 @@ pub fn as_sent(read: &Captured) -> Pdu<'_> {
     Pdu {
         captured: &read.bytes,
         length: read.length,
-        frame: FrameRef { frame: read.frame, time: read.time },
+        frame: FrameRef {
+            frame: read.frame,
+            time: read.time,
+        },
         connection: read.connection,
         sender: side(read.source, read.destination),
         server: read.server,

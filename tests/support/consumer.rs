@@ -36,11 +36,20 @@ fn versioned(message: &impl Encodable) -> bytes::Bytes {
 /// A member commits an offset, and gets this error.
 pub fn commit(member: &'static str, offset: i64, error: i16) -> (OffsetCommitRequest, OffsetCommitResponse) {
     let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
-    let topic = OffsetCommitRequestTopic::default().with_name(orders()).with_partitions(vec![partition]);
-    let request = OffsetCommitRequest::default().with_group_id(billing()).with_member_id(member.into());
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(orders())
+        .with_partitions(vec![partition]);
+    let request = OffsetCommitRequest::default()
+        .with_group_id(billing())
+        .with_member_id(member.into());
     let partition = OffsetCommitResponsePartition::default().with_error_code(error);
-    let answer = OffsetCommitResponseTopic::default().with_name(orders()).with_partitions(vec![partition]);
-    (request.with_topics(vec![topic]), OffsetCommitResponse::default().with_topics(vec![answer]))
+    let answer = OffsetCommitResponseTopic::default()
+        .with_name(orders())
+        .with_partitions(vec![partition]);
+    (
+        request.with_topics(vec![topic]),
+        OffsetCommitResponse::default().with_topics(vec![answer]),
+    )
 }
 
 /// The consumer `worker`, with one connection.
@@ -60,7 +69,13 @@ impl<'t> Consumer<'t> {
     pub fn joins(talk: &'t mut Talk, partitions: i32) -> Consumer<'t> {
         talk.client = "worker";
         let line = talk.connect(HOST_1);
-        let mut consumer = Consumer { talk, line, generation: 0, reads_committed: false, unstable: None };
+        let mut consumer = Consumer {
+            talk,
+            line,
+            generation: 0,
+            reads_committed: false,
+            unstable: None,
+        };
         consumer.rejoins(partitions);
         consumer
     }
@@ -80,9 +95,15 @@ impl<'t> Consumer<'t> {
     /// It asks to join.
     pub fn asks_to_join(&mut self) -> &mut Self {
         let subscription = versioned(&ConsumerProtocolSubscription::default().with_topics(vec![orders().0]));
-        let protocol = JoinGroupRequestProtocol::default().with_name("range".into()).with_metadata(subscription);
-        let request = JoinGroupRequest::default().with_group_id(billing()).with_member_id("a".into());
-        let request = request.with_session_timeout_ms(45_000).with_protocol_type("consumer".into());
+        let protocol = JoinGroupRequestProtocol::default()
+            .with_name("range".into())
+            .with_metadata(subscription);
+        let request = JoinGroupRequest::default()
+            .with_group_id(billing())
+            .with_member_id("a".into());
+        let request = request
+            .with_session_timeout_ms(45_000)
+            .with_protocol_type("consumer".into());
         self.talk.ask(self.line, 5, &request.with_protocols(vec![protocol]));
         self
     }
@@ -93,19 +114,35 @@ impl<'t> Consumer<'t> {
         self.asks_to_join();
         self.talk.answer(
             self.line,
-            &JoinGroupResponse::default().with_member_id("a".into()).with_generation_id(self.generation),
+            &JoinGroupResponse::default()
+                .with_member_id("a".into())
+                .with_generation_id(self.generation),
         );
-        let topic = TopicPartition::default().with_topic(orders()).with_partitions((0..partitions).collect());
+        let topic = TopicPartition::default()
+            .with_topic(orders())
+            .with_partitions((0..partitions).collect());
         let bytes = versioned(&ConsumerProtocolAssignment::default().with_assigned_partitions(vec![topic]));
-        let own = SyncGroupRequestAssignment::default().with_member_id("a".into()).with_assignment(bytes.clone());
-        let request = SyncGroupRequest::default().with_group_id(billing()).with_member_id("a".into());
-        self.calls(3, &request.with_assignments(vec![own]), &SyncGroupResponse::default().with_assignment(bytes))
+        let own = SyncGroupRequestAssignment::default()
+            .with_member_id("a".into())
+            .with_assignment(bytes.clone());
+        let request = SyncGroupRequest::default()
+            .with_group_id(billing())
+            .with_member_id("a".into());
+        self.calls(
+            3,
+            &request.with_assignments(vec![own]),
+            &SyncGroupResponse::default().with_assignment(bytes),
+        )
     }
 
     /// It learns that the cluster has so many brokers.
     pub fn learns_of(&mut self, brokers: i32) -> &mut Self {
-        let broker =
-            |id| MetadataResponseBroker::default().with_node_id(BrokerId(id)).with_host("kafka".into()).with_port(id);
+        let broker = |id| {
+            MetadataResponseBroker::default()
+                .with_node_id(BrokerId(id))
+                .with_host("kafka".into())
+                .with_port(id)
+        };
         self.calls(
             9,
             &MetadataRequest::default(),
@@ -116,7 +153,9 @@ impl<'t> Consumer<'t> {
     /// It asks for the offset of its group.
     pub fn resumes(&mut self, committed: Option<i64>) -> &mut Self {
         let partition = OffsetFetchResponsePartition::default().with_committed_offset(committed.unwrap_or(-1));
-        let topic = OffsetFetchResponseTopic::default().with_name(orders()).with_partitions(vec![partition]);
+        let topic = OffsetFetchResponseTopic::default()
+            .with_name(orders())
+            .with_partitions(vec![partition]);
         self.calls(
             7,
             &OffsetFetchRequest::default().with_group_id(billing()),
@@ -127,8 +166,14 @@ impl<'t> Consumer<'t> {
     /// It asks for the end of the partition.
     pub fn seeks_end(&mut self) -> &mut Self {
         let partition = ListOffsetsPartition::default().with_timestamp(-1);
-        let topic = ListOffsetsTopic::default().with_name(orders()).with_partitions(vec![partition]);
-        self.calls(7, &ListOffsetsRequest::default().with_topics(vec![topic]), &ListOffsetsResponse::default())
+        let topic = ListOffsetsTopic::default()
+            .with_name(orders())
+            .with_partitions(vec![partition]);
+        self.calls(
+            7,
+            &ListOffsetsRequest::default().with_topics(vec![topic]),
+            &ListOffsetsResponse::default(),
+        )
     }
 
     /// It fetches at an offset, and gets these batches of a partition with this high watermark.
@@ -141,12 +186,16 @@ impl<'t> Consumer<'t> {
         let topic = FetchTopic::default()
             .with_topic(orders())
             .with_partitions(vec![FetchPartition::default().with_fetch_offset(offset)]);
-        let request =
-            FetchRequest::default().with_isolation_level(self.reads_committed.into()).with_topics(vec![topic]);
+        let request = FetchRequest::default()
+            .with_isolation_level(self.reads_committed.into())
+            .with_topics(vec![topic]);
         let mut response = fetched("orders", batches);
         let partition = &mut response.responses[0].partitions[0];
-        (partition.log_start_offset, partition.high_watermark, partition.last_stable_offset) =
-            (start, end, self.unstable.unwrap_or(end));
+        (
+            partition.log_start_offset,
+            partition.high_watermark,
+            partition.last_stable_offset,
+        ) = (start, end, self.unstable.unwrap_or(end));
         self.calls(12, &request, &response)
     }
 
@@ -165,7 +214,9 @@ impl<'t> Consumer<'t> {
     /// It sends a heartbeat after some seconds.
     pub fn waits(&mut self, seconds: i64) -> &mut Self {
         self.talk.pause(seconds * 1000);
-        let beat = HeartbeatRequest::default().with_group_id(billing()).with_member_id("a".into());
+        let beat = HeartbeatRequest::default()
+            .with_group_id(billing())
+            .with_member_id("a".into());
         self.calls(4, &beat, &HeartbeatResponse::default())
     }
 

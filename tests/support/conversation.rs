@@ -47,14 +47,20 @@ pub fn pdus_of(path: &Path) -> &'static [Dissected] {
 
 /// Dissects a capture file anew, for tests that need the analysis, which threads cannot share.
 pub fn conversation(path: &Path) -> Conversation {
-    let (pdus, mut analysis) =
-        if name(path) == BEGINS_WRONG { each_segment_as_a_pdu(path) } else { first_pass(Reader::new().file(path)) };
+    let (pdus, mut analysis) = if name(path) == BEGINS_WRONG {
+        each_segment_as_a_pdu(path)
+    } else {
+        first_pass(Reader::new().file(path))
+    };
     let again = |(read, id)| {
         let mut tape = Tape::new();
         let summary = look(&read, Pass::Again(id), &mut analysis, &mut tape);
         Dissected { read, tape, summary }
     };
-    Conversation { talk: pdus.into_iter().map(again).collect(), analysis }
+    Conversation {
+        talk: pdus.into_iter().map(again).collect(),
+        analysis,
+    }
 }
 
 /// The first pass of *Decode As*, for a capture in which the server has the lower port.
@@ -71,7 +77,10 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
         let connection = *connections.entry(source.port().max(destination.port())).or_insert(next);
         let (time, bytes, server) = (Timestamp(time.as_nanos() as i64), tcp.payload().to_vec(), Some(Side::A));
         let (length, begin) = (bytes.len() as u32, tcp.sequence_number());
-        let (data, acknowledges) = (Some((begin, begin.wrapping_add(length))), Some(tcp.acknowledgment_number()));
+        let (data, acknowledges) = (
+            Some((begin, begin.wrapping_add(length))),
+            Some(tcp.acknowledgment_number()),
+        );
         let tick = TcpHeader {
             time,
             sender: side(source, destination),
@@ -106,8 +115,16 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
 
 /// An analysis that knows the connections of these PDUs and nothing else.
 pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a Captured>) -> Analysis {
-    let in_order = |one, other| if side(one, other) == Side::A { [one, other] } else { [other, one] };
-    let ends = pdus.into_iter().map(|read| (read.connection.0, in_order(read.source, read.destination)));
+    let in_order = |one, other| {
+        if side(one, other) == Side::A {
+            [one, other]
+        } else {
+            [other, one]
+        }
+    };
+    let ends = pdus
+        .into_iter()
+        .map(|read| (read.connection.0, in_order(read.source, read.destination)));
     let (ends, mut analysis) = (ends.collect::<BTreeMap<_, _>>(), Analysis::new());
     for number in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
         analysis.state.add_connection(ends.get(&number).copied());

@@ -11,7 +11,10 @@ use std::{env, fs, thread};
 /// Every file of both folders, in order of path.
 pub fn files() -> Vec<PathBuf> {
     let captures = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
-    let mut files: Vec<PathBuf> = ["ok", "bad"].iter().flat_map(|folder| listing(&captures.join(folder))).collect();
+    let mut files: Vec<PathBuf> = ["ok", "bad"]
+        .iter()
+        .flat_map(|folder| listing(&captures.join(folder)))
+        .collect();
     files.sort();
     files
 }
@@ -37,12 +40,15 @@ pub fn cases() -> Vec<PathBuf> {
 
 /// Whether a file is a capture, by its extension.
 pub fn is_capture(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "pcap" || extension == "pcapng")
+    path.extension()
+        .is_some_and(|extension| extension == "pcap" || extension == "pcapng")
 }
 
 /// The name of a file without its folder.
 pub fn name(path: &Path) -> &str {
-    path.file_name().and_then(|name| name.to_str()).expect("a capture has a plain name")
+    path.file_name()
+        .and_then(|name| name.to_str())
+        .expect("a capture has a plain name")
 }
 
 /// Something that is made once for each capture, by the first test that needs it.
@@ -56,7 +62,9 @@ impl<T> PerCapture<T> {
     /// The value of a capture. While it is made, only tests that need the same capture wait.
     pub fn of(&self, capture: &Path, make: impl FnOnce() -> T) -> &'static T {
         let all = || self.0.lock().expect("nothing panics while it is locked");
-        let value = *all().entry(capture.to_owned()).or_insert_with(|| Box::leak(Box::default()));
+        let value = *all()
+            .entry(capture.to_owned())
+            .or_insert_with(|| Box::leak(Box::default()));
         value.get_or_init(make)
     }
 }
@@ -84,9 +92,13 @@ pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sy
         done
     };
     let done: Vec<Result<R, &str>> = thread::scope(|scope| {
-        let workers: Vec<_> =
-            (0..thread::available_parallelism().map_or(1, Into::into)).map(|_| scope.spawn(take)).collect();
-        workers.into_iter().flat_map(|worker| worker.join().expect("it catches panics")).collect()
+        let workers: Vec<_> = (0..thread::available_parallelism().map_or(1, Into::into))
+            .map(|_| scope.spawn(take))
+            .collect();
+        workers
+            .into_iter()
+            .flat_map(|worker| worker.join().expect("it catches panics"))
+            .collect()
     });
     let failed: Vec<_> = done.iter().filter_map(|result| result.as_ref().err()).collect();
     assert!(failed.is_empty(), "failed, see above: {failed:?}");
@@ -100,16 +112,21 @@ fn is_encrypted(path: &Path) -> bool {
 
 fn listing(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
-    entries.map(|entry| entry.expect("a folder can be listed to its end").path()).collect()
+    entries
+        .map(|entry| entry.expect("a folder can be listed to its end").path())
+        .collect()
 }
 
 /// The recordings of real clusters that `frames` can take apart.
 pub fn recordings() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
     let is_recorded = |path: &PathBuf| {
-        ["clients-", "cluster-", "trouble-", "report-", "healthy-"].iter().any(|start| name(path).starts_with(start))
+        ["clients-", "cluster-", "trouble-", "report-", "healthy-"]
+            .iter()
+            .any(|start| name(path).starts_with(start))
     };
     let has_ethernet = |path: &PathBuf| fs::read(path).is_ok_and(|file| file.get(20..24) == Some(&[1, 0, 0, 0]));
     let all = ["ok", "cases"].into_iter().flat_map(|name| listing(&folder.join(name)));
-    all.filter(|path| is_capture(path) && !is_encrypted(path) && is_recorded(path) && has_ethernet(path)).collect()
+    all.filter(|path| is_capture(path) && !is_encrypted(path) && is_recorded(path) && has_ethernet(path))
+        .collect()
 }

@@ -8,8 +8,13 @@ use super::random::Random;
 /// Bytes at the edges of what an encoding can say.
 const EDGES: [u8; 6] = [0x00, 0x01, 0x7f, 0x80, 0xfe, 0xff];
 /// The largest counts and lengths: uvarint, int16 and int32, too long a uvarint.
-const HUGE: [&[u8]; 5] =
-    [&[0xff, 0xff, 0xff, 0xff, 0x0f], &[0x7f, 0xff], &[0x7f, 0xff, 0xff, 0xff], &[0xff; 6], &[0x81, 0x80, 0x00]];
+const HUGE: [&[u8]; 5] = [
+    &[0xff, 0xff, 0xff, 0xff, 0x0f],
+    &[0x7f, 0xff],
+    &[0x7f, 0xff, 0xff, 0xff],
+    &[0xff; 6],
+    &[0x81, 0x80, 0x00],
+];
 
 /// Lengths that are fields of their own.
 const LENGTHS: [FieldId; 3] = [
@@ -39,12 +44,27 @@ fn damage(bytes: &mut Vec<u8>, tape: &Tape, random: &mut Random) {
     let at = random.below(bytes.len());
     let end = (at + 1 + random.below(8)).min(bytes.len());
     match random.below(7) {
-        0 => bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 1 << random.below(8)),
-        1 => bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte = EDGES[random.below(EDGES.len())]),
+        0 => bytes
+            .iter_mut()
+            .skip(at)
+            .take(1)
+            .for_each(|byte| *byte ^= 1 << random.below(8)),
+        1 => bytes
+            .iter_mut()
+            .skip(at)
+            .take(1)
+            .for_each(|byte| *byte = EDGES[random.below(EDGES.len())]),
         2 => bytes.truncate(at),
         3 => drop(bytes.drain(at..end)),
         4 => bytes.extend_from_within(at..end),
-        5 => drop(bytes.splice(at..at, (0..random.below(8)).map(|_| random.below(256) as u8).collect::<Vec<_>>())),
+        5 => drop(
+            bytes.splice(
+                at..at,
+                (0..random.below(8))
+                    .map(|_| random.below(256) as u8)
+                    .collect::<Vec<_>>(),
+            ),
+        ),
         _ => blow_up(bytes, tape, random),
     }
 }
@@ -65,7 +85,12 @@ fn prefix(event: &TapeEvent) -> Option<(u32, u8)> {
         TapeEvent::Open { at, prefix, .. } if prefix > 0 => Some((at, prefix)),
         TapeEvent::Leaf { at, value, .. } if value.prefix() > 0 => Some((at, value.prefix())),
         TapeEvent::Leaf { field, at, len, .. } if LENGTHS.contains(&field) => Some((at, len as u8)),
-        TapeEvent::Leaf { at, len, value: FieldValue::Null, .. } => Some((at, len as u8)),
+        TapeEvent::Leaf {
+            at,
+            len,
+            value: FieldValue::Null,
+            ..
+        } => Some((at, len as u8)),
         _ => None,
     }
 }

@@ -25,9 +25,20 @@ const DATA_WIDTH: usize = 32;
 /// Writes the object tree of a PDU that was dissected with `Analysis::dissect`.
 pub fn tree(pdu: &Pdu, tape: &Tape, summary: &Summary, out: &mut String) {
     let _ = writeln!(out, "{} [0x0000, {}B]", title(summary), pdu.length);
-    let reads = Reads { api: summary.api.unwrap_or((-1, -1)), version: summary.body_version };
-    let mut printer =
-        Printer { pdu: pdu.captured, tape, summary, out, last: Vec::new(), message: &FRAME, version: 0, reads };
+    let reads = Reads {
+        api: summary.api.unwrap_or((-1, -1)),
+        version: summary.body_version,
+    };
+    let mut printer = Printer {
+        pdu: pdu.captured,
+        tape,
+        summary,
+        out,
+        last: Vec::new(),
+        message: &FRAME,
+        version: 0,
+        reads,
+    };
     printer.nodes(tape.events(), false);
     if let Some(stop) = tape.stop() {
         let _ = write!(out, "decoding stopped at 0x{:04x}", stop.at);
@@ -88,7 +99,14 @@ impl Printer<'_> {
 
     fn node(&mut self, node: &[TapeEvent], index: Option<u32>) {
         match node[0] {
-            TapeEvent::Open { field: id, at, len, prefix, count, .. } => {
+            TapeEvent::Open {
+                field: id,
+                at,
+                len,
+                prefix,
+                count,
+                ..
+            } => {
                 let Some(field) = schema::field(id) else { return };
                 let outside = (self.message, self.version);
                 self.enter(id);
@@ -106,17 +124,31 @@ impl Printer<'_> {
                     (self.message, self.version) = outside;
                 }
             }
-            TapeEvent::Leaf { field: id, at, len, value } => {
+            TapeEvent::Leaf {
+                field: id,
+                at,
+                len,
+                value,
+            } => {
                 let Some(field) = schema::field(id) else { return };
                 let kind = self.type_name(field, value);
                 let name = index.map_or_else(|| self.name(field), |index| format!("{kind}[{index}]").into());
                 let text = format!("{name} {kind} = {}", self.value(field, at, len, value));
                 self.line(&text, at, len);
             }
-            TapeEvent::Fault { field: id, at, len, fault } => {
+            TapeEvent::Fault {
+                field: id,
+                at,
+                len,
+                fault,
+            } => {
                 let name = schema::field(id).map_or("", |field| field.name);
                 let rule = fault.expert_info();
-                self.line(&format!("! {:?} {}: {name}: {fault}", rule.severity, rule.name), at, len);
+                self.line(
+                    &format!("! {:?} {}: {name}: {fault}", rule.severity, rule.name),
+                    at,
+                    len,
+                );
             }
             TapeEvent::Buffer { number, len } => {
                 self.pdu = self.tape.buffer(number);
@@ -131,14 +163,18 @@ impl Printer<'_> {
         let outside = (self.message, self.version, self.reads);
         // In an Envelope, the API determines the version. Otherwise, it is the first number.
         let first = below.iter().find_map(|event| match event {
-            TapeEvent::Leaf { value: FieldValue::Int(version), .. } => Some(*version as i16),
+            TapeEvent::Leaf {
+                value: FieldValue::Int(version),
+                ..
+            } => Some(*version as i16),
             _ => None,
         });
         let version = first.unwrap_or(-1);
         self.reads = match (self.summary.inner, below.first()) {
-            (Some(inner), Some(TapeEvent::Open { field, .. })) if field.message != VERSIONED.id => {
-                Reads { api: inner.api, version: inner.api.1 }
-            }
+            (Some(inner), Some(TapeEvent::Open { field, .. })) if field.message != VERSIONED.id => Reads {
+                api: inner.api,
+                version: inner.api.1,
+            },
             _ => Reads { version, ..self.reads },
         };
         self.nodes(below, false);
@@ -193,7 +229,11 @@ impl Printer<'_> {
 
     /// Fields of headers have lower-case names on the specification page; fields of messages have their own names.
     fn name(&self, field: &FieldSpec) -> Cow<'static, str> {
-        if self.is_header() { snake(field.name).into() } else { field.name.into() }
+        if self.is_header() {
+            snake(field.name).into()
+        } else {
+            field.name.into()
+        }
     }
 
     fn open_text(&self, id: FieldId, field: &FieldSpec, count: u32) -> String {
@@ -201,8 +241,11 @@ impl Printer<'_> {
             (header::TAGGED_FIELDS, _) => format!("tagged_fields uvarint = {count}"),
             (header::TAGGED_FIELD, _) => format!("tagged_field[{count}]"),
             (_, FieldType::Array(element)) => {
-                let element =
-                    if let FieldType::Struct(_) = element.kind { element.name } else { kind_name(element.kind) };
+                let element = if let FieldType::Struct(_) = element.kind {
+                    element.name
+                } else {
+                    kind_name(element.kind)
+                };
                 let plural = if count == 1 { "" } else { "s" };
                 format!("{} []{element} = {count} element{plural}", field.name)
             }
@@ -239,7 +282,11 @@ impl Printer<'_> {
             FieldValue::Uuid => uuid_text(field, bytes),
             FieldValue::Text { prefix } => {
                 let text = bytes.get(usize::from(prefix)..).unwrap_or_default();
-                format!("{:?} ({})", String::from_utf8_lossy(text), self.length_form(field, text.len() as i64))
+                format!(
+                    "{:?} ({})",
+                    String::from_utf8_lossy(text),
+                    self.length_form(field, text.len() as i64)
+                )
             }
             FieldValue::Bytes { prefix } => hex(bytes.get(usize::from(prefix)..).unwrap_or_default()),
             FieldValue::Null if self.is_compact() && !field.classic => "null (compact, len+1=0)".to_owned(),
@@ -298,7 +345,9 @@ fn kind_name(kind: FieldType) -> &'static str {
 }
 
 fn uuid_text(field: &FieldSpec, bytes: &[u8]) -> String {
-    let Some(&id) = bytes.first_chunk() else { return String::new() };
+    let Some(&id) = bytes.first_chunk() else {
+        return String::new();
+    };
     let rfc4122 = &*text::rfc4122(id);
     if id == [0; 16] {
         return rfc4122.into();

@@ -10,7 +10,13 @@ pub type Choose<'c> = dyn Fn(&'static FieldSpec) -> Option<Vec<u8>> + 'c;
 /// of an unknown tagged field in each section.
 pub fn encoded(message: &'static MessageSpec, version: i16, choose: &Choose, unknown: &[u8]) -> Vec<u8> {
     let flexible = message.flexible.contains(version);
-    let mut encoder = Encoder { version, flexible, choose, unknown, out: Vec::new() };
+    let mut encoder = Encoder {
+        version,
+        flexible,
+        choose,
+        unknown,
+        out: Vec::new(),
+    };
     encoder.fields(message.root.children());
     encoder.out
 }
@@ -57,7 +63,8 @@ impl Encoder<'_> {
     }
 
     fn tag(&mut self, tag: u32, value: &[u8]) {
-        self.out.extend([varint(tag), varint(value.len() as u32), value.to_vec()].concat());
+        self.out
+            .extend([varint(tag), varint(value.len() as u32), value.to_vec()].concat());
     }
 
     fn value(&mut self, field: &'static FieldSpec) {

@@ -11,7 +11,10 @@ pub fn record(kind: u8, body: &[u8]) -> Vec<u8> {
 
 /// A hello of this type, with what follows the id of its session.
 fn any_hello(kind: u8, rest: &[u8]) -> Vec<u8> {
-    record(22, &[&[kind, 0, 0, 35 + rest.len() as u8][..], &[3; 34], &[0], rest].concat())
+    record(
+        22,
+        &[&[kind, 0, 0, 35 + rest.len() as u8][..], &[3; 34], &[0], rest].concat(),
+    )
 }
 
 /// The hello of a client that may offer an application protocol (ALPN).
@@ -20,7 +23,10 @@ pub fn hello(protocol: Option<&str>) -> Vec<u8> {
         let length = name.len() as u8;
         [&[0, 16, 0, length + 3, 0, length + 1, length], name.as_bytes()].concat()
     });
-    any_hello(1, &[&[0, 2, 0xc0, 0x2b, 1, 0, 0, extensions.len() as u8][..], &extensions].concat())
+    any_hello(
+        1,
+        &[&[0, 2, 0xc0, 0x2b, 1, 0, 0, extensions.len() as u8][..], &extensions].concat(),
+    )
 }
 
 /// A connection between these ports whose handshake has worked.

@@ -15,10 +15,17 @@ pub const RECORDS: u64 = BATCHES as u64 * OF_BATCH as u64;
 
 /// 10 topics with 10 partitions each, without new records.
 pub fn partitions() -> Vec<u8> {
-    let partitions = |_| (0..10).map(|index| PartitionData::default().with_partition_index(index)).collect();
+    let partitions = |_| {
+        (0..10)
+            .map(|index| PartitionData::default().with_partition_index(index))
+            .collect()
+    };
     let topic = |number| TopicName(format!("orders-{number}").into());
-    let topics = (0..10)
-        .map(|number| FetchableTopicResponse::default().with_topic(topic(number)).with_partitions(partitions(number)));
+    let topics = (0..10).map(|number| {
+        FetchableTopicResponse::default()
+            .with_topic(topic(number))
+            .with_partitions(partitions(number))
+    });
     framed(&FetchResponse::default().with_responses(topics.collect()))
 }
 
@@ -45,6 +52,8 @@ fn batches_of(topic: &'static str, record: impl Fn(i32) -> Vec<u8>) -> Vec<u8> {
 /// The message with its size prefix and its header: a correlation id of 0, and no tagged fields.
 fn framed(response: &FetchResponse) -> Vec<u8> {
     let mut body = Vec::new();
-    response.encode(&mut body, FETCH_VERSION).expect("kafka-protocol supports this version");
+    response
+        .encode(&mut body, FETCH_VERSION)
+        .expect("kafka-protocol supports this version");
     [&(body.len() as u32 + 5).to_be_bytes()[..], &[0; 5], &body].concat()
 }

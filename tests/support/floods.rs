@@ -14,40 +14,118 @@ pub struct Flood {
 }
 
 const fn request(what: &'static str, beginning: &'static str, pattern: &'static str) -> Flood {
-    Flood { what, answers: None, beginning, pattern }
+    Flood {
+        what,
+        answers: None,
+        beginning,
+        pattern,
+    }
 }
 
 const fn answer(what: &'static str, key: u8, version: u8, beginning: &'static str, pattern: &'static str) -> Flood {
-    Flood { what, answers: Some([key, version]), beginning, pattern }
+    Flood {
+        what,
+        answers: Some([key, version]),
+        beginning,
+        pattern,
+    }
 }
 
 pub const FLOODS: &[Flood] = &[
     request("tags of a header", "003e0004 00000001 0000 ffffffff0f", "0000"),
-    request("tags of a header in order, of a byte each", "003e0004 00000001 0000 ffffffff0f", "0001ff"),
-    request("tags of a header whose sizes are padded", "003e0004 00000001 0000 ffffffff0f", "8080808000 8080808000"),
-    request("tags whose varints have too many bits", "003e0004 00000001 0000 ffffffff0f", "8080808010 8080808010"),
+    request(
+        "tags of a header in order, of a byte each",
+        "003e0004 00000001 0000 ffffffff0f",
+        "0001ff",
+    ),
+    request(
+        "tags of a header whose sizes are padded",
+        "003e0004 00000001 0000 ffffffff0f",
+        "8080808000 8080808000",
+    ),
+    request(
+        "tags whose varints have too many bits",
+        "003e0004 00000001 0000 ffffffff0f",
+        "8080808010 8080808010",
+    ),
     request("listeners of nulls", BEFORE_LISTENERS_V4, "00 00 0000 0000 00"),
-    request("listeners without a byte of text", BEFORE_LISTENERS_V4, "01 01 0000 0000 00"),
-    request("listeners that all have one name", BEFORE_LISTENERS_V4, "0241 0241 0000 0000 00"),
-    request("listeners with tags", BEFORE_LISTENERS_V4, "01 01 0000 0000 02 00 00 01 00"),
-    request("listeners whose lengths are padded", BEFORE_LISTENERS_V4, "8180808000 8180808000 0000 0000 8080808000"),
-    request("listeners of texts that are none", BEFORE_LISTENERS_V4, "02ff 02fe 0000 0000 00"),
-    request("features that all have one name", BEFORE_FEATURES_V4, "0241 0001 0000 00"),
+    request(
+        "listeners without a byte of text",
+        BEFORE_LISTENERS_V4,
+        "01 01 0000 0000 00",
+    ),
+    request(
+        "listeners that all have one name",
+        BEFORE_LISTENERS_V4,
+        "0241 0241 0000 0000 00",
+    ),
+    request(
+        "listeners with tags",
+        BEFORE_LISTENERS_V4,
+        "01 01 0000 0000 02 00 00 01 00",
+    ),
+    request(
+        "listeners whose lengths are padded",
+        BEFORE_LISTENERS_V4,
+        "8180808000 8180808000 0000 0000 8080808000",
+    ),
+    request(
+        "listeners of texts that are none",
+        BEFORE_LISTENERS_V4,
+        "02ff 02fe 0000 0000 00",
+    ),
+    request(
+        "features that all have one name",
+        BEFORE_FEATURES_V4,
+        "0241 0001 0000 00",
+    ),
     request("features of nulls", BEFORE_FEATURES_V4, "00 0001 0000 00"),
-    request("directories that are all the same", BEFORE_DIRECTORIES_V4, "00000000000000000000000000000064"),
+    request(
+        "directories that are all the same",
+        BEFORE_DIRECTORIES_V4,
+        "00000000000000000000000000000064",
+    ),
     request("tags of a registration", BEFORE_TAGS_V4, "0000"),
     request("a size of 2^32 - 1 in a tag", BEFORE_TAGS_V4, "00 ffffffff0f"),
     request("directories of a heartbeat", BEFORE_OFFLINE_V1, "00"),
-    request("known tags of a heartbeat, again and again", BEFORE_HEARTBEAT_TAGS_V1, "00 01 01"),
-    request("known tags of a heartbeat that are null", BEFORE_HEARTBEAT_TAGS_V1, "00 01 00"),
-    request("known tags of a heartbeat with bytes left", BEFORE_HEARTBEAT_TAGS_V1, "00 02 01 ff"),
-    request("known tags of a heartbeat, null, with bytes left", BEFORE_HEARTBEAT_TAGS_V1, "00 02 00 ff"),
+    request(
+        "known tags of a heartbeat, again and again",
+        BEFORE_HEARTBEAT_TAGS_V1,
+        "00 01 01",
+    ),
+    request(
+        "known tags of a heartbeat that are null",
+        BEFORE_HEARTBEAT_TAGS_V1,
+        "00 01 00",
+    ),
+    request(
+        "known tags of a heartbeat with bytes left",
+        BEFORE_HEARTBEAT_TAGS_V1,
+        "00 02 01 ff",
+    ),
+    request(
+        "known tags of a heartbeat, null, with bytes left",
+        BEFORE_HEARTBEAT_TAGS_V1,
+        "00 02 00 ff",
+    ),
     request("a count of 2^31 - 1 listeners", COUNT_OF_2_31_LESS_1, "00"),
     request("a count of 2^31 listeners", COUNT_OF_2_31, "00"),
     request("a count of 2^32 - 2 listeners", COUNT_OF_2_32_LESS_2, "00"),
-    request("a string of 2^31 - 1 bytes", "003e0004 00000001 0000 00 00000001 8080808008", "41"),
-    request("a string of 2^32 - 2 bytes", "003e0004 00000001 0000 00 00000001 ffffffff0f", "41"),
-    request("a client id of 2^15 - 1 bytes, in a header alone", "003e0004 00000001 7fff", "00"),
+    request(
+        "a string of 2^31 - 1 bytes",
+        "003e0004 00000001 0000 00 00000001 8080808008",
+        "41",
+    ),
+    request(
+        "a string of 2^32 - 2 bytes",
+        "003e0004 00000001 0000 00 00000001 ffffffff0f",
+        "41",
+    ),
+    request(
+        "a client id of 2^15 - 1 bytes, in a header alone",
+        "003e0004 00000001 7fff",
+        "00",
+    ),
     request("a client id that is shorter than null", "003e0004 00000001 8000", "00"),
     answer("tags of the header of an answer", 62, 4, "00000001 ffffffff0f", "0000"),
     answer(
@@ -57,15 +135,45 @@ pub const FLOODS: &[Flood] = &[
         "00000001 00 00000000 0000 0000000000000001 ffffffff0f",
         "0000",
     ),
-    answer("tags of an answer to a heartbeat", 63, 2, "00000001 00 00000000 0000 00 01 00 ffffffff0f", "0001ff"),
-    answer("17 million supported APIs", 18, 0, "00000001 0000 01000000", "0012 0000 0005"),
-    answer("as many, of a count in a varint", 18, 3, "00000001 0000 8080800 7", "0012 0000 0005 00"),
+    answer(
+        "tags of an answer to a heartbeat",
+        63,
+        2,
+        "00000001 00 00000000 0000 00 01 00 ffffffff0f",
+        "0001ff",
+    ),
+    answer(
+        "17 million supported APIs",
+        18,
+        0,
+        "00000001 0000 01000000",
+        "0012 0000 0005",
+    ),
+    answer(
+        "as many, of a count in a varint",
+        18,
+        3,
+        "00000001 0000 8080800 7",
+        "0012 0000 0005 00",
+    ),
     answer("a count of 2^31 - 1 APIs", 18, 0, "00000001 0000 7fffffff", "00"),
     answer("a count of -2^31 APIs", 18, 0, "00000001 0000 80000000", "00"),
     answer("a count of -2^31 APIs, in v1", 18, 1, "00000001 0000 80000000", "00"),
-    answer("features in tags, again and again", 18, 3, BEFORE_FEATURE_TAGS_V3, "00 01 01"),
+    answer(
+        "features in tags, again and again",
+        18,
+        3,
+        BEFORE_FEATURE_TAGS_V3,
+        "00 01 01",
+    ),
     answer("features of one tag", 18, 3, SUPPORTED_FEATURES_V3, "0241 0001 0002 00"),
-    answer("finalized features that are all null", 18, 4, FINALIZED_FEATURES_V3, "00 0001 0002 00"),
+    answer(
+        "finalized features that are all null",
+        18,
+        4,
+        FINALIZED_FEATURES_V3,
+        "00 0001 0002 00",
+    ),
     answer("an answer to what is not known", 99, 0, "00000001", "00"),
 ];
 
@@ -122,7 +230,9 @@ pub fn write_flood(beginning: &str, pattern: &str, size: usize, message: &mut Ve
 }
 
 pub fn bytes_of(hex: &str) -> Vec<u8> {
-    data_encoding::HEXLOWER.decode(hex.replace(' ', "").as_bytes()).expect("bytes in hex")
+    data_encoding::HEXLOWER
+        .decode(hex.replace(' ', "").as_bytes())
+        .expect("bytes in hex")
 }
 
 pub fn sized(body: Vec<u8>) -> Vec<u8> {

@@ -18,7 +18,13 @@ pub fn frames(path: impl AsRef<Path>) -> Vec<Frame> {
     let path = path.as_ref();
     let mut file = PcapReader::new(File::open(path).expect("it is bundled")).expect("it is a pcap file");
     assert_eq!(file.header().datalink, DataLink::ETHERNET, "{}", path.display());
-    let next = || Some(file.next_packet()?.map(|it| (it.timestamp, it.data.into_owned())).expect("it is whole"));
+    let next = || {
+        Some(
+            file.next_packet()?
+                .map(|it| (it.timestamp, it.data.into_owned()))
+                .expect("it is whole"),
+        )
+    };
     std::iter::from_fn(next).collect()
 }
 
@@ -29,11 +35,16 @@ pub fn pcap(frames: &[Frame]) -> Vec<u8> {
 
 /// A pcap file of any link type, with each frame changed.
 pub fn pcap_of(datalink: DataLink, frames: &[Frame], change: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
-    let header = PcapHeader { datalink, snaplen: 1 << 18, ..PcapHeader::default() };
+    let header = PcapHeader {
+        datalink,
+        snaplen: 1 << 18,
+        ..PcapHeader::default()
+    };
     let mut file = PcapWriter::with_header(Vec::new(), header).expect("a vector takes all");
     for (time, bytes) in frames {
         let bytes = change(bytes);
-        file.write_packet(&PcapPacket::new(*time, bytes.len() as u32, &bytes)).expect("a vector takes all");
+        file.write_packet(&PcapPacket::new(*time, bytes.len() as u32, &bytes))
+            .expect("a vector takes all");
     }
     file.into_writer()
 }

@@ -36,12 +36,23 @@ pub fn compare(place: &str, counts: &[(&str, u64)]) {
         (verdict, format!("{place} {what} {count}: {why}\n"))
     });
     let judged: Vec<(Verdict, String)> = judged.collect();
-    let all =
-        |wanted| judged.iter().filter(|(verdict, _)| *verdict == wanted).map(|(_, line)| &**line).collect::<String>();
+    let all = |wanted| {
+        judged
+            .iter()
+            .filter(|(verdict, _)| *verdict == wanted)
+            .map(|(_, line)| &**line)
+            .collect::<String>()
+    };
     let [grown, fallen, unknown] = [Verdict::Grown, Verdict::Fallen, Verdict::Unknown].map(all);
     say(&format!("{fallen}{unknown}"));
-    assert!(grown.is_empty(), "\n{grown}Find out why; if it must be so, UPDATE_EXPECT=1 cargo test cost");
-    assert!(unknown.is_empty() || !is_ci, "\n{unknown}UPDATE_EXPECT=1 cargo test cost updates the file");
+    assert!(
+        grown.is_empty(),
+        "\n{grown}Find out why; if it must be so, UPDATE_EXPECT=1 cargo test cost"
+    );
+    assert!(
+        unknown.is_empty() || !is_ci,
+        "\n{unknown}UPDATE_EXPECT=1 cargo test cost updates the file"
+    );
 }
 
 /// What a count is beside the one taken down.
@@ -55,14 +66,20 @@ pub enum Verdict {
 
 pub fn judge(count: u64, before: Option<u64>) -> (Verdict, String) {
     let Some(before) = before else {
-        return (Verdict::Unknown, format!("NOT COMPARED, because {COUNTS} has no such line"));
+        return (
+            Verdict::Unknown,
+            format!("NOT COMPARED, because {COUNTS} has no such line"),
+        );
     };
     let ratio = count as f64 / before as f64;
     let why = format!("{ratio:.2} times the {before} instructions of {COUNTS}");
     if ratio > TOLERANCE {
         (Verdict::Grown, why)
     } else if ratio < 1.0 / TOLERANCE {
-        (Verdict::Fallen, format!("{why}; well done, UPDATE_EXPECT=1 cargo test cost updates the file"))
+        (
+            Verdict::Fallen,
+            format!("{why}; well done, UPDATE_EXPECT=1 cargo test cost updates the file"),
+        )
     } else {
         (Verdict::Same, why)
     }
@@ -74,9 +91,14 @@ static WRITING: Mutex<()> = Mutex::new(());
 fn bless(place: &str, counts: &[(&str, u64)]) {
     let _writing = WRITING.lock();
     let mut all = read();
-    all.extend(counts.iter().map(|(what, count)| ((place.to_owned(), (*what).to_owned()), *count)));
-    let lines =
-        all.iter().fold(ABOUT.to_owned(), |text, ((place, what), count)| format!("{text}{place} {what} {count}\n"));
+    all.extend(
+        counts
+            .iter()
+            .map(|(what, count)| ((place.to_owned(), (*what).to_owned()), *count)),
+    );
+    let lines = all.iter().fold(ABOUT.to_owned(), |text, ((place, what), count)| {
+        format!("{text}{place} {what} {count}\n")
+    });
     fs::write(COUNTS, lines).unwrap_or_else(|error| panic!("{COUNTS}: {error}"));
 }
 
@@ -85,8 +107,13 @@ fn read() -> BTreeMap<(String, String), u64> {
     let text = fs::read_to_string(COUNTS).unwrap_or_default();
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     let parse = |line: &str| {
-        let [place, what, count] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{COUNTS}: {line}") };
-        ((place.to_owned(), what.to_owned()), count.parse().unwrap_or_else(|_| panic!("{COUNTS}: {line}")))
+        let [place, what, count] = line.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{COUNTS}: {line}")
+        };
+        (
+            (place.to_owned(), what.to_owned()),
+            count.parse().unwrap_or_else(|_| panic!("{COUNTS}: {line}")),
+        )
     };
     lines.map(parse).collect()
 }
@@ -98,7 +125,10 @@ fn say(text: &str) {
 
 /// Whether valgrind is installed. Without it, some tests do nothing, and say so. In CI, that is an error.
 pub fn has_valgrind() -> bool {
-    let is_there = Command::new("valgrind").arg("--version").output().is_ok_and(|output| output.status.success());
+    let is_there = Command::new("valgrind")
+        .arg("--version")
+        .output()
+        .is_ok_and(|output| output.status.success());
     if !is_there {
         let remedy = "NOT TESTED: this test needs valgrind, which is not installed. Run ./install.sh --test, or install the package \
                       valgrind\n";
@@ -121,7 +151,11 @@ impl Valgrind {
 
     /// The words before a program whose instructions are counted.
     pub fn callgrind(&self) -> [String; 3] {
-        ["valgrind".into(), "--tool=callgrind".into(), format!("--callgrind-out-file={}", self.file().display())]
+        [
+            "valgrind".into(),
+            "--tool=callgrind".into(),
+            format!("--callgrind-out-file={}", self.file().display()),
+        ]
     }
 
     fn file(&self) -> PathBuf {
@@ -133,11 +167,19 @@ impl Valgrind {
         let [valgrind, options @ ..] = self.callgrind();
         let mut under = Command::new(valgrind);
         under.args(options).arg(format!("--toggle-collect={function}"));
-        let output = under.arg(program.get_program()).args(program.get_args()).output().expect("valgrind runs");
+        let output = under
+            .arg(program.get_program())
+            .args(program.get_args())
+            .output()
+            .expect("valgrind runs");
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{said}");
-        let total = said.lines().find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok());
-        total.filter(|total| *total > 0).unwrap_or_else(|| panic!("valgrind has counted nothing. It says:\n{said}"))
+        let total = said
+            .lines()
+            .find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok());
+        total
+            .filter(|total| *total > 0)
+            .unwrap_or_else(|| panic!("valgrind has counted nothing. It says:\n{said}"))
     }
 
     /// The number of instructions of each function in the process that has ended last, including the functions that it calls.
@@ -158,7 +200,9 @@ impl Valgrind {
                 .lines()
                 .filter(is_it)
                 .filter_map(|line| line.split_whitespace().next()?.replace(',', "").parse().ok());
-            counts.max().unwrap_or_else(|| panic!("valgrind has not seen {function}:\n{listed}"))
+            counts
+                .max()
+                .unwrap_or_else(|| panic!("valgrind has not seen {function}:\n{listed}"))
         }
     }
 }
@@ -184,7 +228,10 @@ impl Drop for Folder {
 /// `1.85` of `rustc 1.85.0 (...)`.
 pub fn rust_version() -> String {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
-    let output = Command::new(rustc).arg("--version").output().expect("cargo needs it, too");
+    let output = Command::new(rustc)
+        .arg("--version")
+        .output()
+        .expect("cargo needs it, too");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let version = text.split_whitespace().nth(1).expect("rustc tells its version");
     version.split('.').take(2).collect::<Vec<_>>().join(".")

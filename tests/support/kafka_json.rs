@@ -57,8 +57,16 @@ impl Walk {
     fn over(rows: Vec<Row>) -> Walk {
         // What is told of other values, or follows from them, has no bytes.
         let rows = rows.into_iter().filter(|row| row.len > 0 || row.is == Is::Struct);
-        let rows: Vec<Row> = rows.map(|row| Row { path: as_key(&row.path), ..row }).collect();
-        Walk { rows: rows.into_iter(), batches: Vec::new().into_iter() }
+        let rows: Vec<Row> = rows
+            .map(|row| Row {
+                path: as_key(&row.path),
+                ..row
+            })
+            .collect();
+        Walk {
+            rows: rows.into_iter(),
+            batches: Vec::new().into_iter(),
+        }
     }
 
     /// Nothing is left, neither shown nor told.
@@ -72,7 +80,11 @@ impl Walk {
 
     fn header(&mut self, told: &Value) -> Compared {
         self.take("size")?;
-        let name = if told["direction"] == "request" { "requestHeader" } else { "responseHeader" };
+        let name = if told["direction"] == "request" {
+            "requestHeader"
+        } else {
+            "responseHeader"
+        };
         if name == "requestHeader" {
             self.value(&join(name, "requestApiKey"), &told["apiKey"])?;
             self.value(&join(name, "requestApiVersion"), &told["version"])?;
@@ -98,7 +110,9 @@ impl Walk {
         }
         let section = join(path, "taggedFields");
         if self.peek() == Some(&section) {
-            let Is::Tags(count) = self.take(&section)?.is else { return Err(format!("{section} is no section")) };
+            let Is::Tags(count) = self.take(&section)?.is else {
+                return Err(format!("{section} is no section"));
+            };
             let mut before = -1;
             for index in 0..count {
                 before = self.tagged(&format!("{section}[{index}]"), before, &mut tagged)?;
@@ -106,17 +120,22 @@ impl Walk {
         }
         match tagged.first() {
             None => Ok(()),
-            Some((path, value)) => {
-                Err(format!("{path} is {value}, and is not shown; what comes is {:?}", self.rows.next()))
-            }
+            Some((path, value)) => Err(format!(
+                "{path} is {value}, and is not shown; what comes is {:?}",
+                self.rows.next()
+            )),
         }
     }
 
     /// One tagged field, behind its tag and its size; gives the tag.
     fn tagged(&mut self, path: &str, before: i64, fields: &mut Vec<(String, &Value)>) -> Result<i64, String> {
         let (tag, size) = (self.take(&join(path, "tag"))?, self.take(&join(path, "size"))?);
-        let (Is::Int(tag), Is::Int(size)) = (tag.is, size.is) else { return Err(format!("{path} has no tag")) };
-        let Some(row) = self.rows.as_slice().first().cloned() else { return Err(format!("{path} has no value")) };
+        let (Is::Int(tag), Is::Int(size)) = (tag.is, size.is) else {
+            return Err(format!("{path} has no tag"));
+        };
+        let Some(row) = self.rows.as_slice().first().cloned() else {
+            return Err(format!("{path} has no value"));
+        };
         let Some(at) = fields.iter().position(|(path, _)| *path == row.path) else {
             return Err(format!("nothing is told of {row:?}"));
         };
@@ -131,9 +150,10 @@ impl Walk {
         let row = self.take(path)?;
         match (told, &row.is) {
             (Value::Null, Is::Null) => Ok(()),
-            (Value::Array(told), Is::Array(count)) if told.len() == *count as usize => {
-                told.iter().enumerate().try_for_each(|(index, told)| self.value(&format!("{path}[{index}]"), told))
-            }
+            (Value::Array(told), Is::Array(count)) if told.len() == *count as usize => told
+                .iter()
+                .enumerate()
+                .try_for_each(|(index, told)| self.value(&format!("{path}[{index}]"), told)),
             (Value::Object(told), Is::Struct) => self.object(path, told),
             _ if is_same(told, &row.is) => Ok(()),
             _ => Err(format!("told is {told}, shown is {row:?}")),
@@ -143,12 +163,18 @@ impl Walk {
     /// Records, of which the message's JSON has the size: the batches in them stand beside it.
     fn records(&mut self, path: &str, told: &Value) -> Compared {
         let row = self.take(path)?;
-        let Some(size) = told.as_u64().filter(|size| *size == u64::from(row.len) - u64::from(row.prefix)) else {
+        let Some(size) = told
+            .as_u64()
+            .filter(|size| *size == u64::from(row.len) - u64::from(row.prefix))
+        else {
             return Err(format!("{told} bytes are told, shown is {row:?}"));
         };
         let mut done = 0;
         while done < size {
-            let batch = self.batches.next().ok_or_else(|| format!("{path}: no batch is told of"))?;
+            let batch = self
+                .batches
+                .next()
+                .ok_or_else(|| format!("{path}: no batch is told of"))?;
             done += TO_LENGTH + batch["batchLength"].as_u64().ok_or("a batch without length")?;
             self.batch(&join(path, "recordBatch"), &batch)?;
         }
@@ -166,7 +192,10 @@ impl Walk {
         if row.is != Is::Array(records.len() as u32) || told["recordsCount"] != records.len() {
             return Err(format!("{} records are told, shown is {row:?}", records.len()));
         }
-        records.iter().enumerate().try_for_each(|(index, told)| self.record(&format!("{path}[{index}]"), told))
+        records
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, told)| self.record(&format!("{path}[{index}]"), told))
     }
 
     fn record(&mut self, path: &str, told: &Value) -> Compared {
@@ -229,7 +258,11 @@ impl Walk {
             (Value::String(told), Is::Bytes(bytes)) => *told == HEXLOWER.encode(bytes),
             _ => false,
         };
-        if is_same { Ok(()) } else { Err(format!("told is {told}, shown is {row:?}")) }
+        if is_same {
+            Ok(())
+        } else {
+            Err(format!("told is {told}, shown is {row:?}"))
+        }
     }
 
     /// The next row, which must be the one at `path`.
@@ -267,9 +300,21 @@ fn name_of(key: &str) -> (&str, bool) {
 /// A path as the JSON writes its names, `brokerId` for `BrokerId`.
 fn as_key(path: &str) -> String {
     let mut is_first = true;
-    path.chars().map(|c| if mem::replace(&mut is_first, c == '.') { c.to_ascii_lowercase() } else { c }).collect()
+    path.chars()
+        .map(|c| {
+            if mem::replace(&mut is_first, c == '.') {
+                c.to_ascii_lowercase()
+            } else {
+                c
+            }
+        })
+        .collect()
 }
 
 fn join(path: &str, name: &str) -> String {
-    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
+    if path.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{path}.{name}")
+    }
 }

@@ -34,7 +34,11 @@ pub fn request() -> Vec<u8> {
         .with_listeners((0..2).map(listener).collect())
         .with_features(FEATURES.map(feature).to_vec())
         .with_rack(Some("eu-west-1a".into()))
-        .with_log_dirs((1..=2).map(|dir| Uuid::from_u128(dir << 64 | 0x8000_0000_0000_0d1a)).collect())
+        .with_log_dirs(
+            (1..=2)
+                .map(|dir| Uuid::from_u128(dir << 64 | 0x8000_0000_0000_0d1a))
+                .collect(),
+        )
         .with_previous_broker_epoch(4711);
     framed(REQUEST_BYTES, |out| {
         header.encode(out, REQUEST_HEADER)?;
@@ -52,11 +56,18 @@ pub fn response() -> Vec<u8> {
     })
 }
 
-const FEATURES: [(&str, i16, i16); 4] =
-    [("metadata.version", 1, 25), ("kraft.version", 0, 1), ("group.version", 0, 1), ("transaction.version", 0, 2)];
+const FEATURES: [(&str, i16, i16); 4] = [
+    ("metadata.version", 1, 25),
+    ("kraft.version", 0, 1),
+    ("group.version", 0, 1),
+    ("transaction.version", 0, 2),
+];
 
 fn feature((name, lowest, highest): (&'static str, i16, i16)) -> Feature {
-    Feature::default().with_name(name.into()).with_min_supported_version(lowest).with_max_supported_version(highest)
+    Feature::default()
+        .with_name(name.into())
+        .with_min_supported_version(lowest)
+        .with_max_supported_version(highest)
 }
 
 fn listener(number: u16) -> Listener {
@@ -75,6 +86,10 @@ fn framed<E: std::fmt::Debug>(length: usize, encode: impl Fn(&mut BytesMut) -> R
     let mut message = BytesMut::new();
     encode(&mut message).expect("kafka-protocol encodes the messages of its versions");
     let framed = [&(message.len() as u32).to_be_bytes()[..], &message].concat();
-    assert_eq!(framed.len(), length, "the load has messages of other lengths than its figures are told for");
+    assert_eq!(
+        framed.len(),
+        length,
+        "the load has messages of other lengths than its figures are told for"
+    );
     framed
 }

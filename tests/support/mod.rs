@@ -3,7 +3,10 @@
 pub mod alone;
 pub mod batches;
 pub mod bombs;
-#[cfg_attr(not(feature = "plugin"), allow(dead_code, reason = "the tests of the plugin need more of it"))]
+#[cfg_attr(
+    not(feature = "plugin"),
+    allow(dead_code, reason = "the tests of the plugin need more of it")
+)]
 pub mod capture_writer;
 pub mod captured;
 pub mod consumer;
@@ -37,5 +40,8 @@ pub mod told;
 #[cfg(feature = "plugin")]
 pub mod tshark;
 pub mod work;
-#[cfg_attr(not(feature = "plugin"), allow(dead_code, reason = "the tests of the plugin need more of it"))]
+#[cfg_attr(
+    not(feature = "plugin"),
+    allow(dead_code, reason = "the tests of the plugin need more of it")
+)]
 pub mod worst;

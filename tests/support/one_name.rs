@@ -11,7 +11,9 @@ use super::encoder::{encoded, varint};
 /// every error code this one.
 pub fn capture(name: &str, error: i16) -> Vec<u8> {
     let mut writer = CaptureWriter::new();
-    let calls = APIS.iter().flat_map(|api| [(api, api.versions().first), (api, api.versions().last)]);
+    let calls = APIS
+        .iter()
+        .flat_map(|api| [(api, api.versions().first), (api, api.versions().last)]);
     for (port, (api, version)) in (1024..).zip(calls) {
         let mut connection = writer.open(port, 9093);
         for (end, direction) in [(End::Client, Direction::Request), (End::Server, Direction::Response)] {
@@ -33,7 +35,11 @@ fn message(api: &'static Api, direction: Direction, version: i16, (name, error):
         ("AuthBytes", _) => Some(format!("\0{name}\0hunter2").into_bytes()),
         // Only the records of a snapshot belong to the metadata log.
         (_, FieldType::Records) if api.name == "FetchSnapshot" => Some(metadata_log(name)),
-        (_, FieldType::Records) => Some(batches::batch(0, 0, &[batches::keyed(name.as_bytes(), name.as_bytes())])),
+        (_, FieldType::Records) => Some(batches::batch(
+            0,
+            0,
+            &[batches::keyed(name.as_bytes(), name.as_bytes())],
+        )),
         _ if api.name == "FetchSnapshot" && field.content == FieldContent::TopicName => Some(batches::METADATA.into()),
         _ => value(field, name),
     };
@@ -57,7 +63,13 @@ fn metadata_log(name: &str) -> Vec<u8> {
         let fields = encoded(record, record.versions.last, &|field| value(field, name), b"");
         batches::record(
             0,
-            &[varint(1), varint(record.key as u32), varint(record.versions.last as u32), fields].concat(),
+            &[
+                varint(1),
+                varint(record.key as u32),
+                varint(record.versions.last as u32),
+                fields,
+            ]
+            .concat(),
         )
     });
     batches::batch(0, 0, &records.collect::<Vec<_>>())

@@ -39,7 +39,10 @@ pub fn pdus(pdml: &str) -> Pdus {
 
 /// Adds those of a packet. PDUs have bytes; what is said of a connection has none.
 pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
-    let ours = packet.children().filter(|node| node.attribute("name") == Some("kraft")).map(Element::of);
+    let ours = packet
+        .children()
+        .filter(|node| node.attribute("name") == Some("kraft"))
+        .map(Element::of);
     for protocol in ours.filter(|protocol| protocol.size > 0) {
         let mut items = Vec::new();
         protocol.add_items(protocol.pos, false, &mut items);
@@ -51,14 +54,22 @@ pub fn add_pdus(packet: Node, pdus: &mut Pdus) {
 pub fn for_each_packet(pdml: &str, each: impl FnMut(Node)) {
     // tshark writes control characters as they are, which XML does not allow. They are rare, and it takes long to look for them.
     let clean = LazyCell::new(|| pdml.replace(|c: char| c.is_control() && !c.is_ascii_whitespace(), ""));
-    let document = Document::parse(pdml).or_else(|_| Document::parse(&clean)).expect("PDML is XML");
-    document.root_element().children().filter(Node::is_element).for_each(each);
+    let document = Document::parse(pdml)
+        .or_else(|_| Document::parse(&clean))
+        .expect("PDML is XML");
+    document
+        .root_element()
+        .children()
+        .filter(Node::is_element)
+        .for_each(each);
 }
 
 /// The number of a packet.
 pub fn frame_number(packet: Node) -> u32 {
     let number = packet.descendants().find(|node| node.attribute("name") == Some("num"));
-    number.and_then(|node| node.attribute("show")?.parse().ok()).expect("a packet has a number")
+    number
+        .and_then(|node| node.attribute("show")?.parse().ok())
+        .expect("a packet has a number")
 }
 
 /// A protocol or a field. Its attributes are read once, because there are millions.
@@ -83,7 +94,9 @@ impl<'a> Element<'a> {
                 _ => {}
             }
         }
-        element.below = successors(node.first_element_child(), Node::next_sibling_element).map(Element::of).collect();
+        element.below = successors(node.first_element_child(), Node::next_sibling_element)
+            .map(Element::of)
+            .collect();
         element
     }
 
@@ -95,7 +108,11 @@ impl<'a> Element<'a> {
                 items.push(Item {
                     filter: field.name.to_owned(),
                     // What covers nothing stands nowhere.
-                    at: if field.size == 0 { 0 } else { field.pos.saturating_sub(if unpacked { 0 } else { start }) },
+                    at: if field.size == 0 {
+                        0
+                    } else {
+                        field.pos.saturating_sub(if unpacked { 0 } else { start })
+                    },
                     len: field.size,
                     show: show(field.show),
                     unpacked,
@@ -114,7 +131,13 @@ impl<'a> Element<'a> {
 
     /// The position of the first field below it that covers bytes.
     fn first_below(&self) -> Option<u32> {
-        self.below.iter().find_map(|field| if field.size > 0 { Some(field.pos) } else { field.first_below() })
+        self.below.iter().find_map(|field| {
+            if field.size > 0 {
+                Some(field.pos)
+            } else {
+                field.first_below()
+            }
+        })
     }
 }
 

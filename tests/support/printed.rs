@@ -46,7 +46,10 @@ pub fn printed(capture: &Path) -> &'static Printed {
     PRINTED.of(capture, || {
         let text = with_totals(capture, &[&["-2"][..], &pdml::OURS].concat());
         let (pdml, totals) = text.split_at(text.rfind(pdml::END).expect("PDML has an end") + pdml::END.len());
-        Printed { pdus: pdml::pdus(pdml), totals: Totals::of(totals) }
+        Printed {
+            pdus: pdml::pdus(pdml),
+            totals: Totals::of(totals),
+        }
     })
 }
 
@@ -61,13 +64,22 @@ impl Totals {
     fn of(text: &str) -> Totals {
         // The lines under the headings of `-z expert` are shorter.
         let (findings, statistics) = text.split_at(text.find("\n====================").expect("there are tables"));
-        Totals { findings: findings.to_owned(), statistics: statistics.to_owned() }
+        Totals {
+            findings: findings.to_owned(),
+            statistics: statistics.to_owned(),
+        }
     }
 }
 
 /// The lines of a table among printed statistics: its head, its sections and their rows.
 pub fn table(statistics: &str, title: &str) -> Vec<String> {
-    let mut lines = statistics.lines().skip_while(|line| line.strip_suffix(':') != Some(title));
+    let mut lines = statistics
+        .lines()
+        .skip_while(|line| line.strip_suffix(':') != Some(title));
     assert!(lines.next().is_some(), "there is no table {title}:\n{statistics}");
-    lines.skip(1).take_while(|line| !line.starts_with("=====")).map(|line| line.trim_end().to_owned()).collect()
+    lines
+        .skip(1)
+        .take_while(|line| !line.starts_with("====="))
+        .map(|line| line.trim_end().to_owned())
+        .collect()
 }

@@ -17,7 +17,10 @@ pub fn request(version: i16, id: i32, client: &'static str, bytes: usize) -> Vec
     let topic = TopicProduceData::default()
         .with_name(TopicName("orders".into()))
         .with_partition_data(vec![PartitionProduceData::default().with_records(Some(records.into()))]);
-    let body = ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![topic]);
+    let body = ProduceRequest::default()
+        .with_acks(-1)
+        .with_timeout_ms(30_000)
+        .with_topic_data(vec![topic]);
     framed(&header, &body, version)
 }
 
@@ -34,6 +37,8 @@ pub fn response(version: i16, id: i32, partitions: i32) -> Vec<u8> {
 fn framed<B: Encodable + HeaderVersion>(header: &impl Encodable, body: &B, version: i16) -> Vec<u8> {
     let mut message = Vec::new();
     let encoded = header.encode(&mut message, B::header_version(version));
-    encoded.and_then(|()| body.encode(&mut message, version)).expect("kafka-protocol has this version");
+    encoded
+        .and_then(|()| body.encode(&mut message, version))
+        .expect("kafka-protocol has this version");
     [&(message.len() as u32).to_be_bytes()[..], &message].concat()
 }

@@ -81,7 +81,10 @@ fn http2_frames(random: &mut Random) -> Vec<u8> {
 
 fn redis(random: &mut Random) -> Vec<u8> {
     let words: Vec<String> = (0..1 + random.below(5)).map(|_| word(random, 1, 20)).collect();
-    let bulk: String = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
+    let bulk: String = words
+        .iter()
+        .map(|word| format!("${}\r\n{word}\r\n", word.len()))
+        .collect();
     format!("*{}\r\n{bulk}", words.len()).into_bytes()
 }
 
@@ -94,7 +97,11 @@ fn greeting(random: &mut Random) -> Vec<u8> {
 }
 
 fn nats(random: &mut Random) -> Vec<u8> {
-    format!("CONNECT {{\"verbose\":false,\"name\":\"{}\"}}\r\nPING\r\n", word(random, 0, 30)).into_bytes()
+    format!(
+        "CONNECT {{\"verbose\":false,\"name\":\"{}\"}}\r\nPING\r\n",
+        word(random, 0, 30)
+    )
+    .into_bytes()
 }
 
 fn tls(random: &mut Random) -> Vec<u8> {
@@ -111,20 +118,34 @@ fn tls(random: &mut Random) -> Vec<u8> {
 fn dns(random: &mut Random) -> Vec<u8> {
     let flags = [0x0100, 0x0120, 0x0000, 0x0010][random.below(4)];
     let edns = random.below(2);
-    let mut message = parts(&[&bytes(random, 2), &be16(flags), &be16(1), &be16(0), &be16(0), &be16(edns)]);
+    let mut message = parts(&[
+        &bytes(random, 2),
+        &be16(flags),
+        &be16(1),
+        &be16(0),
+        &be16(0),
+        &be16(edns),
+    ]);
     for _ in 0..1 + random.below(3) {
         let label = word(random, 1, 24);
         message.push(label.len() as u8);
         message.extend(label.bytes());
     }
     message.extend([0, 0, 1, 0, 1]);
-    message.extend_from_slice(if edns == 1 { &[0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0] } else { &[] });
+    message.extend_from_slice(if edns == 1 {
+        &[0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0]
+    } else {
+        &[]
+    });
     parts(&[&be16(message.len()), &message])
 }
 
 fn postgres_startup(random: &mut Random) -> Vec<u8> {
     let mut body = parts(&[&be16(3), &be16(random.below(3))]);
-    for key in ["user", "database", "application_name"].iter().take(1 + random.below(3)) {
+    for key in ["user", "database", "application_name"]
+        .iter()
+        .take(1 + random.below(3))
+    {
         body.extend(parts(&[key.as_bytes(), &[0], word(random, 1, 16).as_bytes(), &[0]]));
     }
     body.push(0);
@@ -134,14 +155,30 @@ fn postgres_startup(random: &mut Random) -> Vec<u8> {
 fn postgres_ssl(random: &mut Random) -> Vec<u8> {
     match random.below(2) {
         0 => parts(&[&be32(8), &be32(80_877_103)]),
-        _ => parts(&[&be32(16), &be32(80_877_102), &be32(random.below(1 << 22)), &bytes(random, 4)]),
+        _ => parts(&[
+            &be32(16),
+            &be32(80_877_102),
+            &be32(random.below(1 << 22)),
+            &bytes(random, 4),
+        ]),
     }
 }
 
 fn mysql(random: &mut Random) -> Vec<u8> {
     let body = match random.below(3) {
-        0 => parts(&[&[10], b"8.0.36\0", &bytes(random, 4), &bytes(random, 30), b"caching_sha2_password\0"]),
-        1 => parts(&[&[0x85, 0xa6, 0xff, 1, 0, 0, 0, 1, 45], &[0; 23], word(random, 3, 12).as_bytes(), &[0]]),
+        0 => parts(&[
+            &[10],
+            b"8.0.36\0",
+            &bytes(random, 4),
+            &bytes(random, 30),
+            b"caching_sha2_password\0",
+        ]),
+        1 => parts(&[
+            &[0x85, 0xa6, 0xff, 1, 0, 0, 0, 1, 45],
+            &[0; 23],
+            word(random, 3, 12).as_bytes(),
+            &[0],
+        ]),
         _ => parts(&[&[3], b"select ", word(random, 1, 20).as_bytes()]),
     };
     parts(&[&(body.len() as u32).to_le_bytes()[..3], &[random.below(2) as u8], &body])
@@ -152,7 +189,13 @@ fn mongodb(random: &mut Random) -> Vec<u8> {
     let body = bytes(random, length);
     let (request, code) = (random.below(1 << 20) as u32, [2004u32, 2013, 2012][random.below(3)]);
     let total = body.len() as u32 + 16;
-    parts(&[&total.to_le_bytes(), &request.to_le_bytes(), &[0; 4], &code.to_le_bytes(), &body])
+    parts(&[
+        &total.to_le_bytes(),
+        &request.to_le_bytes(),
+        &[0; 4],
+        &code.to_le_bytes(),
+        &body,
+    ])
 }
 
 fn cassandra(random: &mut Random) -> Vec<u8> {
@@ -164,7 +207,14 @@ fn cassandra(random: &mut Random) -> Vec<u8> {
 
 fn mqtt(random: &mut Random) -> Vec<u8> {
     let client = word(random, 1, 40);
-    let body = parts(&[&be16(4), b"MQTT", &[4, 2], &be16(60), &be16(client.len()), client.as_bytes()]);
+    let body = parts(&[
+        &be16(4),
+        b"MQTT",
+        &[4, 2],
+        &be16(60),
+        &be16(client.len()),
+        client.as_bytes(),
+    ]);
     parts(&[&[0x10, body.len() as u8], &body])
 }
 
@@ -189,10 +239,19 @@ fn pulsar(random: &mut Random) -> Vec<u8> {
 }
 
 fn rocketmq(random: &mut Random) -> Vec<u8> {
-    let header = format!("{{\"code\":{},\"language\":\"JAVA\",\"opaque\":{}}}", random.below(400), random.below(9999));
+    let header = format!(
+        "{{\"code\":{},\"language\":\"JAVA\",\"opaque\":{}}}",
+        random.below(400),
+        random.below(9999)
+    );
     let length = random.below(300);
     let body = bytes(random, length);
-    parts(&[&be32(4 + header.len() + body.len()), &be32(header.len()), header.as_bytes(), &body])
+    parts(&[
+        &be32(4 + header.len() + body.len()),
+        &be32(header.len()),
+        header.as_bytes(),
+        &body,
+    ])
 }
 
 fn smpp_bind(random: &mut Random) -> Vec<u8> {
@@ -209,16 +268,30 @@ fn smpp_submit(random: &mut Random) -> Vec<u8> {
 fn smpp(random: &mut Random, command: usize, sequence: usize, rest: &[u8]) -> Vec<u8> {
     let body = match command {
         0x15 => Vec::new(),
-        4 | 5 => {
-            parts(&[&[0], rest, word(random, 8, 12).as_bytes(), &[0, 1, 1], word(random, 8, 12).as_bytes(), &[0; 9]])
-        }
-        _ => parts(&[word(random, 3, 15).as_bytes(), &[0], word(random, 3, 8).as_bytes(), &[0], rest]),
+        4 | 5 => parts(&[
+            &[0],
+            rest,
+            word(random, 8, 12).as_bytes(),
+            &[0, 1, 1],
+            word(random, 8, 12).as_bytes(),
+            &[0; 9],
+        ]),
+        _ => parts(&[
+            word(random, 3, 15).as_bytes(),
+            &[0],
+            word(random, 3, 8).as_bytes(),
+            &[0],
+            rest,
+        ]),
     };
     parts(&[&be32(body.len() + 16), &be32(command), &be32(0), &be32(sequence), &body])
 }
 
 fn diameter(random: &mut Random) -> Vec<u8> {
-    let (code, flags) = ([257, 258, 272, 280, 316][random.below(5)], [0x80, 0x40, 0][random.below(3)]);
+    let (code, flags) = (
+        [257, 258, 272, 280, 316][random.below(5)],
+        [0x80, 0x40, 0][random.below(3)],
+    );
     let length = 4 * random.below(60);
     let (ids, avps) = (bytes(random, 8), bytes(random, length));
     let total = 20 + avps.len();
@@ -228,31 +301,57 @@ fn diameter(random: &mut Random) -> Vec<u8> {
 fn thrift(random: &mut Random) -> Vec<u8> {
     let (name, length) = (word(random, 1, 20), random.below(200));
     let arguments = bytes(random, length);
-    let call = parts(&[&[0x80, 1, 0, 1], &be32(name.len()), name.as_bytes(), &be32(random.below(1000)), &arguments]);
+    let call = parts(&[
+        &[0x80, 1, 0, 1],
+        &be32(name.len()),
+        name.as_bytes(),
+        &be32(random.below(1000)),
+        &arguments,
+    ]);
     parts(&[&be32(call.len()), &call])
 }
 
 fn thrift_old(random: &mut Random) -> Vec<u8> {
     let (name, length) = (word(random, 1, 20), random.below(200));
     let arguments = bytes(random, length);
-    let call = parts(&[&be32(name.len()), name.as_bytes(), &[1], &be32(random.below(1000)), &arguments]);
+    let call = parts(&[
+        &be32(name.len()),
+        name.as_bytes(),
+        &[1],
+        &be32(random.below(1000)),
+        &arguments,
+    ]);
     parts(&[&be32(call.len()), &call])
 }
 
 fn avro(random: &mut Random) -> Vec<u8> {
     let length = 16 + random.below(100);
     let handshake = bytes(random, length);
-    parts(&[&be32(1 + random.below(100)), &be32(1 + random.below(6)), &be32(length), &handshake])
+    parts(&[
+        &be32(1 + random.below(100)),
+        &be32(1 + random.below(6)),
+        &be32(length),
+        &handshake,
+    ])
 }
 
 fn json(random: &mut Random) -> Vec<u8> {
-    let text = format!("{{\"id\":{},\"method\":\"{}\"}}", random.below(1000), word(random, 1, 40));
+    let text = format!(
+        "{{\"id\":{},\"method\":\"{}\"}}",
+        random.below(1000),
+        word(random, 1, 40)
+    );
     parts(&[&be32(text.len()), text.as_bytes()])
 }
 
 fn protobuf(random: &mut Random) -> Vec<u8> {
     let (name, id) = (word(random, 1, 30), random.below(128) as u8);
-    let message = parts(&[&[8, id, 18, name.len() as u8], name.as_bytes(), &[24, 1, 34, 4], &bytes(random, 4)]);
+    let message = parts(&[
+        &[8, id, 18, name.len() as u8],
+        name.as_bytes(),
+        &[24, 1, 34, 4],
+        &bytes(random, 4),
+    ]);
     parts(&[&be32(message.len()), &message])
 }
 
@@ -270,17 +369,33 @@ fn zookeeper_connect(random: &mut Random, epoch: usize, counter: usize) -> Vec<u
     let session = if epoch == 0 { vec![0; 24] } else { bytes(random, 24) };
     let timeout = be32([6000, 18_000, 30_000][random.below(3)]);
     let password = parts(&[&be32(16), &session[8..]]);
-    parts(&[&be32(45), &be32(0), &be32(epoch), &be32(counter), &timeout, &session[..8], &password, &[0]])
+    parts(&[
+        &be32(45),
+        &be32(0),
+        &be32(epoch),
+        &be32(counter),
+        &timeout,
+        &session[..8],
+        &password,
+        &[0],
+    ])
 }
 
 fn gearman(random: &mut Random) -> Vec<u8> {
     let (code, function) = (1 + random.below(36), word(random, 2, 20));
-    let body = if random.below(3) == 0 { Vec::new() } else { parts(&[function.as_bytes(), b"\0unique\0data"]) };
+    let body = if random.below(3) == 0 {
+        Vec::new()
+    } else {
+        parts(&[function.as_bytes(), b"\0unique\0data"])
+    };
     parts(&[b"\0REQ", &be32(code), &be32(body.len()), &body])
 }
 
 fn aerospike(random: &mut Random) -> Vec<u8> {
-    let body = format!("{}\n", pick(random, &["node", "build\nfeatures", "partition-generation", "a"]));
+    let body = format!(
+        "{}\n",
+        pick(random, &["node", "build\nfeatures", "partition-generation", "a"])
+    );
     parts(&[&[2, 1, 0, 0], &be32(body.len()), body.as_bytes()])
 }
 
@@ -294,7 +409,14 @@ fn iscsi(random: &mut Random) -> Vec<u8> {
 fn modbus(random: &mut Random) -> Vec<u8> {
     let (unit, function) = (random.below(3) as u8, [1, 2, 3, 4, 6][random.below(5)]);
     let (id, address, count) = (random.below(2000), random.below(5000), 1 + random.below(100));
-    parts(&[&be16(id), &be16(0), &be16(6), &[unit, function], &be16(address), &be16(count)])
+    parts(&[
+        &be16(id),
+        &be16(0),
+        &be16(6),
+        &[unit, function],
+        &be16(address),
+        &be16(count),
+    ])
 }
 
 fn tpkt(random: &mut Random) -> Vec<u8> {
@@ -310,7 +432,12 @@ fn dce_rpc(random: &mut Random) -> Vec<u8> {
     let length = 60 + random.below(100);
     let body = bytes(random, length);
     match random.below(2) {
-        0 => parts(&[&[5, 0, 11, 3, 16, 0, 0, 0], &(length as u16).to_le_bytes(), &[0; 2], &body]),
+        0 => parts(&[
+            &[5, 0, 11, 3, 16, 0, 0, 0],
+            &(length as u16).to_le_bytes(),
+            &[0; 2],
+            &body,
+        ]),
         _ => parts(&[&be32(length + 4), [b"\xffSMB", b"\xfeSMB"][random.below(2)], &body]),
     }
 }
@@ -329,8 +456,22 @@ fn openflow(random: &mut Random) -> Vec<u8> {
     let (version, id) = (1 + random.below(6) as u8, random.below(100));
     match random.below(3) {
         0 => parts(&[&[version, 0], &be16(8), &be32(id)]),
-        1 => parts(&[&[version, 0], &be16(16), &be32(id), &be16(1), &be16(8), &be32(1 << version)]),
-        _ => parts(&[&[version, 0], &be16(8), &be32(id), &[version, 5], &be16(8), &be32(id + 1)]),
+        1 => parts(&[
+            &[version, 0],
+            &be16(16),
+            &be32(id),
+            &be16(1),
+            &be16(8),
+            &be32(1 << version),
+        ]),
+        _ => parts(&[
+            &[version, 0],
+            &be16(8),
+            &be32(id),
+            &[version, 5],
+            &be16(8),
+            &be32(id + 1),
+        ]),
     }
 }
 
@@ -340,7 +481,15 @@ fn afp(random: &mut Random) -> Vec<u8> {
     match random.below(3) {
         0 => parts(&[&[0, 3], &id, &[0; 12]]),
         1 => parts(&[&[0, 4], &id, &be32(0), &be32(6), &be32(0), &[1, 4, 0, 0, 4, 0]]),
-        _ => parts(&[&[0, 2], &id, &be32(0), &be32(6), &be32(0), &[17, 0, 0, 2], &bytes(random, 2)]),
+        _ => parts(&[
+            &[0, 2],
+            &id,
+            &be32(0),
+            &be32(6),
+            &be32(0),
+            &[17, 0, 0, 2],
+            &bytes(random, 2),
+        ]),
     }
 }
 
@@ -348,15 +497,33 @@ fn doip(random: &mut Random) -> Vec<u8> {
     let (version, tester) = (1 + random.below(3) as u8, be16(0x0e00 + random.below(256)));
     let activation = parts(&[&tester, &[random.below(2) as u8], &[0; 4]]);
     let reserved = vec![0; 4 * random.below(2)];
-    parts(&[&[version, !version], &be16(5), &be32(activation.len() + reserved.len()), &activation, &reserved])
+    parts(&[
+        &[version, !version],
+        &be16(5),
+        &be32(activation.len() + reserved.len()),
+        &activation,
+        &reserved,
+    ])
 }
 
 fn fastcgi(random: &mut Random) -> Vec<u8> {
     let (id, path) = (be16(1 + random.below(3)), word(random, 1, 100));
-    let begin = parts(&[&[1, 1], &id, &be16(8), &[0; 2], &be16(1), &[random.below(2) as u8], &[0; 5]]);
+    let begin = parts(&[
+        &[1, 1],
+        &id,
+        &be16(8),
+        &[0; 2],
+        &be16(1),
+        &[random.below(2) as u8],
+        &[0; 5],
+    ]);
     let parameter = parts(&[&[15, path.len() as u8], b"SCRIPT_FILENAME", path.as_bytes()]);
     let parameters = parts(&[&[1, 4], &id, &be16(parameter.len()), &[0; 2], &parameter]);
-    if random.below(2) == 0 { begin } else { parts(&[&begin, &parameters]) }
+    if random.below(2) == 0 {
+        begin
+    } else {
+        parts(&[&begin, &parameters])
+    }
 }
 
 /// Little-endian numbers of eight bytes: type, length, then what the type says.
@@ -365,7 +532,13 @@ fn dqlite(random: &mut Random) -> Vec<u8> {
     let address = format!("127.0.0.1:{}", 1000 + random.below(9000));
     let (kind, numbers) = (1 + random.below(5), 2 + random.below(5));
     match random.below(2) {
-        0 => parts(&[&le64(1), &le64(1 + random.below(9)), &le64(16), address.as_bytes(), &[0; 2]]),
+        0 => parts(&[
+            &le64(1),
+            &le64(1 + random.below(9)),
+            &le64(16),
+            address.as_bytes(),
+            &[0; 2],
+        ]),
         _ => {
             let body: Vec<u8> = (0..numbers).flat_map(|_| le64(random.below(300))).collect();
             parts(&[&le64(kind), &le64(body.len()), &body])
@@ -395,5 +568,7 @@ fn bytes(random: &mut Random, count: usize) -> Vec<u8> {
 
 /// Lower-case letters, as many as `least` to `most`.
 fn word(random: &mut Random, least: usize, most: usize) -> String {
-    (0..least + random.below(most - least + 1)).map(|_| char::from(b'a' + random.below(26) as u8)).collect()
+    (0..least + random.below(most - least + 1))
+        .map(|_| char::from(b'a' + random.below(26) as u8))
+        .collect()
 }

@@ -58,17 +58,39 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
 
     for event in tape.events() {
         match *event {
-            TapeEvent::Open { field: id, at, len, prefix, count, .. } => {
+            TapeEvent::Open {
+                field: id,
+                at,
+                len,
+                prefix,
+                count,
+                ..
+            } => {
                 let field = schema::field(id).expect("events are about fields");
                 let (path, is) = (path(&mut levels, id, field), opened(field, count));
                 let numbered = matches!(is, Is::Array(_) | Is::Tags(_)).then_some(0);
                 let bytes = levels.last().map_or(pdu, |level| level.bytes);
-                levels.push(Level { path: path.clone(), numbered, bytes });
+                levels.push(Level {
+                    path: path.clone(),
+                    numbered,
+                    bytes,
+                });
                 if id.ord > 0 {
-                    rows.push(Row { path, at, len, prefix, is });
+                    rows.push(Row {
+                        path,
+                        at,
+                        len,
+                        prefix,
+                        is,
+                    });
                 }
             }
-            TapeEvent::Leaf { field: id, at, len, value } => {
+            TapeEvent::Leaf {
+                field: id,
+                at,
+                len,
+                value,
+            } => {
                 let field = schema::field(id).expect("events are about fields");
                 let source = levels.last().map_or(pdu, |level| level.bytes);
                 let bytes = &source[at as usize..(at + len) as usize];
@@ -96,15 +118,27 @@ fn path(levels: &mut [Level], id: FieldId, field: &FieldSpec) -> String {
     let name = if id.ord == 0 && is_message { "" } else { field.name };
     match levels.last_mut() {
         // A tagged field that the schema knows has no node of its own: its tag, its size and its value follow each other.
-        Some(Level { path, numbered: Some(index), .. }) if matches!(id, header::TAG | header::TAG_SIZE) => {
+        Some(Level {
+            path,
+            numbered: Some(index),
+            ..
+        }) if matches!(id, header::TAG | header::TAG_SIZE) => {
             let path = format!("{path}[{index}].{name}");
             *index += u32::from(id == header::TAG_SIZE);
             path
         }
-        Some(Level { path, numbered: Some(_), .. }) if path.ends_with("TaggedFields") && id != header::TAGGED_FIELD => {
+        Some(Level {
+            path,
+            numbered: Some(_),
+            ..
+        }) if path.ends_with("TaggedFields") && id != header::TAGGED_FIELD => {
             format!("{}{name}", path.trim_end_matches("TaggedFields"))
         }
-        Some(Level { path, numbered: Some(index), .. }) => {
+        Some(Level {
+            path,
+            numbered: Some(index),
+            ..
+        }) => {
             *index += 1;
             format!("{path}[{}]", *index - 1)
         }

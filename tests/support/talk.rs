@@ -73,7 +73,13 @@ pub struct Dissected {
 impl Talk {
     /// Silence.
     pub fn new() -> Talk {
-        Talk { analysis: Analysis::new(), said: Vec::new(), client: "broker", lines: Vec::new(), time_ns: BEGINNING_NS }
+        Talk {
+            analysis: Analysis::new(),
+            said: Vec::new(),
+            client: "broker",
+            lines: Vec::new(),
+            time_ns: BEGINNING_NS,
+        }
     }
 
     /// A connection from a machine.
@@ -84,7 +90,13 @@ impl Talk {
     /// A connection from a machine to that of a controller.
     pub fn connect_to(&mut self, client: Address, server: Address) -> Line {
         let id = self.analysis.state.add_connection(Some(ends(client, server)));
-        self.lines.push(Connection { id, client, server, correlation_id: -1, version: 0 });
+        self.lines.push(Connection {
+            id,
+            client,
+            server,
+            correlation_id: -1,
+            version: 0,
+        });
         Line(self.lines.len() - 1)
     }
 
@@ -111,7 +123,10 @@ impl Talk {
             seen::DATA,
             Side::B,
             (0, [0; 2]),
-            SeqAnalysis { acks_unseen: true, ..SeqAnalysis::default() },
+            SeqAnalysis {
+                acks_unseen: true,
+                ..SeqAnalysis::default()
+            },
         );
     }
 
@@ -127,7 +142,10 @@ impl Talk {
         let sight = TcpFrame {
             stream: id.0,
             completeness: bits,
-            frame_ref: FrameRef { frame: self.said.len() as u32, time: Timestamp(self.time_ns) },
+            frame_ref: FrameRef {
+                frame: self.said.len() as u32,
+                time: Timestamp(self.time_ns),
+            },
             sender,
             client: (bits & seen::SYN != 0).then_some(Side::A),
             addresses: ends(client, server),
@@ -183,14 +201,28 @@ impl Talk {
     /// A request of which the capture holds only the beginning that `cut` leaves of it.
     pub fn ask_cut<R: Request>(&mut self, line: Line, version: i16, request: &R, cut: impl Fn(&[u8]) -> &[u8]) {
         let bytes = self.request(line, version, request);
-        self.put(cut(&bytes).to_vec(), Pdu { length: bytes.len() as u32, ..self.about(line, Side::A) });
+        self.put(
+            cut(&bytes).to_vec(),
+            Pdu {
+                length: bytes.len() as u32,
+                ..self.about(line, Side::A)
+            },
+        );
     }
 
     /// The beginning of an answer with this number of bytes, which does not end.
     pub fn begin_answer(&mut self, line: Line, size: u32) {
         let (captured, sequence) = (&size.to_be_bytes(), Some((1, 5)));
-        let segment = Segment { captured, length: 4, sequence, max_size: 1 << 20 };
-        self.analysis.state.connection_mut(self.lines[line.0].id).first_pdu(Side::B, &segment);
+        let segment = Segment {
+            captured,
+            length: 4,
+            sequence,
+            max_size: 1 << 20,
+        };
+        self.analysis
+            .state
+            .connection_mut(self.lines[line.0].id)
+            .first_pdu(Side::B, &segment);
     }
 
     /// The answer to the last request of the line, in the version of that.
@@ -212,7 +244,11 @@ impl Talk {
         response: &R,
         change: impl Fn(Vec<u8>) -> Vec<u8>,
     ) {
-        let Connection { correlation_id, version, .. } = self.lines[line.0];
+        let Connection {
+            correlation_id,
+            version,
+            ..
+        } = self.lines[line.0];
         let header = ResponseHeader::default().with_correlation_id(correlation_id);
         let bytes = change(framed(&header, R::header_version(version), response, version));
         self.put(bytes, self.about(line, Side::B));
@@ -220,30 +256,62 @@ impl Talk {
 
     /// Bytes of the client of which nobody knows to which message they belong.
     pub fn stray(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(bytes, Pdu { is_stray: true, ..self.about(line, Side::A) });
+        self.put(
+            bytes,
+            Pdu {
+                is_stray: true,
+                ..self.about(line, Side::A)
+            },
+        );
     }
 
     /// Bytes of the server that are no message.
     pub fn stray_answer(&mut self, line: Line, bytes: Vec<u8>) {
-        self.put(bytes, Pdu { is_stray: true, ..self.about(line, Side::B) });
+        self.put(
+            bytes,
+            Pdu {
+                is_stray: true,
+                ..self.about(line, Side::B)
+            },
+        );
     }
 
     /// What is said of a message: of its bytes, and by its rules.
     pub fn told(&self, said: &Dissected) -> Vec<Told> {
         let id = said.summary.id.expect("every message is recorded");
-        said.tape.events().iter().filter_map(of_the_bytes).chain(told(&self.analysis, id)).collect()
+        said.tape
+            .events()
+            .iter()
+            .filter_map(of_the_bytes)
+            .chain(told(&self.analysis, id))
+            .collect()
     }
 
     /// A message as tables take it.
     pub fn seen(&self, said: &Dissected) -> TappedPdu {
-        let pdu = Pdu { captured: &said.bytes, ..said.about };
+        let pdu = Pdu {
+            captured: &said.bytes,
+            ..said.about
+        };
         TappedPdu::new(&said.summary, &pdu, &said.tape, &self.analysis.state).expect("every message is recorded")
     }
 
     /// Looks again at the message at this place.
     pub fn look_again(&mut self, index: usize) -> Tape {
-        let (Dissected { bytes, summary, about, .. }, mut tape) = (&self.said[index], Tape::new());
-        self.analysis.dissect(&Pdu { captured: bytes, ..*about }, Pass::Again(summary.id), &mut tape);
+        let (
+            Dissected {
+                bytes, summary, about, ..
+            },
+            mut tape,
+        ) = (&self.said[index], Tape::new());
+        self.analysis.dissect(
+            &Pdu {
+                captured: bytes,
+                ..*about
+            },
+            Pass::Again(summary.id),
+            &mut tape,
+        );
         tape
     }
 
@@ -264,7 +332,10 @@ impl Talk {
         Pdu {
             captured: &[],
             length: 0,
-            frame: FrameRef { frame: self.said.len() as u32 + 1, time: Timestamp(self.time_ns) },
+            frame: FrameRef {
+                frame: self.said.len() as u32 + 1,
+                time: Timestamp(self.time_ns),
+            },
             connection: self.lines[line.0].id,
             sender,
             server: Some(Side::B),
@@ -275,11 +346,26 @@ impl Talk {
 
     /// Puts bytes on the line; they are all that was sent, unless `about` has a length already.
     fn put(&mut self, bytes: Vec<u8>, about: Pdu<'static>) {
-        let about = Pdu { length: about.length.max(bytes.len() as u32), ..about };
+        let about = Pdu {
+            length: about.length.max(bytes.len() as u32),
+            ..about
+        };
         let mut tape = Tape::new();
         self.analysis.on_frame(about.frame, Timestamp(BEGINNING_NS));
-        let summary = self.analysis.dissect(&Pdu { captured: &bytes, ..about }, Pass::First, &mut tape);
-        self.said.push(Dissected { bytes, tape, summary, about });
+        let summary = self.analysis.dissect(
+            &Pdu {
+                captured: &bytes,
+                ..about
+            },
+            Pass::First,
+            &mut tape,
+        );
+        self.said.push(Dissected {
+            bytes,
+            tape,
+            summary,
+            about,
+        });
     }
 }
 
@@ -292,8 +378,11 @@ fn ends(client: Address, server: Address) -> [SocketAddr; 2] {
 /// A header and a body as one PDU.
 fn framed(header: &impl Encodable, header_version: i16, body: &impl Encodable, version: i16) -> Vec<u8> {
     let mut message = BytesMut::new();
-    header.encode(&mut message, header_version).expect("kafka-protocol encodes every header");
-    body.encode(&mut message, version).expect("kafka-protocol encodes every message of its version");
+    header
+        .encode(&mut message, header_version)
+        .expect("kafka-protocol encodes every header");
+    body.encode(&mut message, version)
+        .expect("kafka-protocol encodes every message of its version");
     [&(message.len() as u32).to_be_bytes()[..], &message].concat()
 }
 

@@ -31,7 +31,10 @@ pub fn tiled(events: &[TapeEvent]) -> u32 {
             }
             TapeEvent::Close => {
                 let (opened, in_buffer) = open.pop().expect("what closes was opened");
-                assert!(in_buffer || opened == end, "what closes at {end} was opened with end {opened}");
+                assert!(
+                    in_buffer || opened == end,
+                    "what closes at {end} was opened with end {opened}"
+                );
                 end = opened;
             }
             TapeEvent::Fault { .. } => {}

@@ -26,7 +26,12 @@ pub struct Told {
 
 /// What the rules of its message say of a recorded PDU.
 pub fn told(analysis: &Analysis, pdu: PduId) -> Vec<Told> {
-    analysis.journal.findings_of(pdu).iter().map(|finding| tell(analysis, finding)).collect()
+    analysis
+        .journal
+        .findings_of(pdu)
+        .iter()
+        .map(|finding| tell(analysis, finding))
+        .collect()
 }
 
 /// What is said of connections, each with its frame.
@@ -36,23 +41,42 @@ pub fn of_connections(analysis: &Analysis) -> Vec<(u32, Told)> {
         Site::Frame(frame) => Some((frame, tell(analysis, finding))),
         Site::Pdu(_) => None,
     };
-    analysis.journal.connection_findings().iter().filter_map(with_frame).collect()
+    analysis
+        .journal
+        .connection_findings()
+        .iter()
+        .filter_map(with_frame)
+        .collect()
 }
 
 fn tell(analysis: &Analysis, finding: &Finding) -> Told {
     let mut text = String::new();
     analysis.write_finding(finding, &mut text);
-    let evidence = analysis.evidence_frame(finding).map(|frame| (finding.rule.evidence, frame));
+    let evidence = analysis
+        .evidence_frame(finding)
+        .map(|frame| (finding.rule.evidence, frame));
     assert!(evidence.is_some() || finding.evidence.is_none(), "evidence is recorded");
     let times = analysis.occurrences(finding).map(|streak| streak.count);
-    Told { rule: &finding.rule.info, text, place: finding.place, evidence, times }
+    Told {
+        rule: &finding.rule.info,
+        text,
+        place: finding.place,
+        evidence,
+        times,
+    }
 }
 
 impl Display for Told {
     /// `[Warn level_not_supported at 0x0065, 22B: text (evidence: frame 105)]`; what is said of the PDU as a whole has no
     /// bytes.
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Told { rule, text, place, evidence, .. } = self;
+        let Told {
+            rule,
+            text,
+            place,
+            evidence,
+            ..
+        } = self;
         write!(f, "[{:?} {}", rule.severity, rule.name)?;
         if *place != ByteRange::WHOLE_PDU {
             write!(f, " at 0x{:04x}, {}B", place.at, place.len)?;

@@ -49,7 +49,9 @@ pub fn tshark() -> &'static Tshark {
     TSHARK.get_or_init(|| {
         let tshark = Tshark::with_plugin("ours", &plugin());
         let (plugins, said) = tshark.output(&["-G", "plugins"]);
-        let is_loaded = plugins.lines().any(|line| line.ends_with("/kraft.so") && line.contains(HOME_PREFIX));
+        let is_loaded = plugins
+            .lines()
+            .any(|line| line.ends_with("/kraft.so") && line.contains(HOME_PREFIX));
         assert!(is_loaded, "tshark does not load the plugin. It says:\n{plugins}{said}");
         tshark
     })
@@ -72,22 +74,35 @@ pub fn release() -> &'static Tshark {
 /// A test has another environment than a shell, so cargo builds anew even if it has just built there.
 fn build_release() -> PathBuf {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let status = Command::new(cargo).args(["build", "--quiet", "--release", "--locked", "--lib"]).status();
-    assert!(status.is_ok_and(|status| status.success()), "cargo runs this test, so it can build the plugin");
-    env::var_os("CARGO_TARGET_DIR").map_or_else(|| "target".into(), PathBuf::from).join("release/libkraft.so")
+    let status = Command::new(cargo)
+        .args(["build", "--quiet", "--release", "--locked", "--lib"])
+        .status();
+    assert!(
+        status.is_ok_and(|status| status.success()),
+        "cargo runs this test, so it can build the plugin"
+    );
+    env::var_os("CARGO_TARGET_DIR")
+        .map_or_else(|| "target".into(), PathBuf::from)
+        .join("release/libkraft.so")
 }
 
 /// All statistics of the plugin, as arguments of tshark. It prints the last one first, so the story and the events come last.
 pub fn statistics() -> Vec<String> {
     let tables = (0..REPORT_TAP).map(|number| Tap::new(number).names().0);
     let names = ["events", "story", "tree", "srt"].into_iter().chain(tables);
-    names.flat_map(|name| ["-z".to_owned(), format!("kraft,{name}")]).collect()
+    names
+        .flat_map(|name| ["-z".to_owned(), format!("kraft,{name}")])
+        .collect()
 }
 
 impl Tshark {
     /// A tshark that finds this plugin in a home folder of this name, be it one that it will load or not.
     pub fn with_plugin(name: &str, plugin: &[u8]) -> Tshark {
-        let tshark = Tshark { home: home(name), as_nobody: is_root(), commands: OnceLock::new() };
+        let tshark = Tshark {
+            home: home(name),
+            as_nobody: is_root(),
+            commands: OnceLock::new(),
+        };
         static VERSION: OnceLock<String> = OnceLock::new();
         let version = VERSION.get_or_init(|| minor_version(&tshark.run(&["--version"])));
         let folder = tshark.home.join(format!(".local/lib/wireshark/plugins/{version}/epan"));
@@ -109,8 +124,14 @@ impl Tshark {
         self.commands.get_or_init(|| {
             // A file cannot be run while a process has it open for writing, and other tests start processes. So `cp` writes it.
             let folder = self.folder("bin");
-            let copied = Command::new("cp").arg(env!("CARGO_BIN_EXE_kraft-story")).arg(&folder).status();
-            assert!(copied.is_ok_and(|status| status.success()), "the command cannot be copied");
+            let copied = Command::new("cp")
+                .arg(env!("CARGO_BIN_EXE_kraft-story"))
+                .arg(&folder)
+                .status();
+            assert!(
+                copied.is_ok_and(|status| status.success()),
+                "the command cannot be copied"
+            );
             folder
         })
     }
@@ -121,7 +142,9 @@ impl Tshark {
     /// If it fails.
     pub fn run_command(&self, arguments: &[&str]) -> String {
         let program = self.commands().join("kraft-story");
-        let output = self.with_home(&[&[&*program.to_string_lossy()], arguments].concat()).output();
+        let output = self
+            .with_home(&[&[&*program.to_string_lossy()], arguments].concat())
+            .output();
         texts(output.expect("it can be run"), arguments).0
     }
 
@@ -133,7 +156,10 @@ impl Tshark {
     /// A copy of a file where the user of tshark can read it.
     pub fn readable(&self, path: &Path) -> String {
         let name = path.file_name().expect("a capture has a name");
-        self.write(&name.to_string_lossy(), &fs::read(path).unwrap_or_else(|e| panic!("{}: {e}", path.display())))
+        self.write(
+            &name.to_string_lossy(),
+            &fs::read(path).unwrap_or_else(|e| panic!("{}: {e}", path.display())),
+        )
     }
 
     /// A file of its own that tshark can read.
@@ -170,7 +196,10 @@ impl Tshark {
     /// # Panics
     /// If it fails.
     pub fn output_under(&self, program: &[&str], arguments: &[&str]) -> (String, String) {
-        texts(self.attempt_under(program, arguments), &[program, &["tshark"], arguments].concat())
+        texts(
+            self.attempt_under(program, arguments),
+            &[program, &["tshark"], arguments].concat(),
+        )
     }
 
     fn attempt_under(&self, program: &[&str], arguments: &[&str]) -> Output {
@@ -184,9 +213,22 @@ impl Tshark {
     /// If it fails, or GNU time is not installed.
     pub fn cost(&self, arguments: &[&str]) -> (String, Cost) {
         let (printed, said) = self.output_under(&["time", "--format=\n%U %S %M"], arguments);
-        let numbers = said.lines().last().into_iter().flat_map(str::split_whitespace).flat_map(str::parse);
-        let [user, system, memory] = numbers.collect::<Vec<f64>>()[..] else { panic!("GNU time says:\n{said}") };
-        (printed, Cost { time: Duration::from_secs_f64(user + system), memory: memory as u64 })
+        let numbers = said
+            .lines()
+            .last()
+            .into_iter()
+            .flat_map(str::split_whitespace)
+            .flat_map(str::parse);
+        let [user, system, memory] = numbers.collect::<Vec<f64>>()[..] else {
+            panic!("GNU time says:\n{said}")
+        };
+        (
+            printed,
+            Cost {
+                time: Duration::from_secs_f64(user + system),
+                memory: memory as u64,
+            },
+        )
     }
 
     /// The results of sharkd, Wireshark's server, for these methods with their parameters.
@@ -195,7 +237,11 @@ impl Tshark {
     /// If there is no sharkd, or it refuses a request.
     pub fn sharkd<const N: usize>(&self, requests: [(&str, Value); N]) -> [Value; N] {
         let mut command = self.with_home(&["sharkd", "-"]);
-        let started = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let started = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn();
         let mut sharkd = started.unwrap_or_else(|error| panic!("{NO_SHARKD} ({error})"));
         let mut input = sharkd.stdin.take().expect("it was piped");
         for (method, params) in requests {
@@ -204,19 +250,36 @@ impl Tshark {
         }
         drop(input);
         let (answers, said) = texts(sharkd.wait_with_output().expect("it was started"), &["sharkd"]);
-        let answers: Vec<Value> = answers.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-        let results: Vec<Value> = answers.iter().filter_map(|answer| answer.get("result").cloned()).collect();
-        results.try_into().unwrap_or_else(|_| panic!("sharkd answers {answers:?}\n{said}"))
+        let answers: Vec<Value> = answers
+            .lines()
+            .filter_map(|line| serde_json::from_str(line).ok())
+            .collect();
+        let results: Vec<Value> = answers
+            .iter()
+            .filter_map(|answer| answer.get("result").cloned())
+            .collect();
+        results
+            .try_into()
+            .unwrap_or_else(|_| panic!("sharkd answers {answers:?}\n{said}"))
     }
 
     /// A command of the user whose home folder has the plugin.
     fn with_home(&self, words: &[&str]) -> Command {
         let (user, group) = (format!("--reuid={NOBODY}"), format!("--regid={NOBODY}"));
-        let as_nobody: &[&str] = if self.as_nobody { &["setpriv", &user, &group, "--clear-groups"] } else { &[] };
+        let as_nobody: &[&str] = if self.as_nobody {
+            &["setpriv", &user, &group, "--clear-groups"]
+        } else {
+            &[]
+        };
         let words = [as_nobody, words].concat();
         let mut command = Command::new(words[0]);
-        command.args(&words[1..]).env("HOME", &self.home).env("XDG_CONFIG_HOME", self.home.join(".config"));
-        command.envs(UNUSED_FOLDERS.map(|variable| (variable, self.home.join("none")))).stdin(Stdio::null());
+        command
+            .args(&words[1..])
+            .env("HOME", &self.home)
+            .env("XDG_CONFIG_HOME", self.home.join(".config"));
+        command
+            .envs(UNUSED_FOLDERS.map(|variable| (variable, self.home.join("none"))))
+            .stdin(Stdio::null());
         command
     }
 }
@@ -244,7 +307,9 @@ pub fn plugin() -> Vec<u8> {
 fn home(name: &str) -> PathBuf {
     for entry in fs::read_dir(env::temp_dir()).into_iter().flatten().flatten() {
         let folder = entry.file_name();
-        let owner = folder.to_str().and_then(|folder| folder.strip_prefix(HOME_PREFIX)?.split('-').next());
+        let owner = folder
+            .to_str()
+            .and_then(|folder| folder.strip_prefix(HOME_PREFIX)?.split('-').next());
         if owner.is_some_and(|pid| !Path::new("/proc").join(pid).exists()) {
             let _ = fs::remove_dir_all(entry.path());
         }
@@ -262,7 +327,9 @@ fn is_root() -> bool {
 
 /// `4.0` of `TShark (Wireshark) 4.0.17 ...`.
 pub fn minor_version(text: &str) -> String {
-    let version = text.split_whitespace().find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
+    let version = text
+        .split_whitespace()
+        .find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
     let parts: Vec<&str> = version.expect("tshark tells its version").split('.').take(2).collect();
     parts.join(".")
 }

@@ -48,8 +48,16 @@ pub fn to_tape(direction: Direction, bytes: &[u8], tape: &mut Tape) {
     };
     let size = reader.bytes(SIZE_PREFIX);
     let head = decode(head, version, &mut reader, tape);
-    let body = decode(schema::api(62).expect("an API of Kafka").message(direction), 4, &mut reader, tape);
-    assert!(size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0, "a whole message");
+    let body = decode(
+        schema::api(62).expect("an API of Kafka").message(direction),
+        4,
+        &mut reader,
+        tape,
+    );
+    assert!(
+        size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0,
+        "a whole message"
+    );
 }
 
 /// Decodes a Fetch response. `records` says which records are read.
@@ -62,9 +70,15 @@ pub fn fetched_to_tape(bytes: &[u8], records: fn() -> RecordsWanted, tape: &mut 
     let mut reader = ByteReader::new(bytes, bytes.len() as u32);
     let size = reader.bytes(SIZE_PREFIX);
     let head = decode(&RESPONSE_HEADER, 1, &mut reader, tape);
-    let mut context = DecodeContext { records_wanted: records, ..DecodeContext::default() };
+    let mut context = DecodeContext {
+        records_wanted: records,
+        ..DecodeContext::default()
+    };
     let body = decode_with_context(&mut context, &FETCH_RESPONSE, FETCH_VERSION, &mut reader, tape);
-    assert!(size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0, "a complete message");
+    assert!(
+        size.is_ok() && head.is_ok() && body.is_ok() && reader.remaining() == 0,
+        "a complete message"
+    );
 }
 
 /// A controller and those that register with it.
@@ -93,7 +107,10 @@ impl Exchange {
     /// So many connections. What goes over them are copies of these two messages, with other numbers in them.
     pub fn new(connections: usize, request: &[u8], response: &[u8]) -> Exchange {
         let mut analysis = Analysis::new();
-        let connect = |number| Connection { id: analysis.state.add_connection(Some(ends(number))), next: [1, 1] };
+        let connect = |number| Connection {
+            id: analysis.state.add_connection(Some(ends(number))),
+            next: [1, 1],
+        };
         let connections = (0..connections).map(connect).collect();
         let (request, response) = (request.to_vec(), response.to_vec());
         Exchange {
@@ -114,7 +131,9 @@ impl Exchange {
         put(&mut self.request, correlation, number.to_be_bytes());
         put(&mut self.request, broker, (number % BROKERS).to_be_bytes());
         if !self.shares_directories {
-            DIRECTORIES.into_iter().for_each(|at| put(&mut self.request, at, (number % BROKERS).to_be_bytes()));
+            DIRECTORIES
+                .into_iter()
+                .for_each(|at| put(&mut self.request, at, (number % BROKERS).to_be_bytes()));
         }
         self.hear(number, Side::A)
     }
@@ -133,18 +152,29 @@ impl Exchange {
     fn hear(&mut self, number: i32, sender: Side) -> Summary {
         let turn = number as usize % self.connections.len();
         let Connection { id, next } = &mut self.connections[turn];
-        let captured = if sender == Side::A { &*self.request } else { &*self.response };
+        let captured = if sender == Side::A {
+            &*self.request
+        } else {
+            &*self.response
+        };
         let length = captured.len() as u32;
         let first = next[sender as usize];
         next[sender as usize] = first.wrapping_add(length);
         let sequence = Some((first, next[sender as usize]));
-        let first_pdu = self
-            .analysis
-            .state
-            .connection_mut(*id)
-            .first_pdu(sender, &Segment { captured, length, sequence, max_size: MAX_SIZE });
+        let first_pdu = self.analysis.state.connection_mut(*id).first_pdu(
+            sender,
+            &Segment {
+                captured,
+                length,
+                sequence,
+                max_size: MAX_SIZE,
+            },
+        );
         self.frame += 1;
-        let sighting = FrameRef { frame: self.frame, time: Timestamp(BEGINNING_NS + i64::from(self.frame) * PAUSE_NS) };
+        let sighting = FrameRef {
+            frame: self.frame,
+            time: Timestamp(BEGINNING_NS + i64::from(self.frame) * PAUSE_NS),
+        };
         self.analysis.on_frame(sighting, Timestamp(BEGINNING_NS));
         let pdu = Pdu {
             captured,

@@ -35,11 +35,14 @@ pub const FULL_LAST_FRAME: Worst = worst("9,600 troubles, then 2,000 messages in
 
 /// All of them.
 pub const ALL: &[Worst] = &[
-    worst("registrations that nobody answers, after 2,000 finalized features", |talk| {
-        let levels: Vec<Vec<u8>> = (0..2_000).map(|i| record(i, &level(&format!("{i:x}"), 3))).collect();
-        talk.fetch(METADATA, &batch(0, 0, &levels));
-        talk.repeat(|talk, id| talk.ask(62, 4, registration(id, b"", &[])));
-    }),
+    worst(
+        "registrations that nobody answers, after 2,000 finalized features",
+        |talk| {
+            let levels: Vec<Vec<u8>> = (0..2_000).map(|i| record(i, &level(&format!("{i:x}"), 3))).collect();
+            talk.fetch(METADATA, &batch(0, 0, &levels));
+            talk.repeat(|talk, id| talk.ask(62, 4, registration(id, b"", &[])));
+        },
+    ),
     worst("compressed metadata batches of empty records", |talk| {
         let empty = [12, 0, 0, 0, 1, 1, 0].repeat(33_000);
         let empty = counted(0, 1, 33_000, &bombs::gzip(&empty, flate2::Compression::best()));
@@ -49,10 +52,13 @@ pub const ALL: &[Worst] = &[
         let bombs = counted(0, 4, 1, &bombs::zstd(1 << 20)).repeat(64);
         talk.repeat(|talk, _| talk.fetch(METADATA, &bombs));
     }),
-    worst("compressed metadata batches with as many empty members as fit", |talk| {
-        let members = bombs::gzip(&[], flate2::Compression::best()).repeat(2000);
-        talk.repeat(|talk, _| talk.fetch(METADATA, &counted(0, 1, 1, &members)));
-    }),
+    worst(
+        "compressed metadata batches with as many empty members as fit",
+        |talk| {
+            let members = bombs::gzip(&[], flate2::Compression::best()).repeat(2000);
+            talk.repeat(|talk, _| talk.fetch(METADATA, &counted(0, 1, 1, &members)));
+        },
+    ),
     worst("compressed metadata batches, as many as fit", |talk| {
         let batches = counted(0, 4, 1, &bombs::zstd(0)).repeat(500);
         talk.repeat(|talk, _| talk.fetch(METADATA, &batches));
@@ -67,28 +73,48 @@ pub const ALL: &[Worst] = &[
         let fences: Vec<Vec<u8>> = (0..38_000).map(|i| record(i, &fence(i, 7))).collect();
         talk.fetch(METADATA, &batch(0, 0, &fences));
     }),
-    worst("refused JoinGroup requests, after 3,000 members have fallen silent", |talk| {
-        for member in 0..3000 {
-            talk.ask(
-                12,
-                4,
-                [&text(b"g")[..], &[0, 0, 0, 1], &text(format!("{member:x}").as_bytes()), &[0, 0]].concat(),
-            );
-            talk.answer(&[0; 7]);
-        }
-        talk.flush();
-        talk.pause(60_000);
-        let listed = [&[0, 0, 0, 0, 0, 27, 0, 0, 0, 1, 1, 1, 1, 2][..], &text(b"z"), &[0, 1, 0, 0]].concat();
-        talk.repeat(|talk, _| {
-            talk.ask(11, 6, [&text(b"g")[..], &[0; 8], &[1, 0, 1, 1, 0]].concat());
-            talk.answer(&listed);
-        });
-    }),
+    worst(
+        "refused JoinGroup requests, after 3,000 members have fallen silent",
+        |talk| {
+            for member in 0..3000 {
+                talk.ask(
+                    12,
+                    4,
+                    [
+                        &text(b"g")[..],
+                        &[0, 0, 0, 1],
+                        &text(format!("{member:x}").as_bytes()),
+                        &[0, 0],
+                    ]
+                    .concat(),
+                );
+                talk.answer(&[0; 7]);
+            }
+            talk.flush();
+            talk.pause(60_000);
+            let listed = [
+                &[0, 0, 0, 0, 0, 27, 0, 0, 0, 1, 1, 1, 1, 2][..],
+                &text(b"z"),
+                &[0, 1, 0, 0],
+            ]
+            .concat();
+            talk.repeat(|talk, _| {
+                talk.ask(11, 6, [&text(b"g")[..], &[0; 8], &[1, 0, 1, 1, 0]].concat());
+                talk.answer(&listed);
+            });
+        },
+    ),
     worst("clients with long ids that write to 8,000 topics", |talk| {
         let topic = |i: u32| [&text(format!("{i:x}").as_bytes())[..], &[2, 0, 0, 0, 0, 2, 0, 0, 0]].concat();
         let body = [vec![0; 7], varint(8001), (0..8000).flat_map(topic).collect(), vec![0]].concat();
         talk.repeat(|talk, client| {
-            let head = [&[0, 0, 0, 9, 0, 0, 0, 1, 0x7d, 0][..], &[b'0' + client as u8], &[0xff; 0x7cff], &[0]].concat();
+            let head = [
+                &[0, 0, 0, 9, 0, 0, 0, 1, 0x7d, 0][..],
+                &[b'0' + client as u8],
+                &[0xff; 0x7cff],
+                &[0],
+            ]
+            .concat();
             talk.send(End::Client, &sized(&[&head[..], &body].concat()));
         });
     }),
@@ -100,7 +126,9 @@ pub const ALL: &[Worst] = &[
         talk.ask(63, 0, heartbeat(1));
         talk.repeat(|talk, _| talk.send(End::Client, &[0; 4]));
     }),
-    worst("heartbeats of as many brokers as fit", |talk| talk.repeat(|talk, id| talk.ask(63, 0, heartbeat(id)))),
+    worst("heartbeats of as many brokers as fit", |talk| {
+        talk.repeat(|talk, id| talk.ask(63, 0, heartbeat(id)))
+    }),
     worst("registrations in as many clusters as fit", |talk| {
         talk.repeat(|talk, id| {
             talk.ask(62, 4, registration(id, format!("{id:x}").as_bytes(), &[]));
@@ -109,13 +137,25 @@ pub const ALL: &[Worst] = &[
     }),
     worst("descriptions of a quorum with as many observers as fit", |talk| {
         talk.repeat(|talk, id| {
-            talk.ask(55, 0, [&[2][..], &text(METADATA.as_bytes()), &[2, 0, 0, 0, 0, 0, 0, 0]].concat());
+            talk.ask(
+                55,
+                0,
+                [&[2][..], &text(METADATA.as_bytes()), &[2, 0, 0, 0, 0, 0, 0, 0]].concat(),
+            );
             talk.answer(&quorum((0..1000).map(|node| 1000 * id + node), &[1]));
         });
     }),
     worst("votes in as many clusters as fit", |talk| {
         talk.repeat(|talk, id| {
-            let partition = [&[0; 4][..], &id.to_be_bytes(), &id.to_be_bytes(), &[0; 4], &[0; 8], &[0]].concat();
+            let partition = [
+                &[0; 4][..],
+                &id.to_be_bytes(),
+                &id.to_be_bytes(),
+                &[0; 4],
+                &[0; 8],
+                &[0],
+            ]
+            .concat();
             let topic = [&[2][..], &text(METADATA.as_bytes()), &[2], &partition, &[0, 0]].concat();
             talk.ask(52, 0, [&text(format!("{id:x}").as_bytes())[..], &topic].concat());
         });
@@ -123,12 +163,21 @@ pub const ALL: &[Worst] = &[
     worst("registrations with 100 findings each", |talk| {
         talk.repeat(|talk, id| talk.ask(62, 4, registration(id, b"x", &[2, b'P', 1, 0, 0, 0, 0, 0].repeat(100))));
     }),
-    worst("registrations whose listeners have names with the same ends, and hosts that others cannot reach", |talk| {
-        let listener =
-            |i| [&text(format!("same end{i:03}same end").as_bytes())[..], &text(b"::1"), &[0, 1, 0, 0, 0]].concat();
-        let listeners: Vec<u8> = (0..250).flat_map(listener).collect();
-        talk.repeat(|talk, id| talk.ask(62, 4, registration(id, b"x", &listeners)));
-    }),
+    worst(
+        "registrations whose listeners have names with the same ends, and hosts that others cannot reach",
+        |talk| {
+            let listener = |i| {
+                [
+                    &text(format!("same end{i:03}same end").as_bytes())[..],
+                    &text(b"::1"),
+                    &[0, 1, 0, 0, 0],
+                ]
+                .concat()
+            };
+            let listeners: Vec<u8> = (0..250).flat_map(listener).collect();
+            talk.repeat(|talk, id| talk.ask(62, 4, registration(id, b"x", &listeners)));
+        },
+    ),
     worst("connections with one request each", |talk| {
         talk.repeat(|talk, id| {
             talk.turn_to(10_000 + id as u16);
@@ -136,19 +185,26 @@ pub const ALL: &[Worst] = &[
             talk.flush();
         });
     }),
-    worst("refused connections, after quorums of as many clusters as fit into one half", |talk| {
-        talk.until(SIZE / 2, |talk, id| {
-            talk.turn_to(10_000 + id as u16);
-            let cluster = format!("{id:x}");
-            let tag = text(cluster.as_bytes());
-            talk.ask(1, 12, fetch(&[&[1, 0, tag.len() as u8][..], &tag].concat()));
-            talk.ask(55, 0, [&[2][..], &text(METADATA.as_bytes()), &[2, 0, 0, 0, 0, 0, 0, 0]].concat());
-            talk.answer(&quorum(0..0, &(1..=64).collect::<Vec<_>>()));
-        });
-        talk.ask(63, 0, heartbeat(1));
-        talk.answer(&[0; 10]);
-        talk.repeat(|talk, id| talk.refuse(id as u16, 9094));
-    }),
+    worst(
+        "refused connections, after quorums of as many clusters as fit into one half",
+        |talk| {
+            talk.until(SIZE / 2, |talk, id| {
+                talk.turn_to(10_000 + id as u16);
+                let cluster = format!("{id:x}");
+                let tag = text(cluster.as_bytes());
+                talk.ask(1, 12, fetch(&[&[1, 0, tag.len() as u8][..], &tag].concat()));
+                talk.ask(
+                    55,
+                    0,
+                    [&[2][..], &text(METADATA.as_bytes()), &[2, 0, 0, 0, 0, 0, 0, 0]].concat(),
+                );
+                talk.answer(&quorum(0..0, &(1..=64).collect::<Vec<_>>()));
+            });
+            talk.ask(63, 0, heartbeat(1));
+            talk.answer(&[0; 10]);
+            talk.repeat(|talk, id| talk.refuse(id as u16, 9094));
+        },
+    ),
     worst("heartbeats, while the controller of 4,000 brokers is down", |talk| {
         for id in 0..4_000 {
             talk.ask(63, 0, heartbeat(id));
@@ -209,7 +265,13 @@ impl Talk {
     pub fn capture(make: fn(&mut Talk)) -> Vec<u8> {
         let mut writer = CaptureWriter::new();
         let line = writer.open(9_999, 9093);
-        let mut talk = Talk { writer, line, written: 3 * HEADERS, waiting: (End::Client, Vec::new()), last: 0 };
+        let mut talk = Talk {
+            writer,
+            line,
+            written: 3 * HEADERS,
+            waiting: (End::Client, Vec::new()),
+            last: 0,
+        };
         make(&mut talk);
         talk.flush();
         talk.writer.finish()
@@ -236,14 +298,22 @@ impl Talk {
 
     fn ask(&mut self, key: i16, version: i16, body: Vec<u8>) {
         self.last += 1;
-        let head =
-            [&key.to_be_bytes()[..], &version.to_be_bytes(), &self.last.to_be_bytes(), &[0, 1, b'k', 0]].concat();
+        let head = [
+            &key.to_be_bytes()[..],
+            &version.to_be_bytes(),
+            &self.last.to_be_bytes(),
+            &[0, 1, b'k', 0],
+        ]
+        .concat();
         self.send(End::Client, &sized(&[head, body].concat()));
     }
 
     /// Answers the last request.
     fn answer(&mut self, body: &[u8]) {
-        self.send(End::Server, &sized(&[&self.last.to_be_bytes()[..], &[0], body].concat()));
+        self.send(
+            End::Server,
+            &sized(&[&self.last.to_be_bytes()[..], &[0], body].concat()),
+        );
     }
 
     fn send(&mut self, from: End, bytes: &[u8]) {
@@ -281,7 +351,16 @@ impl Talk {
     /// A Fetch request, and the response with these records of a topic.
     fn fetch(&mut self, topic: &str, records: &[u8]) {
         self.ask(1, 12, fetch(&[0]));
-        let partition = [&[0; 6][..], &[0; 24], &[0], &[0xff; 4], &varint(records.len() + 1), records, &[0]].concat();
+        let partition = [
+            &[0; 6][..],
+            &[0; 24],
+            &[0],
+            &[0xff; 4],
+            &varint(records.len() + 1),
+            records,
+            &[0],
+        ]
+        .concat();
         self.answer(&[&[0; 10][..], &[2], &text(topic.as_bytes()), &[2], &partition, &[0, 0]].concat());
     }
 
@@ -292,7 +371,16 @@ impl Talk {
         let asked = [&[0; 8][..], &id, &position, &[0]].concat();
         let head = [&[2][..], &text(METADATA.as_bytes()), &[2]].concat();
         self.ask(59, 0, [&[0, 0, 0, 1, 0, 1, 0, 0][..], &head, &asked, &[0, 0]].concat());
-        let sent = [&[0; 6][..], &id, &size, &position, &varint(chunk.len() + 1), chunk, &[0]].concat();
+        let sent = [
+            &[0; 6][..],
+            &id,
+            &size,
+            &position,
+            &varint(chunk.len() + 1),
+            chunk,
+            &[0],
+        ]
+        .concat();
         self.answer(&[&[0; 6][..], &head, &sent, &[0, 0]].concat());
     }
 }
@@ -342,18 +430,46 @@ fn count(mut elements: &[u8]) -> usize {
 
 /// Fetch v12 of the metadata log, with these tagged fields.
 fn fetch(tags: &[u8]) -> Vec<u8> {
-    let partition = [&[0; 4][..], &[0, 0, 0, 1], &[0; 8], &[0xff; 4], &[0; 8], &[0, 16, 0, 0], &[0]].concat();
+    let partition = [
+        &[0; 4][..],
+        &[0, 0, 0, 1],
+        &[0; 8],
+        &[0xff; 4],
+        &[0; 8],
+        &[0, 16, 0, 0],
+        &[0],
+    ]
+    .concat();
     let topic = [&[2][..], &text(METADATA.as_bytes()), &[2], &partition, &[0]].concat();
-    [&[0, 0, 0, 1][..], &[0; 8], &[0, 16, 0, 0], &[0], &[0; 4], &[0xff; 4], &topic, &[1, 1], tags].concat()
+    [
+        &[0, 0, 0, 1][..],
+        &[0; 8],
+        &[0, 16, 0, 0],
+        &[0],
+        &[0; 4],
+        &[0xff; 4],
+        &topic,
+        &[1, 1],
+        tags,
+    ]
+    .concat()
 }
 
 /// A DescribeQuorum response v0 with these observers and voters.
 fn quorum(observers: impl Iterator<Item = i32>, voters: &[i32]) -> Vec<u8> {
     let all = |nodes: Vec<i32>| {
-        let each = nodes.iter().flat_map(|node| [&node.to_be_bytes()[..], &[0; 9]].concat());
+        let each = nodes
+            .iter()
+            .flat_map(|node| [&node.to_be_bytes()[..], &[0; 9]].concat());
         [varint(nodes.len() + 1), each.collect()].concat()
     };
-    let partition =
-        [&[0; 6][..], &[0, 0, 0, 1, 0, 0, 0, 1], &[0; 8], &all(voters.to_vec()), &all(observers.collect())].concat();
+    let partition = [
+        &[0; 6][..],
+        &[0, 0, 0, 1, 0, 0, 0, 1],
+        &[0; 8],
+        &all(voters.to_vec()),
+        &all(observers.collect()),
+    ]
+    .concat();
     [&[0, 0, 2][..], &text(METADATA.as_bytes()), &[2], &partition, &[0, 0, 0]].concat()
 }

@@ -104,7 +104,10 @@ impl Arguments {
 #[derive(Debug, Args)]
 #[cfg_attr(
     not(target_os = "linux"),
-    allow(dead_code, reason = "other systems take the options only to say that they cannot record")
+    allow(
+        dead_code,
+        reason = "other systems take the options only to say that they cannot record"
+    )
 )]
 pub struct Recording {
     /// Capture while PROGRAM runs, with its TLS keys; only on Linux
@@ -133,7 +136,11 @@ pub struct Recording {
 }
 
 fn no_pipe(file: PathBuf) -> Result<PathBuf, &'static str> {
-    if file == Path::new("-") { Err("a recording needs a file, not a pipe") } else { Ok(file) }
+    if file == Path::new("-") {
+        Err("a recording needs a file, not a pipe")
+    } else {
+        Ok(file)
+    }
 }
 
 #[cfg(test)]
@@ -146,20 +153,27 @@ mod tests {
     fn the_manual_page_says_the_same_as_the_help() {
         let mut page = Vec::new();
         // A manual fills lines, unless they are indented.
-        let (manual, more) = (clap_mangen::Man::new(Arguments::command().after_help(None::<&str>)), MORE.split("\n\n"));
+        let (manual, more) = (
+            clap_mangen::Man::new(Arguments::command().after_help(None::<&str>)),
+            MORE.split("\n\n"),
+        );
         manual.render(&mut page).expect("memory can be written");
         let mut page = String::from_utf8(page).expect("it is text");
         // The crate leaves the values out of the synopsis.
         let (synopsis, description) = (page.find(".SH SYNOPSIS"), page.find(".SH DESCRIPTION"));
         let (start, end) = synopsis.zip(description).expect("a manual has both");
-        let (command, record) =
-            (r"\fBkraft\-story\fR [\fIOPTIONS\fR]", r"\fB\-\-record\fR \fIFILE\fR \-\- \fIPROGRAM\fR");
+        let (command, record) = (
+            r"\fBkraft\-story\fR [\fIOPTIONS\fR]",
+            r"\fB\-\-record\fR \fIFILE\fR \-\- \fIPROGRAM\fR",
+        );
         page.replace_range(
             start..end,
             &format!(".SH SYNOPSIS\n{command} \\fIFILE\\fR...\n.br\n{command} {record}...\n"),
         );
         for (title, lines) in more.filter_map(|section| section.split_once(":\n")) {
-            let lines = lines.lines().map(|line| line.trim_start().replace('-', "\\-").replace('\'', "\\(aq") + "\n");
+            let lines = lines
+                .lines()
+                .map(|line| line.trim_start().replace('-', "\\-").replace('\'', "\\(aq") + "\n");
             page += &format!(".SH {}\n.nf\n{}.fi\n", title.to_uppercase(), lines.collect::<String>());
         }
         page += ".SH SEE ALSO\n.BR tshark (1),\n.BR dumpcap (1),\n.BR tcpdump (1),\n.BR mergecap (1)\n";

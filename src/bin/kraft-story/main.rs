@@ -41,7 +41,11 @@ fn main() -> ExitCode {
 /// Writes a line to standard error. If nobody reads it, the work goes on, and the exit status still tells a failure.
 fn say(text: impl Display) {
     // A terminal would execute the control characters in the name of a file.
-    let _ = writeln!(io::stderr(), "kraft-story: {}", text.to_string().replace(char::is_control, "\u{fffd}"));
+    let _ = writeln!(
+        io::stderr(),
+        "kraft-story: {}",
+        text.to_string().replace(char::is_control, "\u{fffd}")
+    );
 }
 
 /// With `--record`, makes the capture, which is then read like one that the user has named.
@@ -65,12 +69,24 @@ fn tell(arguments: &Arguments) -> io::Result<Verdict> {
     arguments.keys.iter().try_for_each(|keys| open(keys).map(drop))?;
     let mut reading = reader(arguments)?.start()?;
     watch::read(&mut reading, arguments);
-    let (has_secrets, is_cut_short) = (reading.has_secrets() || arguments.keys.is_some(), pipe::has_left_input());
+    let (has_secrets, is_cut_short) = (
+        reading.has_secrets() || arguments.keys.is_some(),
+        pipe::has_left_input(),
+    );
     let mut report = reading.report();
     if is_cut_short {
-        let (text, remedy) =
-            ("Ctrl+C has ended the reading before the end of the capture".to_owned().into(), String::new());
-        report.add_not_read(NotRead { reason: NotReadReason::Limit, text, remedy, count: 1 });
+        let (text, remedy) = (
+            "Ctrl+C has ended the reading before the end of the capture"
+                .to_owned()
+                .into(),
+            String::new(),
+        );
+        report.add_not_read(NotRead {
+            reason: NotReadReason::Limit,
+            text,
+            remedy,
+            count: 1,
+        });
     } else if has_secrets {
         report = tshark::decrypt(report, arguments);
     }
@@ -93,7 +109,11 @@ fn reader(arguments: &Arguments) -> io::Result<Reader<'static>> {
         2.. => return Err(io::Error::other("- can be given only once")),
         _ => {}
     }
-    let mut reader = if arguments.mask { Reader::new().mask() } else { Reader::new() };
+    let mut reader = if arguments.mask {
+        Reader::new().mask()
+    } else {
+        Reader::new()
+    };
     for file in &arguments.files {
         reader = match file {
             _ if is_input(file) => reader.stream("The standard input", Pipe::new(io::stdin())),
@@ -105,8 +125,13 @@ fn reader(arguments: &Arguments) -> io::Result<Reader<'static>> {
         pipe::catch_interrupts()?;
     }
     let reader = arguments.port.iter().fold(reader, |reader, port| reader.port(*port));
-    let reader = arguments.controller_port.iter().fold(reader, |reader, port| reader.controller_port(*port));
-    let timeout = arguments.session_timeout.map(|millis| Duration::from_millis(millis.into()));
+    let reader = arguments
+        .controller_port
+        .iter()
+        .fold(reader, |reader, port| reader.controller_port(*port));
+    let timeout = arguments
+        .session_timeout
+        .map(|millis| Duration::from_millis(millis.into()));
     Ok(timeout.into_iter().fold(reader, Reader::session_timeout))
 }
 

@@ -24,7 +24,9 @@ pub fn catch_interrupts() -> io::Result<()> {
 
 /// Whether the user wants the report now. `is_silent` tells whether the last read has brought nothing.
 pub fn is_time_to_stop(is_silent: bool) -> bool {
-    INTERRUPTED.get().is_some_and(|at| at.elapsed() > if is_silent { WAIT } else { GRACE })
+    INTERRUPTED
+        .get()
+        .is_some_and(|at| at.elapsed() > if is_silent { WAIT } else { GRACE })
 }
 
 /// Whether the user has ended the reading while there was more to read.
@@ -55,7 +57,10 @@ impl Pipe {
             }
         };
         thread::spawn(read);
-        Pipe { chunks, chunk: Cursor::default() }
+        Pipe {
+            chunks,
+            chunk: Cursor::default(),
+        }
     }
 }
 

@@ -27,12 +27,19 @@ pub fn decrypt(mut own: Report, arguments: &Arguments) -> Report {
     };
     match result {
         Ok(mut report) => {
-            for entry in report.not_read.iter_mut().filter(|it| it.reason == NotReadReason::Encrypted) {
+            for entry in report
+                .not_read
+                .iter_mut()
+                .filter(|it| it.reason == NotReadReason::Encrypted)
+            {
                 entry.remedy =
                     "The secrets do not fit. They must be of the same run, and the capture must have the handshakes"
                         .into();
             }
-            let damaged = own.not_read.into_iter().filter(|it| it.reason == NotReadReason::FileDamaged);
+            let damaged = own
+                .not_read
+                .into_iter()
+                .filter(|it| it.reason == NotReadReason::FileDamaged);
             damaged.for_each(|it| report.add_not_read(it));
             return report;
         }
@@ -41,7 +48,12 @@ pub fn decrypt(mut own: Report, arguments: &Arguments) -> Report {
             // TLS at another port may be Kafka's, or that of a browser beside it.
             None if own.verdict == Verdict::NoKafka || arguments.keys.is_some() => {
                 let text = "There are secrets for TLS, but nothing was decrypted".to_owned().into();
-                own.add_not_read(NotRead { reason: NotReadReason::Encrypted, text, remedy, count: 1 });
+                own.add_not_read(NotRead {
+                    reason: NotReadReason::Encrypted,
+                    text,
+                    remedy,
+                    count: 1,
+                });
             }
             None => {}
         },
@@ -65,7 +77,10 @@ fn ask(file: &Path, arguments: &Arguments) -> Result<Report, String> {
             }
             Some(_) if arguments.mask => "Only tshark decrypts, and it fails. To see why, leave out --mask".to_owned(),
             Some(line) => format!("Only tshark decrypts, and it fails. {line}"),
-            None => format!("Only tshark decrypts, and its report cannot be read ({}): {error}", output.status),
+            None => format!(
+                "Only tshark decrypts, and its report cannot be read ({}): {error}",
+                output.status
+            ),
         }
     })
 }
@@ -74,28 +89,51 @@ fn run(file: &Path, arguments: &Arguments) -> io::Result<Output> {
     let start = |program: &&str| {
         let mut tshark = Command::new(program);
         // JSON does not tell where names are, so the plugin has to mask them.
-        let report = if arguments.mask { "kraft,json,mask" } else { "kraft,json" };
-        tshark.args(["-n", "-q", "-z", report, "-r"]).arg(file).args(options(arguments));
+        let report = if arguments.mask {
+            "kraft,json,mask"
+        } else {
+            "kraft,json"
+        };
+        tshark
+            .args(["-n", "-q", "-z", report, "-r"])
+            .arg(file)
+            .args(options(arguments));
         tshark.stdin(Stdio::null()).output()
     };
     let is_found =
         |result: &io::Result<Output>| !result.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    PROGRAMS.iter().map(start).find(is_found).unwrap_or(Err(ErrorKind::NotFound.into()))
+    PROGRAMS
+        .iter()
+        .map(start)
+        .find(is_found)
+        .unwrap_or(Err(ErrorKind::NotFound.into()))
 }
 
 /// The same settings, as tshark takes them.
 fn options(arguments: &Arguments) -> Vec<OsString> {
     let mut options = Vec::new();
     let mut add = |option: &str, value: OsString| options.extend([option.into(), value]);
-    arguments.port.iter().for_each(|port| add("-d", format!("tcp.port=={port},kraft").into()));
+    arguments
+        .port
+        .iter()
+        .for_each(|port| add("-d", format!("tcp.port=={port},kraft").into()));
     if !arguments.controller_port.is_empty() {
-        let ports: String = arguments.controller_port.iter().map(|port| format!(",{port}")).collect();
+        let ports: String = arguments
+            .controller_port
+            .iter()
+            .map(|port| format!(",{port}"))
+            .collect();
         add("-o", format!("kraft.tcp.port:9093{ports}").into());
     }
-    arguments.session_timeout.iter().for_each(|millis| add("-o", format!("kraft.session_timeout:{millis}").into()));
     arguments
-        .keys
+        .session_timeout
         .iter()
-        .for_each(|keys| add("-o", OsString::from_iter(["tls.keylog_file:".as_ref(), keys.as_os_str()])));
+        .for_each(|millis| add("-o", format!("kraft.session_timeout:{millis}").into()));
+    arguments.keys.iter().for_each(|keys| {
+        add(
+            "-o",
+            OsString::from_iter(["tls.keylog_file:".as_ref(), keys.as_os_str()]),
+        )
+    });
     options
 }

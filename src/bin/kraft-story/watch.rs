@@ -47,10 +47,17 @@ fn with_progress(reading: &mut IncrementalReader) {
 
 fn progress_bar(size: Option<u64>) -> ProgressBar {
     let (bar, template) = match size {
-        Some(size) => (ProgressBar::new(size), "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}"),
-        None => (ProgressBar::no_length(), "Reading: {decimal_bytes} so far. Ctrl+C prints the report"),
+        Some(size) => (
+            ProgressBar::new(size),
+            "Reading {wide_bar} {decimal_bytes} of {decimal_total_bytes}",
+        ),
+        None => (
+            ProgressBar::no_length(),
+            "Reading: {decimal_bytes} so far. Ctrl+C prints the report",
+        ),
     };
-    bar.with_style(ProgressStyle::with_template(template).expect("it is valid")).with_finish(ProgressFinish::AndClear)
+    bar.with_style(ProgressStyle::with_template(template).expect("it is valid"))
+        .with_finish(ProgressFinish::AndClear)
 }
 
 /// Looks for news after each second of the capture, and when it falls silent. If that is dear, it takes a tenth of the time at most.
@@ -65,9 +72,16 @@ fn follow(reading: &mut IncrementalReader, style: Style, out: &mut impl Write) -
         has_read |= step != Some(ReadStep::WouldBlock);
         if step.is_none() || (is_due && Instant::now() >= rests_until) {
             let (began, news) = (Instant::now(), reading.problem_updates());
-            (rests_until, has_read, has_told) =
-                (began + began.elapsed().saturating_sub(CHEAP) * 10, false, has_told || !news.is_empty());
-            looked_at = if let Some(ReadStep::Frame(time)) = step { time } else { looked_at };
+            (rests_until, has_read, has_told) = (
+                began + began.elapsed().saturating_sub(CHEAP) * 10,
+                false,
+                has_told || !news.is_empty(),
+            );
+            looked_at = if let Some(ReadStep::Frame(time)) = step {
+                time
+            } else {
+                looked_at
+            };
             news.iter().try_for_each(|news| news.write_text(style, out))?;
         }
         if step.is_none() {

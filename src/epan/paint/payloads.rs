@@ -67,7 +67,10 @@ impl Painter<'_> {
         let Some((field, hf)) = schema::field(id).and_then(|field| Some((field, registered.hf(field)?))) else {
             return;
         };
-        let (bytes, start) = (payload(self.pdu, place.at, place.len, prefix), place.at + u32::from(prefix));
+        let (bytes, start) = (
+            payload(self.pdu, place.at, place.len, prefix),
+            place.at + u32::from(prefix),
+        );
         let mut tree = self.tree();
         // SAFETY: as the caller promises.
         unsafe {
@@ -110,7 +113,9 @@ impl Painter<'_> {
 
     /// Adds the schema id of the bytes at `start`, if they have one.
     unsafe fn schema_id(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(id) = schema_registry::schema_id(bytes) else { return };
+        let Some(id) = schema_registry::schema_id(bytes) else {
+            return;
+        };
         if self.write_topic() && schema_registry::is_internal_topic(self.text.as_bytes()) {
             return;
         }
@@ -121,14 +126,23 @@ impl Painter<'_> {
 
     /// Adds the bytes at `start` as text for filters and exports, if they are one.
     unsafe fn whole_text(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(whole) = as_printable_text(schema_registry::json_payload(bytes)) else { return };
+        let Some(whole) = as_printable_text(schema_registry::json_payload(bytes)) else {
+            return;
+        };
         self.text.clear();
         self.text.extend([whole, "\0"]);
         self.items += 1;
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
             let text = self.text.as_ptr().cast();
-            sys::kraft_set_hidden(sys::proto_tree_add_string(tree, hf.id(), self.tvb, start as c_int, 0, text));
+            sys::kraft_set_hidden(sys::proto_tree_add_string(
+                tree,
+                hf.id(),
+                self.tvb,
+                start as c_int,
+                0,
+                text,
+            ));
         }
     }
 
@@ -140,8 +154,11 @@ impl Painter<'_> {
         self.end_text();
         // SAFETY: as the caller promises. The topic is only used for a lookup. The name of a dissector is null, or ends with NUL.
         unsafe {
-            let format =
-                sys::kraft_format_of(self.packet, self.text.as_ptr().cast(), (role == PayloadRole::Key).into());
+            let format = sys::kraft_format_of(
+                self.packet,
+                self.text.as_ptr().cast(),
+                (role == PayloadRole::Key).into(),
+            );
             if format.is_null() {
                 return;
             }

@@ -30,7 +30,12 @@ impl<'p> Painter<'p> {
     /// As for [`paint`](super::paint).
     pub(super) unsafe fn subjects(&mut self, summary: &Summary, events: &'p [TapeEvent]) {
         let registered = self.registered;
-        let names = [registered.error, registered.topic_name, registered.partition_id, registered.group_id];
+        let names = [
+            registered.error,
+            registered.topic_name,
+            registered.partition_id,
+            registered.group_id,
+        ];
         let kafka = builtin_fields().filter(|kafka| self.packet.is_kafka_wanted != 0 || kafka.is_printed());
         if kafka.is_none() && !self.visible && !names.iter().any(|name| name.is_referenced()) {
             return;
@@ -102,7 +107,14 @@ impl<'p> Painter<'p> {
                         let item = self.text_of(name);
                         if self.visible {
                             // The title of the field for topics is only "Name".
-                            self.label_string(item, if subject == FieldSubject::Topic { "Topic" } else { "Group ID" });
+                            self.label_string(
+                                item,
+                                if subject == FieldSubject::Topic {
+                                    "Topic"
+                                } else {
+                                    "Group ID"
+                                },
+                            );
                         }
                         generated(item);
                     }
@@ -162,7 +174,9 @@ impl<'p> Painter<'p> {
                     sys::proto_tree_add_item(self.root, kafka.protocol.id(), self.packet.tvb, 0, length, sys::ENC_NA);
                 sys::kraft_set_hidden(item);
             }
-            let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) else { return };
+            let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) else {
+                return;
+            };
             let frame = summary.partner.map(|request| request.frame);
             for (name, value) in [
                 (BuiltinField::ApiKey, Some(key.into())),

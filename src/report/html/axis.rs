@@ -17,7 +17,10 @@ impl TimeAxis {
     pub(super) fn new(Report { timeline, .. }: &Report) -> Option<TimeAxis> {
         let (first, last) = timeline.intervals.first().zip(timeline.intervals.last())?;
         let span = last.start - first.start + TimeDelta((timeline.interval * 1e9) as i64);
-        (span > TimeDelta::ZERO).then_some(TimeAxis { start: first.start, span })
+        (span > TimeDelta::ZERO).then_some(TimeAxis {
+            start: first.start,
+            span,
+        })
     }
 
     /// Where a moment is, from 0 to 100.
@@ -28,7 +31,9 @@ impl TimeAxis {
     /// At most so many round times, each with its place. None is so far right that its text has no room.
     pub(super) fn ticks(&self, most: i64) -> Vec<(f64, String)> {
         const DAY: i64 = 86_400;
-        let round = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200];
+        let round = [
+            1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200,
+        ];
         let days = std::iter::successors(Some(DAY), |step| step.checked_mul(2));
         let step = round
             .into_iter()
@@ -41,7 +46,12 @@ impl TimeAxis {
             true => TimeFormat { has_date: false }.seconds(time),
             false => time.date_time().date().to_string(),
         };
-        let times = (0..=most).map(|place| first + step * place).filter(|time| *time >= self.start);
-        times.map(|time| (self.percent(time), label(time))).filter(|(at, _)| *at <= 94.0).collect()
+        let times = (0..=most)
+            .map(|place| first + step * place)
+            .filter(|time| *time >= self.start);
+        times
+            .map(|time| (self.percent(time), label(time)))
+            .filter(|(at, _)| *at <= 94.0)
+            .collect()
     }
 }

@@ -43,8 +43,10 @@ struct Chart {
 
 /// The section, with the charts that have anything to show.
 pub(super) fn section(timeline: &Timeline, axis: &TimeAxis, room: PageLimits) -> DrawResult<Markup> {
-    let charts: Vec<Chart> =
-        charts(timeline, room).into_iter().filter(|chart| chart.values().next().is_some()).collect();
+    let charts: Vec<Chart> = charts(timeline, room)
+        .into_iter()
+        .filter(|chart| chart.values().next().is_some())
+        .collect();
     Ok(html! {
         @if !charts.is_empty() {
             section {
@@ -76,23 +78,44 @@ fn charts(timeline: &Timeline, room: PageLimits) -> [Chart; 4] {
         color,
         values: timeline.intervals.iter().map(value).collect(),
     };
-    let has_records = timeline.intervals.iter().any(|it| it.records_written > 0 || it.records_read > 0);
+    let has_records = timeline
+        .intervals
+        .iter()
+        .any(|it| it.records_written > 0 || it.records_read > 0);
     let records = [
         line("written", COLORS[0], |it| Some(it.records_written as f64)),
         line("read", COLORS[1], |it| Some(it.records_read as f64)),
     ];
-    let has_calls = timeline.intervals.iter().any(|it| it.mean_time.is_some() || it.errors > 0);
+    let has_calls = timeline
+        .intervals
+        .iter()
+        .any(|it| it.mean_time.is_some() || it.errors > 0);
     let errors = has_calls.then(|| line("responses with an error", ERRORS, |it| Some(it.errors as f64)));
-    let times = vec![line("longest", COLORS[1], |it| it.longest_time), line("mean", COLORS[0], |it| it.mean_time)];
+    let times = vec![
+        line("longest", COLORS[1], |it| it.longest_time),
+        line("mean", COLORS[0], |it| it.mean_time),
+    ];
     let lags = timeline.lags.iter().zip(COLORS).map(|(it, color)| ChartLine {
         name: room.truncate(&it.group),
         color,
         values: it.lag.iter().map(|lag| lag.map(|lag| lag as f64)).collect(),
     });
-    let per = if timeline.interval == 1.0 { "a second".to_owned() } else { format!("in {} s", timeline.interval) };
-    let counts = |title: String, lines| Chart { title, lines, label: number, least: 3.0 };
+    let per = if timeline.interval == 1.0 {
+        "a second".to_owned()
+    } else {
+        format!("in {} s", timeline.interval)
+    };
+    let counts = |title: String, lines| Chart {
+        title,
+        lines,
+        label: number,
+        least: 3.0,
+    };
     [
-        counts(format!("Records {per}"), records.into_iter().filter(|_| has_records).collect()),
+        counts(
+            format!("Records {per}"),
+            records.into_iter().filter(|_| has_records).collect(),
+        ),
         counts(format!("Errors {per}"), errors.into_iter().collect()),
         Chart {
             title: "Response time, without the wait for records".to_owned(),
@@ -118,13 +141,21 @@ impl Chart {
         let (mut svg, ticks) = (String::new(), axis.ticks(ticks));
         // The library needs whole numbers to take marks from a list.
         let x = |percent: f64| (percent * 100.0).round() as i32;
-        let time =
-            |at: &i32| ticks.iter().find(|(of, _)| x(*of) == *at).map(|(_, time)| time.clone()).unwrap_or_default();
+        let time = |at: &i32| {
+            ticks
+                .iter()
+                .find(|(of, _)| x(*of) == *at)
+                .map(|(_, time)| time.clone())
+                .unwrap_or_default()
+        };
         let times = (0..x(100.0)).with_key_points(ticks.iter().map(|(at, _)| x(*at)).collect());
         let top = self.values().fold(self.least, f64::max).min(1e20) * 1.08;
         let area = SVGBackend::with_string(&mut svg, size).into_drawing_area();
         let mut builder = ChartBuilder::on(&area);
-        builder.margin_top(8).x_label_area_size(22).y_label_area_size(size.0 * LEFT / 100);
+        builder
+            .margin_top(8)
+            .x_label_area_size(22)
+            .y_label_area_size(size.0 * LEFT / 100);
         let mut chart = builder.build_cartesian_2d(times, 0.0..top)?;
         chart
             .configure_mesh()
@@ -142,7 +173,9 @@ impl Chart {
             let steps: Vec<(&[i32], &Option<f64>)> = edges.windows(2).zip(values).collect();
             // Where nothing is known, the line has a gap.
             for run in steps.split(|(_, value)| value.is_none()).filter(|run| !run.is_empty()) {
-                let points = run.iter().flat_map(|(edges, value)| edges.iter().map(|at| (*at, value.unwrap_or(0.0))));
+                let points = run
+                    .iter()
+                    .flat_map(|(edges, value)| edges.iter().map(|at| (*at, value.unwrap_or(0.0))));
                 chart.draw_series(AreaSeries::new(points, 0.0, color.mix(0.12)).border_style(color.stroke_width(2)))?;
             }
         }

@@ -39,7 +39,14 @@ pub(super) fn anchor(list: EntryList, place: usize) -> String {
 }
 
 fn entry(list: EntryList, place: usize, clock: TimeFormat, room: PageLimits) -> Markup {
-    let entry @ Entry { text, remedy, proof, filter, severity, .. } = &list.entries[place];
+    let entry @ Entry {
+        text,
+        remedy,
+        proof,
+        filter,
+        severity,
+        ..
+    } = &list.entries[place];
     let class = match severity {
         Severity::Error => "error",
         Severity::Warn => "warning",
@@ -87,7 +94,9 @@ fn sequence(proof: &[EvidenceItem], clock: TimeFormat, room: PageLimits) -> Mark
 }
 
 fn arrow(exhibit: &EvidenceItem, [client, server]: [usize; 2], room: PageLimits) -> Markup {
-    let is_rightward = exhibit.is_of_client.map(|is_of_client| is_of_client == (client < server));
+    let is_rightward = exhibit
+        .is_of_client
+        .map(|is_of_client| is_of_client == (client < server));
     html! {
         .lines.failed[exhibit.is_error] style={ "--from:" (client.min(server)) ";--over:" (client.abs_diff(server)) } {
             p { span { (room.truncate(&exhibit.text)) } }

@@ -71,8 +71,11 @@ pub(super) fn section(report: &Report, axis: &TimeAxis, room: PageLimits) -> Mar
 }
 
 fn legend(lanes: &[Lane]) -> Markup {
-    let states: BTreeMap<LaneState, _> =
-        lanes.iter().flat_map(|it| &it.phases).map(|it| (it.state, look(it.state))).collect();
+    let states: BTreeMap<LaneState, _> = lanes
+        .iter()
+        .flat_map(|it| &it.phases)
+        .map(|it| (it.state, look(it.state)))
+        .collect();
     html! {
         p.legend {
             @for (name, color) in states.values() { span { i class=(color) {} (name) } }
@@ -101,7 +104,11 @@ fn stripe((list, end): ListWithEnd, place: usize, axis: &TimeAxis, text: Markup)
 }
 
 fn extent(start: Timestamp, end: Timestamp, axis: &TimeAxis) -> String {
-    format!("margin-left:{:.2}%;width:{:.2}%", axis.percent(start), (axis.percent(end) - axis.percent(start)).max(0.0))
+    format!(
+        "margin-left:{:.2}%;width:{:.2}%",
+        axis.percent(start),
+        (axis.percent(end) - axis.percent(start)).max(0.0)
+    )
 }
 
 fn lane(lane: &Lane, lists: [ListWithEnd; 2], axis: &TimeAxis, room: PageLimits) -> Markup {
@@ -109,8 +116,12 @@ fn lane(lane: &Lane, lists: [ListWithEnd; 2], axis: &TimeAxis, room: PageLimits)
     // One path for each state, because a group may have hundreds of phases.
     let mut paths: BTreeMap<LaneState, String> = BTreeMap::new();
     for phase in &lane.phases {
-        let _ =
-            write!(paths.entry(phase.state).or_default(), "M{:.2} 1h{:.2}", axis.percent(phase.start), width(phase));
+        let _ = write!(
+            paths.entry(phase.state).or_default(),
+            "M{:.2} 1h{:.2}",
+            axis.percent(phase.start),
+            width(phase)
+        );
     }
     html! {
         .lane {

@@ -16,7 +16,11 @@ const PHASES: [(&str, &str, &str); 11] = [
     ("transfer", "blue", "a large message passes"),
     ("loss", "red", "a lost packet is not yet sent again"),
     ("broker", "pink", "the broker serves a request"),
-    ("replicas", "purple", "the broker stores a write or a commit, and waits for its followers"),
+    (
+        "replicas",
+        "purple",
+        "the broker stores a write or a commit, and waits for its followers",
+    ),
     ("group", "yellow", "the coordinator waits for other members"),
     ("throttle", "black", "a quota makes the client pause"),
     ("asked", "green", "the broker waits for records, as asked"),
@@ -26,8 +30,13 @@ const PHASES: [(&str, &str, &str); 11] = [
 
 /// The section, with the clients that have waited longest. Brokers and nodes come last.
 pub(super) fn section(report: &Report, room: PageLimits) -> Markup {
-    let mut rows: Vec<&Cells> =
-        report.tables.get("time").into_iter().flatten().filter(|row| shares(row).next().is_some()).collect();
+    let mut rows: Vec<&Cells> = report
+        .tables
+        .get("time")
+        .into_iter()
+        .flatten()
+        .filter(|row| shares(row).next().is_some())
+        .collect();
     rows.sort_by(|one, other| waited(other).total_cmp(&waited(one)));
     rows.sort_by_key(|row| row.get("job").is_some_and(|job| *job == "cluster"));
     let shown = &rows[..rows.len().min(MOST_BARS).min(room.rows)];
@@ -50,22 +59,37 @@ pub(super) fn section(report: &Report, room: PageLimits) -> Markup {
 }
 
 fn percent(row: &Cells, share: &str) -> i64 {
-    if let Some(Cell::Number(percent)) = row.get(&format!("{share}_percent")) { *percent } else { 0 }
+    if let Some(Cell::Number(percent)) = row.get(&format!("{share}_percent")) {
+        *percent
+    } else {
+        0
+    }
 }
 
 /// The shares that a row has, each with its color and its percent.
 fn shares(row: &Cells) -> impl Iterator<Item = (&'static str, &'static str, i64)> {
-    PHASES.into_iter().map(|(name, color, _)| (name, color, percent(row, name))).filter(|(.., percent)| *percent > 0)
+    PHASES
+        .into_iter()
+        .map(|(name, color, _)| (name, color, percent(row, name)))
+        .filter(|(.., percent)| *percent > 0)
 }
 
 /// For how many seconds a client has had something to do.
 fn waited(row: &Cells) -> f64 {
     let busy = 100.0 - percent(row, "idle") as f64 - percent(row, "asked") as f64;
-    if let Some(Cell::Seconds(time)) = row.get("time") { time * busy.max(0.0) / 100.0 } else { 0.0 }
+    if let Some(Cell::Seconds(time)) = row.get("time") {
+        time * busy.max(0.0) / 100.0
+    } else {
+        0.0
+    }
 }
 
 fn bar(row: &Cells, room: PageLimits) -> Markup {
-    let cell = |key| row.get(key).map(|cell| room.truncate(&cell.to_string())).unwrap_or_default();
+    let cell = |key| {
+        row.get(key)
+            .map(|cell| room.truncate(&cell.to_string()))
+            .unwrap_or_default()
+    };
     html! {
         .account {
             p {
@@ -94,9 +118,14 @@ mod tests {
     #[test]
     fn each_share_of_the_table_has_a_color() {
         let sections = LatencyTable::default().sections(&Analysis::new(), &Selection::default());
-        let shares = sections[0].columns.iter().filter_map(|(name, _)| name.strip_suffix(" %"));
-        let (mut in_table, mut in_bars) =
-            (shares.map(str::to_lowercase).collect::<Vec<_>>(), PHASES.map(|(name, ..)| name));
+        let shares = sections[0]
+            .columns
+            .iter()
+            .filter_map(|(name, _)| name.strip_suffix(" %"));
+        let (mut in_table, mut in_bars) = (
+            shares.map(str::to_lowercase).collect::<Vec<_>>(),
+            PHASES.map(|(name, ..)| name),
+        );
         in_table.sort_unstable();
         in_bars.sort_unstable();
         assert_eq!(in_table, in_bars);

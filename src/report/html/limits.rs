@@ -22,19 +22,38 @@ pub(super) struct PageLimits {
 
 impl PageLimits {
     /// As much as a person reads.
-    pub(super) const DEFAULT: PageLimits =
-        PageLimits { entries: MAX_ENTRIES_SHOWN, lanes: MAX_LANES, rows: 100, bytes: 8192 };
+    pub(super) const DEFAULT: PageLimits = PageLimits {
+        entries: MAX_ENTRIES_SHOWN,
+        lanes: MAX_LANES,
+        rows: 100,
+        bytes: 8192,
+    };
 
     /// Half of it, as long as that has room for a trouble.
     pub(super) fn halved(self) -> Option<PageLimits> {
-        let PageLimits { entries, lanes, rows, bytes } = self;
-        (entries > 1).then_some(PageLimits { entries: entries / 2, lanes: lanes / 2, rows: rows / 2, bytes: bytes / 2 })
+        let PageLimits {
+            entries,
+            lanes,
+            rows,
+            bytes,
+        } = self;
+        (entries > 1).then_some(PageLimits {
+            entries: entries / 2,
+            lanes: lanes / 2,
+            rows: rows / 2,
+            bytes: bytes / 2,
+        })
     }
 
     /// As much of a text as fits. It has no character that changes the direction of others: JSON may come from anywhere.
     pub(super) fn truncate(self, text: &str) -> String {
         let shown = truncate_utf8(text.as_bytes(), self.bytes).len();
-        sanitize(&text[..shown]) + if shown < text.len() { "... (cut; JSON has all)" } else { "" }
+        sanitize(&text[..shown])
+            + if shown < text.len() {
+                "... (cut; JSON has all)"
+            } else {
+                ""
+            }
     }
 }
 

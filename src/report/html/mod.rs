@@ -40,7 +40,9 @@ impl Report {
 }
 
 fn page(report: &Report, room: PageLimits) -> io::Result<Markup> {
-    let [troubles, earlier, notes] = report.lists().map(|list| entries::list(list, report.time_format(), room));
+    let [troubles, earlier, notes] = report
+        .lists()
+        .map(|list| entries::list(list, report.time_format(), room));
     let axis = TimeAxis::new(report);
     Ok(html! {
         (DOCTYPE)
@@ -73,8 +75,10 @@ fn page(report: &Report, room: PageLimits) -> io::Result<Markup> {
 /// The answer in a few words.
 fn headline(report: &Report) -> String {
     let first_sentence = |text: &str| text.split_once(". ").map_or(text, |(first, _)| first).to_owned();
-    verdict_text(report.verdict)
-        .map_or_else(|| format!("{} found", pluralize(report.troubles.len() as u64, "trouble")), first_sentence)
+    verdict_text(report.verdict).map_or_else(
+        || format!("{} found", pluralize(report.troubles.len() as u64, "trouble")),
+        first_sentence,
+    )
 }
 
 fn verdict(report: &Report) -> Markup {

@@ -52,7 +52,9 @@ impl Row for BrokerRow {
         text("Why", BrokerRow::write_why),
         text("Registered", BrokerRow::write_registered),
         text("Unfenced", |row, analysis, out| {
-            row.unfenced.into_iter().for_each(|at| write_time_and_frame(at, analysis, out))
+            row.unfenced
+                .into_iter()
+                .for_each(|at| write_time_and_frame(at, analysis, out))
         }),
         timestamp("Last seen", |row| row.last_seen.time),
         count("Heartbeats", |row| row.heartbeats),
@@ -60,7 +62,9 @@ impl Row for BrokerRow {
         count("Attempts", |row| row.attempts),
         text("Process", |row, analysis, out| {
             let incarnation = row.of(analysis).and_then(|process| process.incarnation);
-            incarnation.into_iter().for_each(|id| Argument::Process(id).write(&analysis.state.names, out));
+            incarnation
+                .into_iter()
+                .for_each(|id| Argument::Process(id).write(&analysis.state.names, out));
         }),
         text("Filter", |row, analysis, out| {
             let id = row.of(analysis).map_or(-1, |process| process.broker);
@@ -95,7 +99,12 @@ impl BrokerRow {
     }
 
     fn write_address(&self, analysis: &Analysis, out: &mut RedactableText) {
-        match (self.of(analysis).map(|process| process.listener).filter(|listener| listener.is_known()), self.host) {
+        match (
+            self.of(analysis)
+                .map(|process| process.listener)
+                .filter(|listener| listener.is_known()),
+            self.host,
+        ) {
             (Some(listener), _) => analysis.state.names.write_endpoint(listener, out),
             (None, Some(host)) => analysis.state.names.write(host, out),
             (None, None) => {}
@@ -112,7 +121,11 @@ impl BrokerRow {
             }
             ProcessStatus::SessionEnded(_, SessionEnd::TimedOut(_)) => out.text.push_str(BrokerStatus::Gone.name()),
             ProcessStatus::NoController(answer) => {
-                _ = write!(out.text, "unknown since frame {}", analysis.state.pdus.frame(answer).unwrap_or_default())
+                _ = write!(
+                    out.text,
+                    "unknown since frame {}",
+                    analysis.state.pdus.frame(answer).unwrap_or_default()
+                )
             }
         }
     }
@@ -121,21 +134,30 @@ impl BrokerRow {
         let ProcessStatus::SessionEnded(heartbeat, over) = analysis.state.process_status(self.process) else {
             return self.why.write(analysis, out);
         };
-        let _ =
-            write!(out.text, "No heartbeat since frame {}, ", analysis.state.pdus.frame(heartbeat).unwrap_or_default());
+        let _ = write!(
+            out.text,
+            "No heartbeat since frame {}, ",
+            analysis.state.pdus.frame(heartbeat).unwrap_or_default()
+        );
         let _ = match over {
             SessionEnd::FencedInLog(offset) => {
                 write!(out.text, "so the controller fenced the broker (offset {offset})")
             }
             SessionEnd::TimedOut(timeout) => {
-                write!(out.text, "longer than the session timeout of {:.1} s", timeout.as_secs_f64())
+                write!(
+                    out.text,
+                    "longer than the session timeout of {:.1} s",
+                    timeout.as_secs_f64()
+                )
             }
         };
     }
 
     fn write_registered(&self, analysis: &Analysis, out: &mut RedactableText) {
         let Some(process) = self.of(analysis) else { return };
-        let logged = self.logged.filter(|_| process.registration == RegistrationStatus::NotCaptured);
+        let logged = self
+            .logged
+            .filter(|_| process.registration == RegistrationStatus::NotCaptured);
         if let Some((at, epoch)) = self.accepted.or(logged).zip(process.epoch) {
             write_time_and_frame(at, analysis, out);
             let _ = write!(out.text, ", epoch {epoch}");
@@ -153,7 +175,9 @@ impl BrokerRow {
         }
         if seen.is_request_of(HEARTBEAT.key) {
             self.heartbeats += 1;
-            let gap = self.last_heartbeat.map_or(TimeDelta::ZERO, |last| seen.frame_ref.time - last.time);
+            let gap = self
+                .last_heartbeat
+                .map_or(TimeDelta::ZERO, |last| seen.frame_ref.time - last.time);
             self.longest_gap = self.longest_gap.max(gap);
             self.last_heartbeat = Some(seen.frame_ref);
         }
@@ -201,9 +225,21 @@ impl Table for BrokerTable {
         for (_, change) in state.changes.caused_by(seen.id) {
             self.count_change(change, seen.changed_process(change, state), seen.frame_ref);
         }
-        for finding in analysis.journal.findings_of(seen.id).iter().filter(|finding| finding.rule.is_about_log) {
-            let who = analysis.journal.problem(finding.problem).map(|trouble| trouble.subject.who);
-            let process = if let Some(Who::Broker(_, broker)) = who { seen.process_of(broker, state) } else { None };
+        for finding in analysis
+            .journal
+            .findings_of(seen.id)
+            .iter()
+            .filter(|finding| finding.rule.is_about_log)
+        {
+            let who = analysis
+                .journal
+                .problem(finding.problem)
+                .map(|trouble| trouble.subject.who);
+            let process = if let Some(Who::Broker(_, broker)) = who {
+                seen.process_of(broker, state)
+            } else {
+                None
+            };
             // After its own request to shut down, it is normal that a broker is fenced.
             if let Some(row) = self.row(process, seen.frame_ref).filter(|row| !row.is_leaving) {
                 row.why.add(finding.problem, seen.frame_ref.frame, analysis);

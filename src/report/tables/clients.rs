@@ -35,12 +35,16 @@ impl Row for ClientRow {
         text("Client", |row, analysis, out| analysis.state.names.write(row.id, out)),
         text("Why", |row, analysis, out| row.why.write(analysis, out)),
         text("Software", |row, analysis, out| row.write_said(0, analysis, out)),
-        text("Address", |row, analysis, out| analysis.state.names.write(row.host, out)),
+        text("Address", |row, analysis, out| {
+            analysis.state.names.write(row.host, out)
+        }),
         text("User", |row, analysis, out| row.write_said(1, analysis, out)),
         count("Requests", |row| row.requests),
         count("Errors", |row| row.errors),
         total("Bytes", |row, _| Some(row.bytes)),
-        text("Filter", |row, analysis, out| write_filter("kraft.client_id", row.id, analysis, out)),
+        text("Filter", |row, analysis, out| {
+            write_filter("kraft.client_id", row.id, analysis, out)
+        }),
     ];
 }
 
@@ -69,7 +73,9 @@ impl Table for ClientTable {
     }
 
     fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
-        let (ClientKey { id: Some(id), host }, connection) = (seen.client, seen.connection) else { return };
+        let (ClientKey { id: Some(id), host }, connection) = (seen.client, seen.connection) else {
+            return;
+        };
         let row = self.clients.get_or_insert_with(seen.client, || ClientRow {
             id,
             host,
@@ -87,11 +93,18 @@ impl Table for ClientTable {
         row.requests += u32::from(seen.direction == Direction::Request);
         row.errors += u32::from(seen.traffic.error.is_some());
         row.bytes += i64::from(seen.bytes);
-        let findings =
-            analysis.journal.findings_of(seen.id).iter().filter(|finding| finding.rule.severity > Severity::Note);
+        let findings = analysis
+            .journal
+            .findings_of(seen.id)
+            .iter()
+            .filter(|finding| finding.rule.severity > Severity::Note);
         // A broker or node is this client, too. The troubles of all others know whose they are.
-        let is_of_node =
-            |id: &ProblemId| analysis.journal.problem(*id).is_some_and(|it| !matches!(it.subject.who, Who::Client(_)));
+        let is_of_node = |id: &ProblemId| {
+            analysis
+                .journal
+                .problem(*id)
+                .is_some_and(|it| !matches!(it.subject.who, Who::Client(_)))
+        };
         findings
             .map(|finding| finding.problem)
             .filter(is_of_node)
@@ -100,10 +113,15 @@ impl Table for ClientTable {
 
     fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {
         for (id, trouble) in analysis.journal.problems() {
-            let Some(said) = trouble.explanation().filter(|said| said.rule.severity > Severity::Note) else { continue };
+            let Some(said) = trouble.explanation().filter(|said| said.rule.severity > Severity::Note) else {
+                continue;
+            };
             for who in trouble.who() {
                 let Who::Client(client) = who else { continue };
-                self.clients.get_mut(&client).into_iter().for_each(|row| row.why.add(id, said.at.frame, analysis));
+                self.clients
+                    .get_mut(&client)
+                    .into_iter()
+                    .for_each(|row| row.why.add(id, said.at.frame, analysis));
             }
         }
         vec![self.clients.section(analysis)]

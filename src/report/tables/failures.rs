@@ -23,14 +23,18 @@ struct FailureRow {
 impl Row for FailureRow {
     const SECTION: (&'static str, &'static str) = ("failed_connections", "Connections that failed");
     const COLUMNS: &'static [Column<FailureRow>] = &[
-        text("Address", |row, analysis, out| analysis.state.names.write_endpoint(row.server, out)),
+        text("Address", |row, analysis, out| {
+            analysis.state.names.write_endpoint(row.server, out)
+        }),
         text("State", |row, _, out| out.text.extend(row.said.rule.outcome)),
         text("Why", |row, analysis, out| {
             row.said.write(&analysis.state.names, out);
             let _ = write!(out.text, " (frame {})", row.said.at.frame);
         }),
         timestamp("Last seen", |row| row.last.time),
-        text("Filter", |row, _, out| _ = write!(out.text, "tcp.port == {}", row.server.port)),
+        text("Filter", |row, _, out| {
+            _ = write!(out.text, "tcp.port == {}", row.server.port)
+        }),
     ];
 }
 
@@ -38,8 +42,14 @@ impl Row for FailureRow {
 pub(crate) fn failures(analysis: &Analysis, selection: &Selection) -> TableSection {
     let mut rows: Rows<_, FailureRow> = Rows::default();
     for trouble in selection.problems(&analysis.journal) {
-        let Some(said) = trouble.explanation().filter(|said| said.rule.outcome.is_some()) else { continue };
-        let failure = FailureRow { server: trouble.subject.server, said: said.clone(), last: trouble.occurrences.last };
+        let Some(said) = trouble.explanation().filter(|said| said.rule.outcome.is_some()) else {
+            continue;
+        };
+        let failure = FailureRow {
+            server: trouble.subject.server,
+            said: said.clone(),
+            last: trouble.occurrences.last,
+        };
         let cause = (said.rule.group != ExpertGroup::Sequence).then(|| said.cause_key());
         let known = rows.get_or_insert_with((failure.server, cause), || failure.clone());
         if known.said.rule.severity <= said.rule.severity {

@@ -24,7 +24,10 @@ impl Row for GroupRow {
     const COLUMNS: &'static [Column<GroupRow>] = &[
         text("Group", |row, analysis, out| analysis.state.names.write(row.group, out)),
         text("State", |row, analysis, out| {
-            out.text.push_str(row.of(analysis).map_or("", |group| group.state(analysis.state.now).name()));
+            out.text.push_str(
+                row.of(analysis)
+                    .map_or("", |group| group.state(analysis.state.now).name()),
+            );
         }),
         text("Why", |row, analysis, out| row.why.write(analysis, out)),
         number("Members", |row, analysis| {
@@ -35,7 +38,9 @@ impl Row for GroupRow {
         count("Rebalances", |row| row.rebalances),
         total("Lag", |row, analysis| row.of(analysis)?.lag()),
         text("Lag by partition", GroupRow::write_lags),
-        text("Filter", |row, analysis, out| write_filter("kraft.group_id", row.group, analysis, out)),
+        text("Filter", |row, analysis, out| {
+            write_filter("kraft.group_id", row.group, analysis, out)
+        }),
     ];
 }
 
@@ -45,11 +50,16 @@ impl GroupRow {
     }
 
     fn write_clients(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let members = self.of(analysis).into_iter().flat_map(|group| group.live_members(analysis.state.now));
+        let members = self
+            .of(analysis)
+            .into_iter()
+            .flat_map(|group| group.live_members(analysis.state.now));
         let mut clients: Vec<Name> = members.filter_map(|member| member.client.id).collect();
         clients.sort_unstable();
         clients.dedup();
-        write_list(clients.into_iter(), out, |client, out| analysis.state.names.write(client, out));
+        write_list(clients.into_iter(), out, |client, out| {
+            analysis.state.names.write(client, out)
+        });
     }
 
     /// The partitions with the longest lag come first.
@@ -80,13 +90,17 @@ impl Table for GroupTable {
     fn add_pdu(&mut self, seen: &TappedPdu, analysis: &Analysis) {
         let state = &analysis.state;
         let Some(group) = seen.group(state) else { return };
-        let row =
-            self.groups.get_or_insert_with(group, || GroupRow { group, why: RowProblems::default(), rebalances: 0 });
+        let row = self.groups.get_or_insert_with(group, || GroupRow {
+            group,
+            why: RowProblems::default(),
+            rebalances: 0,
+        });
 
         row.why.add_findings(seen, analysis);
         let changes = state.changes.caused_by(seen.id).map(|(_, change)| change);
-        row.rebalances +=
-            changes.filter(|change| *change == Change::Group(group, GroupChange::Rebalanced)).count() as u32;
+        row.rebalances += changes
+            .filter(|change| *change == Change::Group(group, GroupChange::Rebalanced))
+            .count() as u32;
     }
 
     fn sections(&mut self, analysis: &Analysis, _: &Selection) -> Vec<TableSection> {

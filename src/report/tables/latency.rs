@@ -34,17 +34,25 @@ struct BreakdownRow {
 impl Row for BreakdownRow {
     const SECTION: (&'static str, &'static str) = ("time", "Account: where the time goes");
     const COLUMNS: &'static [Column<BreakdownRow>] = &[
-        text("Client", |row, analysis, out| write_client(row.key.client, analysis, out)),
-        text("Broker", |row, analysis, out| analysis.state.names.write_endpoint(row.key.server, out)),
+        text("Client", |row, analysis, out| {
+            write_client(row.key.client, analysis, out)
+        }),
+        text("Broker", |row, analysis, out| {
+            analysis.state.names.write_endpoint(row.key.server, out)
+        }),
         text("Job", |row, _, out| out.text.push_str(job_name(row.key.role))),
         count("Calls", |row| row.load.requests),
         seconds("Time", |row| row.shares.total()),
-        number("Client %", |row, _| row.percent(&[Phase::Client, Phase::ClientZeroWindow])),
+        number("Client %", |row, _| {
+            row.percent(&[Phase::Client, Phase::ClientZeroWindow])
+        }),
         number("Network %", |row, _| row.percent(&[Phase::Network])),
         number("Transfer %", |row, _| row.percent(&[Phase::Transfer])),
         number("Loss %", |row, _| row.percent(&[Phase::Retransmission])),
         number("Broker %", |row, _| row.percent(&[Phase::Broker])),
-        number("Replicas %", |row, _| row.percent(&[Phase::Replication, Phase::SlowFollower])),
+        number("Replicas %", |row, _| {
+            row.percent(&[Phase::Replication, Phase::SlowFollower])
+        }),
         number("Group %", |row, _| row.percent(&[Phase::Rebalance])),
         number("Asked %", |row, _| row.percent(&[Phase::LongPoll])),
         number("Throttle %", |row, _| row.percent(&[Phase::Throttle])),
@@ -54,7 +62,9 @@ impl Row for BreakdownRow {
         optional_seconds("Queue", |row| row.load.mean(row.load.queue)),
         optional_seconds("Service", |row| row.load.mean(row.load.service)),
         total("Records a call", |row, _| row.records_a_call()),
-        text("Address", |row, analysis, out| analysis.state.names.write(row.key.client.host, out)),
+        text("Address", |row, analysis, out| {
+            analysis.state.names.write(row.key.client.host, out)
+        }),
     ];
 }
 
@@ -100,7 +110,11 @@ impl Row for ApiRow {
     const COLUMNS: &'static [Column<ApiRow>] = &[
         text("API", |row, _, out| out.text.push_str(row.api.name)),
         text("Job", |row, _, out| {
-            out.text.push_str(if row.is_of_cluster { job_name(ConnectionRole::Cluster) } else { "" })
+            out.text.push_str(if row.is_of_cluster {
+                job_name(ConnectionRole::Cluster)
+            } else {
+                ""
+            })
         }),
         count("Calls", |row| row.times.len().try_into().unwrap_or(u32::MAX)),
         seconds("Median", |row| row.quantile(0.5)),
@@ -131,7 +145,9 @@ impl Row for SlowRequestRow {
     const SECTION: (&'static str, &'static str) = ("slowest_calls", "Slowest calls");
     const COLUMNS: &'static [Column<SlowRequestRow>] = &[
         text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
-        text("Broker", |row, analysis, out| analysis.state.names.write_endpoint(row.server, out)),
+        text("Broker", |row, analysis, out| {
+            analysis.state.names.write_endpoint(row.server, out)
+        }),
         text("API", |row, _, out| out.text.push_str(row.api.name)),
         seconds("Time", |row| row.time),
         optional_seconds("Queue", |row| Some(row.queue_and_service?.0)),
@@ -163,22 +179,36 @@ impl Table for LatencyTable {
             return *self.pairs.get_or_insert_with((client, server), || ());
         }
         let api = seen.api.and_then(|(key, _)| schema::api(key));
-        let (Some(time), Some((_, timing)), Some(api)) = (seen.latency(), seen.timing, api) else { return };
+        let (Some(time), Some((_, timing)), Some(api)) = (seen.latency(), seen.timing, api) else {
+            return;
+        };
         self.pairs.get_or_insert_with((client, server), || ());
         let is_of_cluster = seen.is_replication();
-        let row = self.apis.entry((api.request.key, is_of_cluster)).or_insert_with(|| ApiRow {
-            api,
-            is_of_cluster,
-            times: Histogram::new(2).expect("two digits are within its limits"),
-            longest: time,
-        });
+        let row = self
+            .apis
+            .entry((api.request.key, is_of_cluster))
+            .or_insert_with(|| ApiRow {
+                api,
+                is_of_cluster,
+                times: Histogram::new(2).expect("two digits are within its limits"),
+                longest: time,
+            });
         row.times.record(time.0 as u64 / 1000).expect("it grows as needed");
         row.longest = row.longest.max(time);
         if !is_of_cluster && self.slowest.get(SLOWEST - 1).is_none_or(|last| last.time < time) {
-            let queue_and_service =
-                timing.queue_and_service.map(|(queue, service)| (queue, service - timing.long_poll));
-            let call = SlowRequestRow { client, server, api, time, queue_and_service, frame: seen.frame_ref.frame };
-            self.slowest.insert(self.slowest.partition_point(|it| it.time >= time), call);
+            let queue_and_service = timing
+                .queue_and_service
+                .map(|(queue, service)| (queue, service - timing.long_poll));
+            let call = SlowRequestRow {
+                client,
+                server,
+                api,
+                time,
+                queue_and_service,
+                frame: seen.frame_ref.frame,
+            };
+            self.slowest
+                .insert(self.slowest.partition_point(|it| it.time >= time), call);
             self.slowest.truncate(SLOWEST);
         }
     }
@@ -193,8 +223,12 @@ impl Table for LatencyTable {
         accounts.sort_by_key(|(key, account)| (key.role, account.exchanges.first.pdu));
         let left_out = self.pairs.evicted().max(accounts.len().saturating_sub(MAX_ROWS) as u64);
         let rows = accounts.into_iter().take(MAX_ROWS);
-        let rows =
-            rows.map(|(key, it)| BreakdownRow { key, shares: it.phases, round_trip: it.round_trip, load: it.load });
+        let rows = rows.map(|(key, it)| BreakdownRow {
+            key,
+            shares: it.phases,
+            round_trip: it.round_trip,
+            load: it.load,
+        });
         vec![
             TableSection::from_rows::<BreakdownRow>(rows, left_out, analysis),
             TableSection::from_rows::<ApiRow>(self.apis.values(), 0, analysis),

@@ -36,12 +36,20 @@ impl RowProblems {
 
     /// Writes the worst trouble that is open, or else the last finding.
     pub(crate) fn write(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let found = self.0.iter().filter_map(|(id, frame)| Some((*id, analysis.journal.problem(*id)?, *frame)));
+        let found = self
+            .0
+            .iter()
+            .filter_map(|(id, frame)| Some((*id, analysis.journal.problem(*id)?, *frame)));
 
         let explained = found.filter_map(|(id, trouble, frame)| Some((id, trouble, trouble.explanation()?, frame)));
         let best = explained.max_by_key(|(id, trouble, said, frame)| {
             let is_open = matches!(said.rule.tier, Tier::Problem) && !trouble.is_resolved(&analysis.state);
-            (is_open.then_some(said.rule.severity), *frame, said.rule.severity, std::cmp::Reverse(*id))
+            (
+                is_open.then_some(said.rule.severity),
+                *frame,
+                said.rule.severity,
+                std::cmp::Reverse(*id),
+            )
         });
         if let Some((_, _, said, frame)) = best {
             said.write(&analysis.state.names, out);

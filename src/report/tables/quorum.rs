@@ -57,46 +57,76 @@ pub(crate) struct NodeRow {
 impl Row for NodeRow {
     const SECTION: (&'static str, &'static str) = ("quorum", "Nodes");
     const COLUMNS: &'static [Column<NodeRow>] = &[
-        number("Node", |row, analysis| Some(analysis.state.quorum_nodes.get(row.member)?.node)),
+        number("Node", |row, analysis| {
+            Some(analysis.state.quorum_nodes.get(row.member)?.node)
+        }),
         text("Address", |row, analysis, out| {
-            row.address.into_iter().for_each(|it| analysis.state.names.write_endpoint(it, out))
+            row.address
+                .into_iter()
+                .for_each(|it| analysis.state.names.write_endpoint(it, out))
         }),
         text("State", |row, analysis, out| {
-            out.text.push_str(analysis.state.quorum_node_status(row.member).role.name())
+            out.text
+                .push_str(analysis.state.quorum_node_status(row.member).role.name())
         }),
         text("Why", |row, analysis, out| row.why.write(analysis, out)),
-        number("Epoch", |row, analysis| analysis.state.quorum_node_status(row.member).epoch),
-        total("Log end", |row, analysis| analysis.state.quorum_node_status(row.member).log_end_offset),
+        number("Epoch", |row, analysis| {
+            analysis.state.quorum_node_status(row.member).epoch
+        }),
+        total("Log end", |row, analysis| {
+            analysis.state.quorum_node_status(row.member).log_end_offset
+        }),
         total("Lag", |row, analysis| analysis.state.quorum_node_status(row.member).lag),
         timestamp("Last seen", |row| row.last_seen.time),
         text("Filter", NodeRow::write_filter),
         count("Votes requested", |row| row.votes.requested),
         count("Votes granted", |row| row.votes.granted),
         text("Pre-votes", |row, _, out| {
-            if let VoteCounts { requested: requested @ 1.., granted } = row.pre_votes {
+            if let VoteCounts {
+                requested: requested @ 1..,
+                granted,
+            } = row.pre_votes
+            {
                 let _ = write!(out.text, "{granted} of {requested}");
             }
         }),
-        text("Cluster", |row, analysis, out| write_cluster_of(row.member, analysis, out)),
+        text("Cluster", |row, analysis, out| {
+            write_cluster_of(row.member, analysis, out)
+        }),
     ];
 }
 
 fn write_cluster_of(member: QuorumNodeId, analysis: &Analysis, out: &mut RedactableText) {
-    write_cluster(analysis.state.quorum_nodes.get(member).map(|member| member.cluster), analysis, out);
+    write_cluster(
+        analysis.state.quorum_nodes.get(member).map(|member| member.cluster),
+        analysis,
+        out,
+    );
 }
 
 impl NodeRow {
     fn new(member: QuorumNodeId, last_seen: FrameRef) -> NodeRow {
         let (votes, pre_votes) = (VoteCounts::default(), VoteCounts::default());
-        NodeRow { member, address: None, why: RowProblems::default(), last_seen, sent: 0, votes, pre_votes }
+        NodeRow {
+            member,
+            address: None,
+            why: RowProblems::default(),
+            last_seen,
+            sent: 0,
+            votes,
+            pre_votes,
+        }
     }
 
     /// Counts a request of the node.
     fn count_request(&mut self, seen: &TappedPdu) {
         let is_it = |(key, versions, _): &(i16, RangeInclusive<i16>, _)| {
-            seen.api.is_some_and(|(api, version)| api == *key && versions.contains(&version))
+            seen.api
+                .is_some_and(|(api, version)| api == *key && versions.contains(&version))
         };
-        let Some(kind) = SENDER.iter().position(is_it) else { return };
+        let Some(kind) = SENDER.iter().position(is_it) else {
+            return;
+        };
         (self.last_seen, self.sent) = (seen.frame_ref, self.sent | 1 << kind);
         self.address.get_or_insert(Endpoint::host_only(seen.client.host));
     }
@@ -107,14 +137,23 @@ impl NodeRow {
     }
 
     fn ballot(&mut self, round: ElectionRound) -> &mut VoteCounts {
-        if round.pre_vote { &mut self.pre_votes } else { &mut self.votes }
+        if round.pre_vote {
+            &mut self.pre_votes
+        } else {
+            &mut self.votes
+        }
     }
 
     /// Writes a display filter for the requests of the node, or for its connections if it sends none.
     fn write_filter(&self, analysis: &Analysis, out: &mut RedactableText) {
-        let Some(QuorumNode { node, .. }) = analysis.state.quorum_nodes.get(self.member) else { return };
-        let mut fields: Vec<&str> =
-            (0..).zip(&SENDER).filter(|(kind, _)| self.sent & 1 << kind != 0).map(|(_, (.., field))| *field).collect();
+        let Some(QuorumNode { node, .. }) = analysis.state.quorum_nodes.get(self.member) else {
+            return;
+        };
+        let mut fields: Vec<&str> = (0..)
+            .zip(&SENDER)
+            .filter(|(kind, _)| self.sent & 1 << kind != 0)
+            .map(|(_, (.., field))| *field)
+            .collect();
         fields.dedup();
         let is_registration = |field: &&str| *field == SENDER[SENDER.len() - 1].2;
         if fields.len() > 1 && fields.last().is_some_and(is_registration) {
@@ -150,9 +189,13 @@ impl Row for LeaderRow {
         }),
         number("Epoch", |row, _| Some(row.epoch)),
         timestamp("Last seen", |row| row.at.time),
-        text("Filter", |row, _, out| _ = write!(out.text, "frame.number == {}", row.at.frame)),
+        text("Filter", |row, _, out| {
+            _ = write!(out.text, "frame.number == {}", row.at.frame)
+        }),
         text("Cluster", |row, analysis, out| {
-            row.witness.into_iter().for_each(|witness| write_cluster_of(witness, analysis, out));
+            row.witness
+                .into_iter()
+                .for_each(|witness| write_cluster_of(witness, analysis, out));
         }),
     ];
 }
@@ -174,10 +217,16 @@ impl QuorumTable {
     fn count_vote(&mut self, change: Change, client: Option<QuorumNodeId>, at: FrameRef) {
         match change {
             Change::VoteRequested(round) => {
-                self.row(client, at).into_iter().for_each(|row| row.ballot(round).requested += 1);
+                self.row(client, at)
+                    .into_iter()
+                    .for_each(|row| row.ballot(round).requested += 1);
             }
-            Change::VoteCast { vote, granted: true, .. } => {
-                self.row(client, at).into_iter().for_each(|row| row.ballot(vote).granted += 1);
+            Change::VoteCast {
+                vote, granted: true, ..
+            } => {
+                self.row(client, at)
+                    .into_iter()
+                    .for_each(|row| row.ballot(vote).granted += 1);
             }
             _ => {}
         }
@@ -198,11 +247,17 @@ impl Table for QuorumTable {
             }
             row.why.add_findings(seen, analysis);
         }
-        if let Some(row) = self.row(server, seen.frame_ref).filter(|_| seen.direction == Direction::Response) {
+        if let Some(row) = self
+            .row(server, seen.frame_ref)
+            .filter(|_| seen.direction == Direction::Response)
+        {
             row.count_response(seen);
         }
         for (number, change) in state.changes.caused_by(seen.id) {
-            if let Change::LeaderElected { node: leader, epoch, .. } = change {
+            if let Change::LeaderElected {
+                node: leader, epoch, ..
+            } = change
+            {
                 let witness = node.or(server);
                 self.leaders.get_or_insert_with(number, || LeaderRow {
                     node: leader,
@@ -211,13 +266,20 @@ impl Table for QuorumTable {
                     witness,
                 });
                 let member = witness.and_then(|witness| state.quorum_nodes.get(witness));
-                self.row(member.and_then(|member| state.quorum_nodes.find(member.cluster, leader)), seen.frame_ref);
+                self.row(
+                    member.and_then(|member| state.quorum_nodes.find(member.cluster, leader)),
+                    seen.frame_ref,
+                );
             }
             self.count_vote(change, node, seen.frame_ref);
         }
     }
 
     fn sections(&mut self, analysis: &Analysis, selection: &Selection) -> Vec<TableSection> {
-        vec![self.nodes.section(analysis), self.leaders.section(analysis), failures(analysis, selection)]
+        vec![
+            self.nodes.section(analysis),
+            self.leaders.section(analysis),
+            failures(analysis, selection),
+        ]
     }
 }

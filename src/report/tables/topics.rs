@@ -39,7 +39,10 @@ impl TopicThroughput {
     }
 
     fn take_over(&mut self, earlier: TopicThroughput) {
-        self.span = earlier.span.map(|(first, last)| (first, self.span.map_or(last, |(_, last)| last))).or(self.span);
+        self.span = earlier
+            .span
+            .map(|(first, last)| (first, self.span.map_or(last, |(_, last)| last)))
+            .or(self.span);
         (self.records, self.bytes) = (self.records + earlier.records, self.bytes + earlier.bytes);
         earlier.clients.into_iter().for_each(|client| self.add_client(client));
     }
@@ -52,7 +55,9 @@ impl TopicThroughput {
 
     /// Writes `80.0 records, 6.3 kB`. Less than a second of traffic has no rate.
     fn write_rate(&self, out: &mut RedactableText) {
-        let seconds = self.span.map_or(0.0, |(first, last)| (last.time - first.time).as_secs_f64());
+        let seconds = self
+            .span
+            .map_or(0.0, |(first, last)| (last.time - first.time).as_secs_f64());
         if seconds >= 1.0 && self.bytes > 0 {
             let (records, bytes) = (self.records as f64 / seconds, self.bytes as f64 / seconds);
             let _ = write!(out.text, "{records:.1} records, {:.1} kB", bytes / 1e3);
@@ -60,7 +65,9 @@ impl TopicThroughput {
     }
 
     fn write_clients(&self, analysis: &Analysis, out: &mut RedactableText) {
-        write_list(self.clients.iter(), out, |client, out| analysis.state.names.write(*client, out));
+        write_list(self.clients.iter(), out, |client, out| {
+            analysis.state.names.write(*client, out)
+        });
     }
 }
 
@@ -74,13 +81,22 @@ struct EndToEndLatency {
 
 impl EndToEndLatency {
     fn add(&mut self, seconds: f64) {
-        *self = EndToEndLatency { count: self.count + 1, sum: self.sum + seconds, longest: self.longest.max(seconds) };
+        *self = EndToEndLatency {
+            count: self.count + 1,
+            sum: self.sum + seconds,
+            longest: self.longest.max(seconds),
+        };
     }
 
     /// Writes the mean and the maximum: `0.004 s, at most 0.020 s`.
     fn write(&self, out: &mut RedactableText) {
         if self.count > 0 {
-            let _ = write!(out.text, "{:.3} s, at most {:.3} s", self.sum / f64::from(self.count), self.longest);
+            let _ = write!(
+                out.text,
+                "{:.3} s, at most {:.3} s",
+                self.sum / f64::from(self.count),
+                self.longest
+            );
         }
     }
 }
@@ -101,7 +117,9 @@ impl Row for TopicRow {
     const SECTION: (&'static str, &'static str) = ("topics", "Topics");
     const COLUMNS: &'static [Column<TopicRow>] = &[
         text("Topic", |row, analysis, out| analysis.state.names.write(row.topic, out)),
-        text("Written by", |row, analysis, out| row.written.write_clients(analysis, out)),
+        text("Written by", |row, analysis, out| {
+            row.written.write_clients(analysis, out)
+        }),
         total("Records written", |row, _| Some(row.written.records)),
         total("Bytes written", |row, _| Some(row.written.bytes)),
         text("Read by", |row, analysis, out| row.read.write_clients(analysis, out)),
@@ -118,11 +136,27 @@ impl Row for TopicRow {
 impl TopicRow {
     fn new(topic: Name, unnamed: Option<[u8; 16]>) -> TopicRow {
         let (written, read, errors, delays) = Default::default();
-        TopicRow { topic, unnamed, written, read, errors, delays }
+        TopicRow {
+            topic,
+            unnamed,
+            written,
+            read,
+            errors,
+            delays,
+        }
     }
 
     /// Adds what was counted before the name of the topic was known.
-    fn take_over(&mut self, TopicRow { written, read, errors, delays, .. }: TopicRow) {
+    fn take_over(
+        &mut self,
+        TopicRow {
+            written,
+            read,
+            errors,
+            delays,
+            ..
+        }: TopicRow,
+    ) {
         self.written.take_over(written);
         self.read.take_over(read);
         self.errors = self.errors.saturating_add(errors);
@@ -164,12 +198,15 @@ impl Table for TopicTable {
         // Replication is not reading.
         for load in seen.traffic.topics.iter().filter(|_| !seen.is_replica) {
             let Some(topic) = load.topic else { continue };
-            let row = self.topics.get_or_insert_with(topic, || TopicRow::new(topic, load.unresolved_id));
+            let row = self
+                .topics
+                .get_or_insert_with(topic, || TopicRow::new(topic, load.unresolved_id));
             row.errors = row.errors.saturating_add(load.failed_partitions.len() as u32);
             let batches = load.batch_checksums.iter().map(|checksum| (topic, *checksum));
             match load.usage {
                 TopicUse::Produce => {
-                    row.written.add(load, self.sent.produced_delta(seen, load), client, seen.frame_ref);
+                    row.written
+                        .add(load, self.sent.produced_delta(seen, load), client, seen.frame_ref);
                     batches.for_each(|batch| _ = self.unread.get_or_insert_with(batch, || seen.frame_ref.time));
                 }
                 TopicUse::Consume => {
@@ -185,7 +222,9 @@ impl Table for TopicTable {
         let named = |row: &TopicRow| Some((row.topic, analysis.state.names.topic_name(row.unnamed?)?.0));
         for (id, name) in self.topics.in_order().filter_map(named).collect::<Vec<_>>() {
             if let Some(row) = self.topics.remove(&id) {
-                self.topics.get_or_insert_with(name, || TopicRow::new(name, None)).take_over(row);
+                self.topics
+                    .get_or_insert_with(name, || TopicRow::new(name, None))
+                    .take_over(row);
             }
         }
         vec![self.topics.section(analysis)]

@@ -21,7 +21,11 @@ pub struct Style {
 
 impl Style {
     /// For a pipe or a file.
-    pub const PLAIN: Style = Style { width: None, height: None, color: false };
+    pub const PLAIN: Style = Style {
+        width: None,
+        height: None,
+        color: false,
+    };
 
     /// What suits the standard output. A terminal gets colors, unless `NO_COLOR` is set or it cannot show them.
     pub fn of_stdout() -> Style {
@@ -32,7 +36,11 @@ impl Style {
         let (Width(width), Height(height)) = terminal_size_of(io::stdout()).unwrap_or((Width(80), Height(24)));
         let color = !anstyle_query::no_color()
             && anstyle_query::windows::enable_ansi_colors().unwrap_or_else(anstyle_query::term_supports_color);
-        Style { width: Some(width.into()), height: Some(height.into()), color }
+        Style {
+            width: Some(width.into()),
+            height: Some(height.into()),
+            color,
+        }
     }
 }
 
@@ -76,11 +84,18 @@ impl Lines {
 
     /// Adds a text behind a margin. Further lines begin below the start of the text.
     pub(crate) fn paragraph(&mut self, look: TextStyle, margin: &str, text: &str) {
-        let Some(width) = self.style.width else { return self.line(look, &format!("{margin}{text}")) };
+        let Some(width) = self.style.width else {
+            return self.line(look, &format!("{margin}{text}"));
+        };
         let indent = " ".repeat(width_of(margin));
         // People copy names and addresses, so these stay whole.
-        let options = Options::new(width).break_words(false).word_splitter(WordSplitter::NoHyphenation);
-        for line in textwrap::wrap(&sanitize(text), options.initial_indent(margin).subsequent_indent(&indent)) {
+        let options = Options::new(width)
+            .break_words(false)
+            .word_splitter(WordSplitter::NoHyphenation);
+        for line in textwrap::wrap(
+            &sanitize(text),
+            options.initial_indent(margin).subsequent_indent(&indent),
+        ) {
             self.line(look, &line);
         }
     }
@@ -129,7 +144,11 @@ impl TimeFormat {
     /// `12:04:10`.
     pub(crate) fn seconds(self, time: Timestamp) -> String {
         let (time, (hour, minute, second)) = (time.date_time(), time.date_time().to_hms());
-        let date = if self.has_date { format!("{} ", time.date()) } else { String::new() };
+        let date = if self.has_date {
+            format!("{} ", time.date())
+        } else {
+            String::new()
+        };
         format!("{date}{hour:02}:{minute:02}:{second:02}")
     }
 
@@ -141,6 +160,10 @@ impl TimeFormat {
     /// `12:04:10 to 12:05:12`, or one time if they look the same.
     pub(crate) fn range(self, first: Timestamp, last: Timestamp) -> String {
         let [first, last] = [first, last].map(|time| self.seconds(time));
-        if first == last { first } else { format!("{first} to {last}") }
+        if first == last {
+            first
+        } else {
+            format!("{first} to {last}")
+        }
     }
 }

@@ -37,7 +37,12 @@ pub(crate) struct EntryList<'a> {
 impl EntryList<'_> {
     /// What the entry at a place is called: `Earlier trouble 2`.
     pub(crate) fn name_of(&self, place: usize) -> String {
-        format!("{}{} {}", self.singular[..1].to_uppercase(), &self.singular[1..], place + 1)
+        format!(
+            "{}{} {}",
+            self.singular[..1].to_uppercase(),
+            &self.singular[1..],
+            place + 1
+        )
     }
 }
 
@@ -54,11 +59,22 @@ impl Report {
         chosen: Option<usize>,
         out: &mut impl io::Write,
     ) -> io::Result<()> {
-        let room = style.height.map_or(usize::MAX, |height| height.saturating_sub(RESERVED));
-        let mut story =
-            ReportWriter { report: self, style, room, lines: Lines::new(style), chosen: None, left_out: Vec::new() };
+        let room = style
+            .height
+            .map_or(usize::MAX, |height| height.saturating_sub(RESERVED));
+        let mut story = ReportWriter {
+            report: self,
+            style,
+            room,
+            lines: Lines::new(style),
+            chosen: None,
+            left_out: Vec::new(),
+        };
         story.head();
-        chosen.and_then(|place| self.numbered_entries().nth(place)).into_iter().for_each(|it| story.choose(it));
+        chosen
+            .and_then(|place| self.numbered_entries().nth(place))
+            .into_iter()
+            .for_each(|it| story.choose(it));
         let [troubles, earlier, notes] = self.lists();
         story.entries(troubles, ALWAYS_SHOWN);
         not_read(self, &mut story.lines);
@@ -72,15 +88,29 @@ impl Report {
     /// The troubles, the earlier ones and the notes.
     pub(crate) fn lists(&self) -> [EntryList<'_>; 3] {
         [
-            EntryList { title: "Trouble", singular: "trouble", entries: &self.troubles },
-            EntryList { title: "Trouble that is over", singular: "earlier trouble", entries: &self.earlier },
-            EntryList { title: "Notes", singular: "note", entries: &self.notes },
+            EntryList {
+                title: "Trouble",
+                singular: "trouble",
+                entries: &self.troubles,
+            },
+            EntryList {
+                title: "Trouble that is over",
+                singular: "earlier trouble",
+                entries: &self.earlier,
+            },
+            EntryList {
+                title: "Notes",
+                singular: "note",
+                entries: &self.notes,
+            },
         ]
     }
 
     /// All entries, each with its list and its place there.
     pub(crate) fn numbered_entries(&self) -> impl Iterator<Item = (EntryList<'_>, usize)> {
-        self.lists().into_iter().flat_map(|list| (0..list.entries.len()).map(move |place| (list, place)))
+        self.lists()
+            .into_iter()
+            .flat_map(|list| (0..list.entries.len()).map(move |place| (list, place)))
     }
 
     /// What was looked at, if there is a frame: `Kafka, 2026-12-25 12:04:10 to 12:05:12 UTC: 1 broker, 67 records written, 3 read`.
@@ -95,16 +125,25 @@ impl Report {
         if capture.messages == 0 {
             numbers = vec![pluralize(capture.frames.into(), "frame")];
         }
-        let what = if *verdict == Verdict::NoKafka { "Capture" } else { "Kafka" };
-        let (start, end) =
-            (TimeFormat { has_date: true }.seconds(capture.start?), self.time_format().seconds(capture.end?));
+        let what = if *verdict == Verdict::NoKafka {
+            "Capture"
+        } else {
+            "Kafka"
+        };
+        let (start, end) = (
+            TimeFormat { has_date: true }.seconds(capture.start?),
+            self.time_format().seconds(capture.end?),
+        );
         Some(format!("{what}, {start} to {end} UTC: {}", numbers.join(", ")))
     }
 
     /// The events, without the sentences that the entries say.
     pub(crate) fn events_without_repeats(&self) -> Vec<(&Event, &str)> {
-        let texts =
-            self.lists().into_iter().flat_map(|list| list.entries).flat_map(|entry| [&entry.text, &entry.remedy]);
+        let texts = self
+            .lists()
+            .into_iter()
+            .flat_map(|list| list.entries)
+            .flat_map(|entry| [&entry.text, &entry.remedy]);
         let said: HashSet<&str> = texts.flat_map(|text| sentences(text)).map(gist).collect();
         self.events
             .iter()
@@ -135,7 +174,11 @@ impl ProblemUpdate {
         let (trouble, mut lines, clock) = (&self.problem, Lines::new(style), TimeFormat { has_date: false });
         let text = with_full_stop(&trouble.text);
         if let Some(ended) = self.resolved_at {
-            lines.paragraph(Green.on_default(), "", &format!("Over at {} UTC: {text}", clock.seconds(ended)));
+            lines.paragraph(
+                Green.on_default(),
+                "",
+                &format!("Over at {} UTC: {text}", clock.seconds(ended)),
+            );
         } else {
             lines.paragraph(
                 trouble.look(),
@@ -188,7 +231,11 @@ impl Display for Entry {
     /// Its text and its remedy.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&with_full_stop(&self.text))?;
-        if self.remedy.is_empty() { Ok(()) } else { write!(f, " {}", with_full_stop(&self.remedy)) }
+        if self.remedy.is_empty() {
+            Ok(())
+        } else {
+            write!(f, " {}", with_full_stop(&self.remedy))
+        }
     }
 }
 
@@ -211,9 +258,13 @@ impl<'a> ReportWriter<'a> {
         let Report { verdict, masked, .. } = *self.report;
         if let Some(answer) = verdict_text(verdict) {
             let color = if verdict == Verdict::Healthy { Green } else { Yellow };
-            self.lines.paragraph(color.on_default().bold(), "", &with_full_stop(answer));
+            self.lines
+                .paragraph(color.on_default().bold(), "", &with_full_stop(answer));
         }
-        self.report.capture_line().into_iter().for_each(|scope| self.lines.paragraph(NORMAL, "", &scope));
+        self.report
+            .capture_line()
+            .into_iter()
+            .for_each(|scope| self.lines.paragraph(NORMAL, "", &scope));
         if masked {
             self.lines.paragraph(NORMAL, "", MASKED);
         }
@@ -223,15 +274,28 @@ impl<'a> ReportWriter<'a> {
     fn choose(&mut self, (list, place): (EntryList<'a>, usize)) {
         let entry = self.chosen.insert(&list.entries[place]);
         self.lines.blank_line();
-        self.lines.line(BOLD, &format!("{} of {}", list.name_of(place), list.entries.len()));
+        self.lines
+            .line(BOLD, &format!("{} of {}", list.name_of(place), list.entries.len()));
         self.lines.append(entry.lines(self.report.time_format(), self.style));
     }
 
     /// A section with the first entries: `at_least` so many, and more if there is room.
-    fn entries(&mut self, EntryList { title, singular: one, entries }: EntryList, at_least: usize) {
+    fn entries(
+        &mut self,
+        EntryList {
+            title,
+            singular: one,
+            entries,
+        }: EntryList,
+        at_least: usize,
+    ) {
         let is_chosen = |entry: &Entry| self.chosen.is_some_and(|chosen| std::ptr::eq(chosen, entry));
         let others: Vec<&Entry> = entries.iter().filter(|entry| !is_chosen(entry)).collect();
-        let title = if others.len() < entries.len() { format!("Other {one}s") } else { title.to_owned() };
+        let title = if others.len() < entries.len() {
+            format!("Other {one}s")
+        } else {
+            title.to_owned()
+        };
         let (entries, mut shown) = (others, 0);
         for entry in entries.iter().take(MAX_ENTRIES_SHOWN) {
             let lines = entry.lines(self.report.time_format(), self.style);
@@ -246,7 +310,8 @@ impl<'a> ReportWriter<'a> {
             self.lines.append(lines);
             shown += 1;
         }
-        self.left_out.extend((shown < entries.len()).then(|| pluralize((entries.len() - shown) as u64, one)));
+        self.left_out
+            .extend((shown < entries.len()).then(|| pluralize((entries.len() - shown) as u64, one)));
     }
 
     /// The last events, without what the entries say. Returns the number of those that have no room.
@@ -265,7 +330,14 @@ impl<'a> ReportWriter<'a> {
         let left_out = news.len() - shown.len();
         if !shown.is_empty() {
             self.lines.blank_line();
-            self.lines.line(BOLD, if left_out == 0 { "What happened" } else { "What happened last" });
+            self.lines.line(
+                BOLD,
+                if left_out == 0 {
+                    "What happened"
+                } else {
+                    "What happened last"
+                },
+            );
         }
         shown.into_iter().rev().for_each(|lines| self.lines.append(lines));
         left_out
@@ -277,10 +349,22 @@ impl<'a> ReportWriter<'a> {
             self.lines.blank_line();
         }
         if !self.left_out.is_empty() {
-            let Report { troubles, earlier, notes, .. } = self.report;
-            let is_all_in_pipe = [troubles, earlier, notes].iter().all(|entries| entries.len() <= MAX_ENTRIES_SHOWN);
-            let how = if is_all_in_pipe { "To see all, add | more" } else { "See --json, or tshark -z kraft,json" };
-            self.lines.paragraph(NORMAL, "", &format!("Left out: {}. {how}", self.left_out.join(", ")));
+            let Report {
+                troubles,
+                earlier,
+                notes,
+                ..
+            } = self.report;
+            let is_all_in_pipe = [troubles, earlier, notes]
+                .iter()
+                .all(|entries| entries.len() <= MAX_ENTRIES_SHOWN);
+            let how = if is_all_in_pipe {
+                "To see all, add | more"
+            } else {
+                "See --json, or tshark -z kraft,json"
+            };
+            self.lines
+                .paragraph(NORMAL, "", &format!("Left out: {}. {how}", self.left_out.join(", ")));
         }
         if events > 0 {
             let events = pluralize(events as u64, "event");
@@ -293,7 +377,12 @@ impl<'a> ReportWriter<'a> {
 impl Event {
     /// `frame 7`, or `3 times, frames 7 to 20`.
     pub(crate) fn frames(&self) -> String {
-        let Event { frame, count, last_frame, .. } = *self;
+        let Event {
+            frame,
+            count,
+            last_frame,
+            ..
+        } = *self;
         match count {
             1 => format!("frame {frame}"),
             _ if frame == last_frame => format!("{count} times, frame {frame}"),
@@ -345,12 +434,25 @@ pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
 
 /// Who takes part: `3 controllers`, `2 brokers`. A capture of clients does not show how many brokers there are, so 0 is not told.
 pub(crate) fn participants(
-    &CaptureSummary { controllers, brokers, clients, groups, .. }: &CaptureSummary,
+    &CaptureSummary {
+        controllers,
+        brokers,
+        clients,
+        groups,
+        ..
+    }: &CaptureSummary,
 ) -> impl Iterator<Item = String> {
     // Nodes are clients of each other, so their number would mislead.
     let clients = if controllers == 0 && brokers == 0 { clients } else { 0 };
-    let all = [(controllers, "controller"), (brokers, "broker"), (clients, "client"), (groups, "group")];
-    all.into_iter().filter(|(number, _)| *number > 0).map(|(number, one)| pluralize(number as u64, one))
+    let all = [
+        (controllers, "controller"),
+        (brokers, "broker"),
+        (clients, "client"),
+        (groups, "group"),
+    ];
+    all.into_iter()
+        .filter(|(number, _)| *number > 0)
+        .map(|(number, one)| pluralize(number as u64, one))
 }
 
 /// A text with its full stop.
@@ -360,8 +462,12 @@ pub(crate) fn with_full_stop(text: &str) -> String {
 
 /// The sentences of a text, each with the space behind it.
 fn sentences(text: &str) -> impl Iterator<Item = &str> {
-    let ends = text.match_indices(' ').filter(|(at, _)| text[..*at].ends_with(['.', '?'])).map(|(at, _)| at + 1);
-    ends.chain([text.len()]).scan(0, |start, end| Some(&text[std::mem::replace(start, end)..end]))
+    let ends = text
+        .match_indices(' ')
+        .filter(|(at, _)| text[..*at].ends_with(['.', '?']))
+        .map(|(at, _)| at + 1);
+    ends.chain([text.len()])
+        .scan(0, |start, end| Some(&text[std::mem::replace(start, end)..end]))
 }
 
 /// What is the same wherever a sentence stands.
@@ -372,7 +478,12 @@ fn gist(sentence: &str) -> &str {
 /// A text without the sentences at its end that were `said`.
 fn without<'a>(said: &HashSet<&str>, text: &'a str) -> &'a str {
     let all: Vec<&str> = sentences(text).collect();
-    let repeated: usize = all.iter().rev().take_while(|it| said.contains(gist(it))).map(|it| it.len()).sum();
+    let repeated: usize = all
+        .iter()
+        .rev()
+        .take_while(|it| said.contains(gist(it)))
+        .map(|it| it.len())
+        .sum();
     let rest = text[..text.len() - repeated].trim_end();
     if repeated > 0 { rest.trim_end_matches('.') } else { rest }
 }

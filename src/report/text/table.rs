@@ -54,15 +54,25 @@ pub(crate) fn layouts(mut table: Box<dyn Table>) -> Vec<TableSection> {
 }
 
 fn named(name: &str) -> io::Result<Box<dyn Table>> {
-    TABLES.iter().map(|new| new()).find(|table| table.names().0 == name).ok_or_else(|| {
-        let names = Report::table_names().collect::<Vec<_>>().join(", ");
-        io::Error::new(io::ErrorKind::InvalidInput, format!("There is no table {name}, only {names}"))
-    })
+    TABLES
+        .iter()
+        .map(|new| new())
+        .find(|table| table.names().0 == name)
+        .ok_or_else(|| {
+            let names = Report::table_names().collect::<Vec<_>>().join(", ");
+            io::Error::new(
+                io::ErrorKind::InvalidInput,
+                format!("There is no table {name}, only {names}"),
+            )
+        })
 }
 
 fn add_title(title: &str, is_empty: bool, lines: &mut Lines) {
     lines.blank_line();
-    lines.line(BOLD, &format!("{title}{}", if is_empty { ": none in this capture" } else { "" }));
+    lines.line(
+        BOLD,
+        &format!("{title}{}", if is_empty { ": none in this capture" } else { "" }),
+    );
 }
 
 /// A column, as it is printed.
@@ -77,8 +87,16 @@ fn columns(layout: &TableSection, rows: &[Cells]) -> Vec<TextColumn> {
     let column = |(&(name, kind), key): (&(&'static str, ColumnType), &String)| {
         let cell = |row: &Cells| row.get(key).map(|cell| sanitize(&cell.to_string())).unwrap_or_default();
         let cells: Vec<String> = rows.iter().map(cell).collect();
-        let width = cells.iter().map(|cell| width_of(cell).min(WIDEST)).fold(name.len(), usize::max);
-        TextColumn { name, is_text: kind == ColumnType::Text, width, cells }
+        let width = cells
+            .iter()
+            .map(|cell| width_of(cell).min(WIDEST))
+            .fold(name.len(), usize::max);
+        TextColumn {
+            name,
+            is_text: kind == ColumnType::Text,
+            width,
+            cells,
+        }
     };
     let mut all: Vec<TextColumn> = layout.columns.iter().zip(layout.keys().iter()).map(column).collect();
     all.sort_by_key(|column| column.name == PROBLEM_COLUMN);
@@ -105,7 +123,9 @@ fn add_rows(mut columns: Vec<TextColumn>, width: Option<usize>, lines: &mut Line
     for row in 0..rows {
         lines.line(NORMAL, &aligned(&columns, |column| &column.cells[row]));
         let rest = below.iter().filter(|column| !column.cells[row].is_empty());
-        let rest: Vec<String> = rest.map(|column| format!("{}: {}", column.name, column.cells[row])).collect();
+        let rest: Vec<String> = rest
+            .map(|column| format!("{}: {}", column.name, column.cells[row]))
+            .collect();
         add_cells(&rest, lines);
     }
 }
@@ -115,7 +135,10 @@ fn add_cells(cells: &[String], lines: &mut Lines) {
     const MARGIN: &str = "    ";
     let mut packed: Vec<String> = Vec::new();
     for cell in cells {
-        match packed.last_mut().filter(|line| lines.fits(&format!("{MARGIN}{line}; {cell}"))) {
+        match packed
+            .last_mut()
+            .filter(|line| lines.fits(&format!("{MARGIN}{line}; {cell}")))
+        {
             Some(line) => *line += &format!("; {cell}"),
             None => packed.push(cell.clone()),
         }
@@ -128,7 +151,11 @@ fn aligned<'a>(columns: &'a [TextColumn], text_of: impl Fn(&'a TextColumn) -> &'
     let padded = |column: &'a TextColumn| {
         let text = text_of(column);
         let spaces = " ".repeat(column.width.saturating_sub(width_of(text)));
-        if column.is_text { format!("{text}{spaces}") } else { format!("{spaces}{text}") }
+        if column.is_text {
+            format!("{text}{spaces}")
+        } else {
+            format!("{spaces}{text}")
+        }
     };
     columns.iter().map(padded).collect::<Vec<_>>().join(BETWEEN)
 }

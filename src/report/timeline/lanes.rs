@@ -42,7 +42,11 @@ pub(super) struct LaneBuilder {
 
 impl LaneBuilder {
     fn track(&mut self, sender: TrackKey) -> &mut Track {
-        let address = if let TrackKey::Server(address) = sender { Some(address) } else { None };
+        let address = if let TrackKey::Server(address) = sender {
+            Some(address)
+        } else {
+            None
+        };
         self.tracks.get_or_insert_with(sender, || Track {
             sender,
             address,
@@ -64,8 +68,11 @@ impl LaneBuilder {
             self.track(TrackKey::Node(node)).state = LaneState::Follower;
         }
         // A node that starts reads all that the log has ever said of a broker. Only the last of it counts.
-        let changed: Vec<TrackKey> =
-            state.changes.caused_by(seen.id).filter_map(|(_, it)| self.change(it, seen, state)).collect();
+        let changed: Vec<TrackKey> = state
+            .changes
+            .caused_by(seen.id)
+            .filter_map(|(_, it)| self.change(it, seen, state))
+            .collect();
         changed.into_iter().for_each(|sender| self.mark(sender, time));
         match (seen.requester(state), server) {
             (Some(Requester::Node(node)), _) if is_request => self.mark(TrackKey::Node(node), time),
@@ -75,24 +82,40 @@ impl LaneBuilder {
                 self.mark(TrackKey::Node(server), time);
             }
             (_, None) if !is_request => {
-                let state = if seen.traffic.error.is_some() { LaneState::Errors } else { LaneState::Active };
-                self.track(TrackKey::Server(seen.server)).marks.add(time, StateSummary::new(state));
+                let state = if seen.traffic.error.is_some() {
+                    LaneState::Errors
+                } else {
+                    LaneState::Active
+                };
+                self.track(TrackKey::Server(seen.server))
+                    .marks
+                    .add(time, StateSummary::new(state));
             }
             _ => {}
         }
-        seen.group(state).into_iter().for_each(|group| _ = self.track(TrackKey::Group(group)));
+        seen.group(state)
+            .into_iter()
+            .for_each(|group| _ = self.track(TrackKey::Group(group)));
     }
 
     /// Gives a sender the state that a change tells, and returns it.
     fn change(&mut self, change: Change, seen: &TappedPdu, state: &State) -> Option<TrackKey> {
         let [node, server] = seen.nodes(state);
-        let member =
-            |id| Some(TrackKey::Node(state.quorum_nodes.find(state.quorum_nodes.get(node.or(server)?)?.cluster, id)?));
+        let member = |id| {
+            Some(TrackKey::Node(
+                state
+                    .quorum_nodes
+                    .find(state.quorum_nodes.get(node.or(server)?)?.cluster, id)?,
+            ))
+        };
         let (sender, new) = match change {
             Change::RegistrationRequested(process) => (TrackKey::Process(process), LaneState::Registering),
             Change::RegistrationAccepted(process) => (TrackKey::Process(process), LaneState::Fenced),
             Change::RegistrationRejected { process, .. } => (TrackKey::Process(process), LaneState::Refused),
-            Change::Broker(_, what) => (TrackKey::Process(seen.changed_process(change, state)?), of_broker(what)?),
+            Change::Broker(_, what) => (
+                TrackKey::Process(seen.changed_process(change, state)?),
+                of_broker(what)?,
+            ),
             Change::VoteRequested(_) => (TrackKey::Node(node?), LaneState::Candidate),
             Change::LeaderResigned { node } => (member(node)?, LaneState::Resigned),
             Change::LeaderElected { node, before, .. } => {
@@ -107,20 +130,33 @@ impl LaneBuilder {
         };
         let track = self.track(sender);
         // A refused broker tries again and again.
-        track.state =
-            if (track.state, new) == (LaneState::Refused, LaneState::Registering) { track.state } else { new };
+        track.state = if (track.state, new) == (LaneState::Refused, LaneState::Registering) {
+            track.state
+        } else {
+            new
+        };
         Some(sender)
     }
 
     /// The groups that were seen.
     pub(super) fn groups(&self) -> impl Iterator<Item = Name> {
-        self.tracks.in_order().filter_map(|it| if let TrackKey::Group(group) = it.sender { Some(group) } else { None })
+        self.tracks.in_order().filter_map(|it| {
+            if let TrackKey::Group(group) = it.sender {
+                Some(group)
+            } else {
+                None
+            }
+        })
     }
 
     /// The lanes, and the number of those that have no room.
     pub(super) fn build(&self, grid: TimeGrid, [troubles, earlier, _]: &Causes, state: &State) -> (Vec<Lane>, u64) {
         let hit = [troubles, earlier].map(|causes| {
-            causes.iter().take(MAX_ENTRIES_SHOWN).map(|cause| AffectedParties::of(cause)).collect::<Vec<_>>()
+            causes
+                .iter()
+                .take(MAX_ENTRIES_SHOWN)
+                .map(|cause| AffectedParties::of(cause))
+                .collect::<Vec<_>>()
         });
         let lane = |(owner, tracks): (LaneOwner, Vec<&Track>)| {
             let [troubles, earlier] = hit.each_ref().map(|all| {
@@ -131,7 +167,15 @@ impl LaneBuilder {
                     .collect()
             });
             let phases = phases(&states(owner, &tracks, grid, state), grid);
-            (owner, Lane { name: owner.name(state), phases, troubles, earlier })
+            (
+                owner,
+                Lane {
+                    name: owner.name(state),
+                    phases,
+                    troubles,
+                    earlier,
+                },
+            )
         };
         let mut all: Vec<(LaneOwner, Lane)> = self.by_owner(state).into_iter().map(lane).collect();
         let left_out = all.len().saturating_sub(MAX_LANES) as u64 + self.tracks.evicted();
@@ -144,7 +188,10 @@ impl LaneBuilder {
     /// The tracks of each lane. The address of a broker, and a process whose listener is unknown, join a lane with their id.
     fn by_owner(&self, state: &State) -> LinkedHashMap<LaneOwner, Vec<&Track>> {
         // Not each connection tells which node answers.
-        let nodes = self.tracks.in_order().filter(|it| matches!(it.sender, TrackKey::Node(_)));
+        let nodes = self
+            .tracks
+            .in_order()
+            .filter(|it| matches!(it.sender, TrackKey::Node(_)));
         let has_several_clusters = state.has_several_clusters();
         let of_nodes: HashSet<TrackKey> = nodes.filter_map(|it| Some(TrackKey::Server(it.address?))).collect();
         let owned = self
@@ -210,13 +257,23 @@ fn states(owner: LaneOwner, tracks: &[&Track], grid: TimeGrid, state: &State) ->
     }
     let [own, of_servers] =
         [own, of_servers].map(|marks| without_pauses(&marks, (owner.pause().0 / grid.step.0) as usize + 1));
-    own.into_iter().zip(of_servers).map(|(own, of_server)| own.or(of_server)).collect()
+    own.into_iter()
+        .zip(of_servers)
+        .map(|(own, of_server)| own.or(of_server))
+        .collect()
 }
 
 fn marks_of_group(group: Name, grid: TimeGrid, state: &State) -> IntervalStates {
     let course = state.groups.get(&group).and_then(|group| group.history.as_ref());
     let stays = course.into_iter().flat_map(|course| course.states.resample(grid));
-    stays.map(|stay| stay.map(|it| StateSummary { max: of_group(it.max), last: of_group(it.last) })).collect()
+    stays
+        .map(|stay| {
+            stay.map(|it| StateSummary {
+                max: of_group(it.max),
+                last: of_group(it.last),
+            })
+        })
+        .collect()
 }
 
 /// Lets a state go on through a pause of at most so many intervals, or for good if it needs no messages.
@@ -231,7 +288,11 @@ fn without_pauses(marks: &IntervalStates, pause: usize) -> Vec<Option<LaneState>
         });
         // If a greater state hides the last one, that gets the next interval, or the very last one.
         let hidden = run[0].filter(|stay| stay.last != stay.max).map(|stay| stay.last);
-        states.push(hidden.filter(|_| states.len() + 1 == marks.len()).or(run[0].map(|stay| stay.max)));
+        states.push(
+            hidden
+                .filter(|_| states.len() + 1 == marks.len())
+                .or(run[0].map(|stay| stay.max)),
+        );
         states.extend((1..run.len()).map(|place| goes_on.or(hidden.filter(|_| place == 1))));
     }
     states
@@ -241,7 +302,11 @@ fn phases(states: &[Option<LaneState>], grid: TimeGrid) -> Vec<LaneSegment> {
     let mut end = 0;
     let phase = |run: &[Option<LaneState>]| {
         end += run.len();
-        Some(LaneSegment { state: run[0]?, start: grid.start_of(end - run.len()), end: grid.start_of(end) })
+        Some(LaneSegment {
+            state: run[0]?,
+            start: grid.start_of(end - run.len()),
+            end: grid.start_of(end),
+        })
     };
     states.chunk_by(|one, next| one == next).filter_map(phase).collect()
 }

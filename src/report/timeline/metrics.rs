@@ -68,7 +68,14 @@ impl MetricsBuilder {
     pub(super) fn intervals(&self, grid: TimeGrid) -> Vec<Interval> {
         let mut refused = 0;
         let interval = |(place, sums): (usize, Option<IntervalTotals>)| {
-            let IntervalTotals { written, read, errors, calls, time, longest } = sums.unwrap_or_default();
+            let IntervalTotals {
+                written,
+                read,
+                errors,
+                calls,
+                time,
+                longest,
+            } = sums.unwrap_or_default();
             // Refused records are taken from the last intervals in which some were written.
             let written = written + refused;
             refused = written.min(0);
@@ -81,7 +88,14 @@ impl MetricsBuilder {
                 longest_time: (calls > 0).then(|| longest.as_secs_f64()),
             }
         };
-        let mut all: Vec<Interval> = self.sums.resample(grid).into_iter().enumerate().rev().map(interval).collect();
+        let mut all: Vec<Interval> = self
+            .sums
+            .resample(grid)
+            .into_iter()
+            .enumerate()
+            .rev()
+            .map(interval)
+            .collect();
         all.reverse();
         all
     }
@@ -98,7 +112,10 @@ pub(super) fn lags(groups: impl Iterator<Item = Name>, grid: TimeGrid, state: &S
         for place in 1..lag.iter().rposition(Option::is_some)? {
             lag[place] = lag[place].or(lag[place - 1]);
         }
-        Some(GroupLag { group: build_text(|out| state.names.write(name, out)), lag })
+        Some(GroupLag {
+            group: build_text(|out| state.names.write(name, out)),
+            lag,
+        })
     };
     let mut all: Vec<GroupLag> = groups.filter_map(lag_of).collect();
     all.sort_by_cached_key(|it| Reverse(it.lag.iter().copied().max()));

@@ -133,7 +133,10 @@ impl TimelineBuilder {
     /// Counts the PDU that a selection has just got.
     pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, selection: &Selection, state: &State) {
         let time = seen.frame_ref.time;
-        self.span = Some(self.span.map_or((time, time), |(first, last)| (first.min(time), last.max(time))));
+        self.span = Some(
+            self.span
+                .map_or((time, time), |(first, last)| (first.min(time), last.max(time))),
+        );
         self.lanes.add_pdu(seen, state);
         self.numbers.add_pdu(seen, selection);
     }
@@ -144,9 +147,12 @@ impl TimelineBuilder {
             return Timeline::default();
         }
         let (start, end) = (state.coverage.start.min(state.now), state.coverage.start.max(state.now));
-        let (start, end) = self.span.map_or((start, end), |(first, last)| (first.min(start), last.max(end)));
+        let (start, end) = self
+            .span
+            .map_or((start, end), |(first, last)| (first.min(start), last.max(end)));
         let (lanes, lanes_left_out) =
-            self.lanes.build(TimeGrid::covering(start, end, MIN_STEP, MAX_INTERVALS), causes, state);
+            self.lanes
+                .build(TimeGrid::covering(start, end, MIN_STEP, MAX_INTERVALS), causes, state);
         // Shorter intervals would mostly show chance.
         let grid = TimeGrid::covering(start, end, TimeDelta::from_secs(1), MAX_INTERVALS / 2);
         let lags = metrics::lags(self.lanes.groups(), grid, state);

@@ -52,14 +52,24 @@ impl LaneOwner {
     pub(super) fn of(sender: TrackKey, state: &State, has_several_clusters: bool) -> Option<LaneOwner> {
         Some(match sender {
             TrackKey::Node(number) => {
-                let QuorumNode { cluster, node, is_duplicate: is_second } = state.quorum_nodes.get(number)?;
-                let only_reads =
-                    matches!(state.quorums.role(cluster, node), QuorumRole::Observer | QuorumRole::Replica);
+                let QuorumNode {
+                    cluster,
+                    node,
+                    is_duplicate: is_second,
+                } = state.quorum_nodes.get(number)?;
+                let only_reads = matches!(
+                    state.quorums.role(cluster, node),
+                    QuorumRole::Observer | QuorumRole::Replica
+                );
                 let cluster = state.known_cluster_id(cluster);
                 if only_reads && state.processes.of_broker(cluster, node, state.pdus.next_id()).is_some() {
                     return None;
                 }
-                LaneOwner::Node { only_reads, id: (node, cluster.filter(|_| has_several_clusters)), is_second }
+                LaneOwner::Node {
+                    only_reads,
+                    id: (node, cluster.filter(|_| has_several_clusters)),
+                    is_second,
+                }
             }
             TrackKey::Process(number) => {
                 let process = state.processes.get(number)?;
@@ -80,13 +90,24 @@ impl LaneOwner {
     pub(super) fn name(self, state: &State) -> RedactableText {
         let of = |cluster: Option<Name>| cluster.map(|cluster| say!(" of {cluster}", cluster));
         let name = match self {
-            LaneOwner::Node { only_reads, id: (id, cluster), is_second } => {
-                let (what, second) =
-                    (if only_reads { "Node" } else { "Controller" }, if is_second { ", second process" } else { "" });
+            LaneOwner::Node {
+                only_reads,
+                id: (id, cluster),
+                is_second,
+            } => {
+                let (what, second) = (
+                    if only_reads { "Node" } else { "Controller" },
+                    if is_second { ", second process" } else { "" },
+                );
                 say!("{what} {id}{of}{second}", what, id, of = of(cluster), second)
             }
             LaneOwner::Broker((id, cluster), listener) => {
-                say!("Broker {id}{of}{at}", id, of = of(cluster), at = listener.map(|it| say!(" at {it}", it)))
+                say!(
+                    "Broker {id}{of}{at}",
+                    id,
+                    of = of(cluster),
+                    at = listener.map(|it| say!(" at {it}", it))
+                )
             }
             LaneOwner::Server(server) if state.advertised.find(server, &state.names).is_some() => {
                 say!("Broker at {server}", server)
@@ -120,9 +141,15 @@ impl AffectedParties {
     /// Those of a cause.
     pub(super) fn of(cause: &[ExplainedProblem]) -> AffectedParties {
         let mut all = AffectedParties::default();
-        for ExplainedProblem { problem: trouble, explanation: said, .. } in cause {
+        for ExplainedProblem {
+            problem: trouble,
+            explanation: said,
+            ..
+        } in cause
+        {
             all.ids.extend(trouble.subject.who.id());
-            all.clusters.extend(trouble.subject.who.cluster().and(trouble.subject.scope));
+            all.clusters
+                .extend(trouble.subject.who.cluster().and(trouble.subject.scope));
             for (_, value) in said.cause.values() {
                 match value {
                     Argument::Node(id) => _ = all.ids.insert(*id),

@@ -19,21 +19,33 @@ const MIN: u16 = REQUEST.ord("Features.Feature.MinSupportedVersion");
 const MAX: u16 = REQUEST.ord("Features.Feature.MaxSupportedVersion");
 
 /// Feature with its minimum above its maximum.
-pub(crate) const RANGE_INVERTED: Rule =
-    Rule::new("feature_range_inverted", Error, Request, "Feature with its minimum above its maximum")
-        .leads_to(code("UNSUPPORTED_VERSION"))
-        .until(Until::Succeeds);
+pub(crate) const RANGE_INVERTED: Rule = Rule::new(
+    "feature_range_inverted",
+    Error,
+    Request,
+    "Feature with its minimum above its maximum",
+)
+.leads_to(code("UNSUPPORTED_VERSION"))
+.until(Until::Succeeds);
 
 /// No metadata.version in the registration.
-pub(crate) const NO_METADATA_VERSION: Rule =
-    Rule::new("no_metadata_version", Warn, Request, "No metadata.version in the registration").until(Until::Succeeds);
+pub(crate) const NO_METADATA_VERSION: Rule = Rule::new(
+    "no_metadata_version",
+    Warn,
+    Request,
+    "No metadata.version in the registration",
+)
+.until(Until::Succeeds);
 
 /// Rules for the features in the request.
 pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(RANGE_INVERTED, feature_range_inverted),
-    Check::new(Rule::new("duplicate_feature", Warn, Request, "Feature is listed twice"), duplicate_feature),
+    Check::new(
+        Rule::new("duplicate_feature", Warn, Request, "Feature is listed twice"),
+        duplicate_feature,
+    ),
     Check::new(NO_METADATA_VERSION, no_metadata_version),
 ];
 
@@ -55,7 +67,12 @@ pub(crate) fn features<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = Featu
 }
 
 fn feature(view: StructView) -> Option<Feature> {
-    Some(Feature { view, name: view.text(FEATURE_NAME)?, min: view.int(MIN)?, max: view.int(MAX)? })
+    Some(Feature {
+        view,
+        name: view.text(FEATURE_NAME)?,
+        min: view.int(MIN)?,
+        max: view.int(MAX)?,
+    })
 }
 
 fn feature_range_inverted(case: &RuleContext, report: &mut Reporter) {
@@ -77,7 +94,10 @@ fn duplicate_feature(case: &RuleContext, report: &mut Reporter) {
     let names = features.filter_map(|feature| Some((feature.range(), feature.text(FEATURE_NAME)?)));
     for_duplicates(names, |place, name| {
         let name = case.name(NameKind::Keyword, name);
-        let cause = say!("Feature {name} is listed twice; Kafka's own brokers list each feature once", name);
+        let cause = say!(
+            "Feature {name} is listed twice; Kafka's own brokers list each feature once",
+            name
+        );
         report.find(place, None, cause, "");
     });
 }

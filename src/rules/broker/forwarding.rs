@@ -16,12 +16,18 @@ use crate::schema::{self};
 use crate::state::State;
 
 /// A broker that sends heartbeats knows who leads.
-pub(crate) static KNOWS_LEADER: Rules =
-    Rules::of(&BEATS).only_if(|case| case.state.clients.has_rejected_forwards).checks(CHECKS);
+pub(crate) static KNOWS_LEADER: Rules = Rules::of(&BEATS)
+    .only_if(|case| case.state.clients.has_rejected_forwards)
+    .checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
-    Rule::new("forwarding_stuck", Warn, Sequence, "Broker does not forward requests to the new leader")
-        .until(Until::Shown(forwards_again)),
+    Rule::new(
+        "forwarding_stuck",
+        Warn,
+        Sequence,
+        "Broker does not forward requests to the new leader",
+    )
+    .until(Until::Shown(forwards_again)),
     forwarding_stuck,
 )];
 
@@ -29,22 +35,40 @@ const CHECKS: &[Check] = &[Check::new(
 const STUCK: TimeDelta = TimeDelta::from_secs(10);
 
 fn forwarding_stuck(case: &RuleContext, report: &mut Reporter) {
-    let (Some(forward), Some((_, id))) = (case.known_client().and_then(|client| client.rejected_forward), case.subject)
-    else {
+    let (Some(forward), Some((_, id))) = (
+        case.known_client().and_then(|client| client.rejected_forward),
+        case.subject,
+    ) else {
         return;
     };
     if case.now - forward.began >= STUCK && forward.server != case.server {
-        let api = case.state.pdus.forwarded_api(forward.request).and_then(|(key, _)| schema::api(key));
+        let api = case
+            .state
+            .pdus
+            .forwarded_api(forward.request)
+            .and_then(|(key, _)| schema::api(key));
         let such = api.map(|api| say!(", such as {api}", api = api.name));
-        let cause = say!("Broker {id} no longer forwards requests of administrators{such}", id, such);
+        let cause = say!(
+            "Broker {id} no longer forwards requests of administrators{such}",
+            id,
+            such
+        );
         let remedy = "It asked a controller that is not the leader, and never the leader. Restart the broker";
-        report.find_once(forward.request, ByteRange::WHOLE_PDU, Some(forward.request), cause, remedy);
+        report.find_once(
+            forward.request,
+            ByteRange::WHOLE_PDU,
+            Some(forward.request),
+            cause,
+            remedy,
+        );
     }
 }
 
 /// A controller has answered a forwarded request of the broker since.
 fn forwards_again(subject: &Subject, found: &Streak, state: &State) -> bool {
-    let Who::Broker(cluster, id) = subject.who else { return false };
+    let Who::Broker(cluster, id) = subject.who else {
+        return false;
+    };
     let client = state.latest_broker(cluster, id).and_then(|broker| broker.client);
     client
         .and_then(|client| state.clients.get(client))

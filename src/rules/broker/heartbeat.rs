@@ -29,31 +29,55 @@ pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(RESPONSE_CHECKS)
 /// The rules of the request.
 const REQUEST_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("heartbeat_gap", Warn, Sequence, "No heartbeat for longer than the session timeout")
-            .until(until::UNFENCED),
+        Rule::new(
+            "heartbeat_gap",
+            Warn,
+            Sequence,
+            "No heartbeat for longer than the session timeout",
+        )
+        .until(until::UNFENCED),
         heartbeat_gap,
     ),
     Check::new(
         Rule::new("stale_epoch", Warn, Sequence, "Heartbeat with an outdated broker epoch").until(Until::Succeeds),
         stale_epoch,
     ),
-    Check::new(Rule::new("log_dir_offline", Warn, Request, "Log directory has failed").stands_alone(), log_dir_offline),
+    Check::new(
+        Rule::new("log_dir_offline", Warn, Request, "Log directory has failed").stands_alone(),
+        log_dir_offline,
+    ),
 ];
 
 /// The rules of the response.
 const RESPONSE_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("stale_broker_epoch", Error, Response, "Broker epoch is unknown to the controller"),
+        Rule::new(
+            "stale_broker_epoch",
+            Error,
+            Response,
+            "Broker epoch is unknown to the controller",
+        ),
         stale_broker_epoch,
     )
     .on_error(STALE_BROKER_EPOCH),
     Check::new(
-        Rule::new("heartbeat_timed_out", Warn, Response, "Controller did not process the heartbeat in time").symptom(),
+        Rule::new(
+            "heartbeat_timed_out",
+            Warn,
+            Response,
+            "Controller did not process the heartbeat in time",
+        )
+        .symptom(),
         timed_out,
     )
     .on_error(REQUEST_TIMED_OUT),
     Check::new(
-        Rule::new("heartbeat_not_controller", Note, Response, "Heartbeat to a node that is not the active controller"),
+        Rule::new(
+            "heartbeat_not_controller",
+            Note,
+            Response,
+            "Heartbeat to a node that is not the active controller",
+        ),
         not_controller,
     )
     .on_error(NOT_CONTROLLER),
@@ -62,7 +86,10 @@ const RESPONSE_CHECKS: &[Check] = &[
         heartbeat_refused,
     )
     .on_other_errors(),
-    Check::new(Rule::new("still_fenced", Warn, Sequence, "Broker stays fenced").until(until::UNFENCED), still_fenced),
+    Check::new(
+        Rule::new("still_fenced", Warn, Sequence, "Broker stays fenced").until(until::UNFENCED),
+        still_fenced,
+    ),
     Check::new(
         Rule::new("shutdown_pending", Note, Sequence, "Controlled shutdown takes long")
             .tier(Tier::Note)
@@ -82,15 +109,26 @@ const BROKER_EPOCH: u16 = REQUEST.ord("BrokerEpoch");
 const PAUSED: &str = "Was it paused, or the controller overloaded?";
 
 fn heartbeat_gap(case: &RuleContext, report: &mut Reporter) {
-    let Some((broker, (cluster, id))) = case.broker.zip(case.subject) else { return };
-    let Some(LastHeartbeat { request, history: pulse }) = broker.heartbeat else { return };
+    let Some((broker, (cluster, id))) = case.broker.zip(case.subject) else {
+        return;
+    };
+    let Some(LastHeartbeat {
+        request,
+        history: pulse,
+    }) = broker.heartbeat
+    else {
+        return;
+    };
     // If the epoch has changed, the broker has restarted in between.
     if case.message.int(BROKER_EPOCH) != Some(pulse.last.epoch) {
         return;
     }
     let (state, now) = (case.state, case.now);
     // A controller that restarts starts new sessions, so no broker is fenced.
-    let was_cut_off = state.servers.cut_off_at.is_some_and(|cut_off_at| cut_off_at > pulse.last.time);
+    let was_cut_off = state
+        .servers
+        .cut_off_at
+        .is_some_and(|cut_off_at| cut_off_at > pulse.last.time);
     match pulse.session_end(now, &state.timeout_bounds(cluster), state.assumed_session_timeout()) {
         Some(SessionEnd::FencedInLog(_)) => {
             let cause = say!("Broker {id} was fenced, because it sent no heartbeat in time", id);
@@ -117,7 +155,10 @@ fn broker(case: &RuleContext) -> i32 {
 }
 
 fn stale_epoch(case: &RuleContext, report: &mut Reporter) {
-    let (accepted, found) = (case.broker.and_then(|broker| broker.accepted), case.message.find(BROKER_EPOCH));
+    let (accepted, found) = (
+        case.broker.and_then(|broker| broker.accepted),
+        case.message.find(BROKER_EPOCH),
+    );
     if let (Some(accepted), Some((found, epoch))) = (accepted, found.and_then(|found| Some((found, found.int()?)))) {
         if epoch != accepted.epoch {
             let id = broker(case);
@@ -139,8 +180,10 @@ fn stale_epoch(case: &RuleContext, report: &mut Reporter) {
 
 /// Every heartbeat contains all failed directories, but each one is reported only once.
 fn log_dir_offline(case: &RuleContext, report: &mut Reporter) {
-    let is_new =
-        |(id, _): &([u8; 16], ByteRange)| case.broker.is_none_or(|broker| !broker.offline_directories.contains(id));
+    let is_new = |(id, _): &([u8; 16], ByteRange)| {
+        case.broker
+            .is_none_or(|broker| !broker.offline_directories.contains(id))
+    };
     for (id, place) in offline_directories(&case.message).filter(is_new) {
         let cause = say!(
             "Log directory {directory} of broker {broker} has failed",
@@ -153,7 +196,11 @@ fn log_dir_offline(case: &RuleContext, report: &mut Reporter) {
 
 /// The heartbeat that a response answers.
 fn beat<'a>(case: &RuleContext<'a>) -> Option<&'a HeartbeatRequest> {
-    if let RequestInfo::Heartbeat(beat) = case.facts.request_info { Some(beat) } else { None }
+    if let RequestInfo::Heartbeat(beat) = case.facts.request_info {
+        Some(beat)
+    } else {
+        None
+    }
 }
 
 /// The response, unless it has an error.
@@ -200,7 +247,10 @@ fn timed_out(case: &RuleContext, report: &mut Reporter) {
     report.find(
         case.error_place(),
         None,
-        say!("Controller {server} did not process the heartbeat in time: is it overloaded?", server),
+        say!(
+            "Controller {server} did not process the heartbeat in time: is it overloaded?",
+            server
+        ),
         "If heartbeats keep failing, the broker is fenced",
     );
 }
@@ -220,22 +270,32 @@ fn still_fenced(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let Some((true, place)) = answer.is_fenced.filter(|_| !beat.wants_shutdown) else { return };
+    let Some((true, place)) = answer.is_fenced.filter(|_| !beat.wants_shutdown) else {
+        return;
+    };
     if case.now - fenced.began >= LONG && beat.epoch == fenced.epoch {
         let id = beat.broker;
         let (why, remedy) = match answer.is_caught_up {
             true if beat.wants_fence => (": it has caught up, but it is still starting", "See its log"),
-            true => (", although it has caught up and asks to be unfenced", "Check the controller's log"),
+            true => (
+                ", although it has caught up and asks to be unfenced",
+                "Check the controller's log",
+            ),
             false if beat.offset <= fenced.offset => stuck(case, beat),
             // Since Kafka 3.3, a broker has caught up when it has reached its own registration. Before, it had to reach the end
             // of the log (KAFKA-13959).
-            false if beat.offset >= beat.epoch && is_log_longer(case, beat) => {
-                (": the metadata log grows as fast as the broker reads it (KAFKA-13959)", "")
-            }
-            false if beat.offset >= beat.epoch => {
-                (": it never catches up with the metadata log", "Does the log grow faster (KAFKA-13959)?")
-            }
-            false => (": it is still catching up with the metadata log and has not reached its registration", ""),
+            false if beat.offset >= beat.epoch && is_log_longer(case, beat) => (
+                ": the metadata log grows as fast as the broker reads it (KAFKA-13959)",
+                "",
+            ),
+            false if beat.offset >= beat.epoch => (
+                ": it never catches up with the metadata log",
+                "Does the log grow faster (KAFKA-13959)?",
+            ),
+            false => (
+                ": it is still catching up with the metadata log and has not reached its registration",
+                "",
+            ),
         };
         let cause = say!("Broker {id} stays fenced{why}", id, why);
         report.find_once(fenced.response, place, Some(fenced.response), cause, remedy);
@@ -244,14 +304,22 @@ fn still_fenced(case: &RuleContext, report: &mut Reporter) {
 
 /// Whether the metadata log is known to go on after what the broker has read.
 fn is_log_longer(case: &RuleContext, beat: &HeartbeatRequest) -> bool {
-    let quorum = case.state.quorum_of(beat.cluster).and_then(|cluster| case.state.quorums.get(cluster));
-    quorum.and_then(|quorum| quorum.high_watermark()).is_some_and(|end| end > beat.offset)
+    let quorum = case
+        .state
+        .quorum_of(beat.cluster)
+        .and_then(|cluster| case.state.quorums.get(cluster));
+    quorum
+        .and_then(|quorum| quorum.high_watermark())
+        .is_some_and(|end| end > beat.offset)
 }
 
 /// Why a broker does not get on in the metadata log, and what to do: it does not process the records, or does not receive them.
 fn stuck(case: &RuleContext, beat: &HeartbeatRequest) -> (&'static str, &'static str) {
     let quorums = &case.state.quorums;
-    let node = case.state.quorum_of(beat.cluster).and_then(|cluster| quorums.node(cluster, beat.broker));
+    let node = case
+        .state
+        .quorum_of(beat.cluster)
+        .and_then(|cluster| quorums.node(cluster, beat.broker));
     let is_stuck = ": it is stuck in the metadata log";
     // A Fetch request contains the offset after the last record.
     match node.and_then(|node| node.log_end_offset) {
@@ -281,6 +349,10 @@ fn shutdown_pending(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn has_shut_down(subject: &Subject, _: &Streak, state: &State) -> bool {
-    let Who::Broker(cluster, id) = subject.who else { return false };
-    state.latest_broker(cluster, id).is_some_and(|broker| broker.shutting_down.is_none())
+    let Who::Broker(cluster, id) = subject.who else {
+        return false;
+    };
+    state
+        .latest_broker(cluster, id)
+        .is_some_and(|broker| broker.shutting_down.is_none())
 }

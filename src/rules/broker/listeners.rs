@@ -20,10 +20,14 @@ const PORT: u16 = REQUEST.ord("Listeners.Listener.Port");
 const SECURITY_PROTOCOL: u16 = REQUEST.ord("Listeners.Listener.SecurityProtocol");
 
 /// Security protocol does not exist.
-pub(crate) const UNKNOWN_PROTOCOL: Rule =
-    Rule::new("unknown_security_protocol", Error, Request, "Security protocol does not exist")
-        .leads_to(code("UNKNOWN_SERVER_ERROR"))
-        .until(Until::Succeeds);
+pub(crate) const UNKNOWN_PROTOCOL: Rule = Rule::new(
+    "unknown_security_protocol",
+    Error,
+    Request,
+    "Security protocol does not exist",
+)
+.leads_to(code("UNKNOWN_SERVER_ERROR"))
+.until(Until::Succeeds);
 
 /// Rules for the listeners in the request.
 pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
@@ -31,20 +35,40 @@ pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(CHECKS);
 const CHECKS: &[Check] = &[
     Check::new(UNKNOWN_PROTOCOL, unknown_security_protocol),
     Check::new(
-        Rule::new("unusable_host", Warn, Request, "Listener address that other machines cannot reach").stands_alone(),
+        Rule::new(
+            "unusable_host",
+            Warn,
+            Request,
+            "Listener address that other machines cannot reach",
+        )
+        .stands_alone(),
         unusable_host,
     ),
     Check::new(
-        Rule::new("local_listener", Note, Request, "Listener for clients on the broker's own machine").tier(Tier::Note),
+        Rule::new(
+            "local_listener",
+            Note,
+            Request,
+            "Listener for clients on the broker's own machine",
+        )
+        .tier(Tier::Note),
         local_listener,
     ),
-    Check::new(Rule::new("port_zero", Warn, Request, "Listener with port 0").stands_alone(), port_zero),
-    Check::new(Rule::new("duplicate_listener", Warn, Request, "Listener name is used twice"), duplicate_listener),
+    Check::new(
+        Rule::new("port_zero", Warn, Request, "Listener with port 0").stands_alone(),
+        port_zero,
+    ),
+    Check::new(
+        Rule::new("duplicate_listener", Warn, Request, "Listener name is used twice"),
+        duplicate_listener,
+    ),
 ];
 
 /// The field `ord` of each listener.
 fn listeners<'a>(case: &RuleContext<'a>, ord: u16) -> impl Iterator<Item = FoundValue<'a>> + use<'a> {
-    case.message.structs(LISTENERS).filter_map(move |listener| listener.find(ord))
+    case.message
+        .structs(LISTENERS)
+        .filter_map(move |listener| listener.find(ord))
 }
 
 fn unknown_security_protocol(case: &RuleContext, report: &mut Reporter) {
@@ -88,7 +112,10 @@ fn unusable_host(case: &RuleContext, report: &mut Reporter) {
         match host {
             b"" => find(say!("Listener has no host: check advertised.listeners")),
             _ if is_unreachable && is_loopback(host) => {
-                find(say!("Clients on other machines cannot reach {host}: check advertised.listeners", host = name()));
+                find(say!(
+                    "Clients on other machines cannot reach {host}: check advertised.listeners",
+                    host = name()
+                ));
             }
             _ if is_wildcard(host) => find(say!(
                 "{host} is a wildcard, which clients cannot connect to: check advertised.listeners",
@@ -100,7 +127,9 @@ fn unusable_host(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn local_listener(case: &RuleContext, report: &mut Reporter) {
-    let hosts = listeners(case, HOST).take(COMPARED).filter_map(|found| Some((found, found.text()?)));
+    let hosts = listeners(case, HOST)
+        .take(COMPARED)
+        .filter_map(|found| Some((found, found.text()?)));
     let mut local = hosts.filter(|(_, host)| is_loopback(host)).peekable();
     if local.peek().is_some() && !case.is_local && is_reachable(case) {
         local.for_each(|(found, host)| {
@@ -116,7 +145,12 @@ fn local_listener(case: &RuleContext, report: &mut Reporter) {
 
 fn port_zero(case: &RuleContext, report: &mut Reporter) {
     for found in listeners(case, PORT).filter(|found| found.int() == Some(0)) {
-        report.find(found.range(), None, "Clients cannot connect to port 0: check advertised.listeners", "");
+        report.find(
+            found.range(),
+            None,
+            "Clients cannot connect to port 0: check advertised.listeners",
+            "",
+        );
     }
 }
 

@@ -12,13 +12,23 @@ use crate::findings::subject::Who;
 use crate::schema::messages::FETCH_RESPONSE;
 
 /// Rules for responses with metadata records.
-pub(crate) static FETCHED: Rules = Rules::of(&FETCH_RESPONSE).only_if(|case| !case.log.is_empty()).checks(CHECKS);
+pub(crate) static FETCHED: Rules = Rules::of(&FETCH_RESPONSE)
+    .only_if(|case| !case.log.is_empty())
+    .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
-    Check::new(Rule::new("broker_fenced", Note, Sequence, "Controller fenced a broker").of_log(), fenced),
-    Check::new(Rule::new("broker_unregistered", Note, Sequence, "Broker was unregistered").of_log(), unregistered),
     Check::new(
-        Rule::new("level_finalized", Chat, Sequence, "Feature level was finalized").of_log().tier(Tier::Event),
+        Rule::new("broker_fenced", Note, Sequence, "Controller fenced a broker").of_log(),
+        fenced,
+    ),
+    Check::new(
+        Rule::new("broker_unregistered", Note, Sequence, "Broker was unregistered").of_log(),
+        unregistered,
+    ),
+    Check::new(
+        Rule::new("level_finalized", Chat, Sequence, "Feature level was finalized")
+            .of_log()
+            .tier(Tier::Event),
         finalized,
     ),
     Check::new(
@@ -35,8 +45,11 @@ const CHECKS: &[Check] = &[
 
 /// The records with new information.
 fn news<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = &'a LogEntry> {
-    let progress =
-        case.state.log(case.state.cluster_of_log(case.connection)).map(|log| log.progress).unwrap_or_default();
+    let progress = case
+        .state
+        .log(case.state.cluster_of_log(case.connection))
+        .map(|log| log.progress)
+        .unwrap_or_default();
     let connection = case.connection;
     case.log.iter().filter(move |entry| progress.is_new(entry, connection))
 }
@@ -44,30 +57,54 @@ fn news<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = &'a LogEntry> {
 /// The controller that wrote a record: the leader of its epoch, if that is known.
 fn controller(case: &RuleContext, entry: &LogEntry) -> Option<i32> {
     let quorum = case.state.quorum_of(case.state.cluster_of_log(case.connection))?;
-    let leader = case.state.quorums.get(quorum)?.leader_of(entry.epoch.try_into().ok()?)?;
+    let leader = case
+        .state
+        .quorums
+        .get(quorum)?
+        .leader_of(entry.epoch.try_into().ok()?)?;
     Some(leader.node)
 }
 
 fn fenced(case: &RuleContext, report: &mut Reporter) {
     for entry in news(case) {
-        let LogRecord::Fenced { broker, fenced: true } = entry.record else { continue };
-        let known =
-            case.state.cluster_of(case.connection).and_then(|cluster| case.state.broker_key_for_log(cluster, broker));
+        let LogRecord::Fenced { broker, fenced: true } = entry.record else {
+            continue;
+        };
+        let known = case
+            .state
+            .cluster_of(case.connection)
+            .and_then(|cluster| case.state.broker_key_for_log(cluster, broker));
         let known = known.and_then(|(cluster, broker)| case.state.broker(cluster, broker));
         let beat = known.and_then(|known| known.heartbeat);
-        let (seen, has_asked) = (beat.map(|beat| beat.request), beat.is_some_and(|beat| beat.history.last.is_leaving));
+        let (seen, has_asked) = (
+            beat.map(|beat| beat.request),
+            beat.is_some_and(|beat| beat.history.last.is_leaving),
+        );
         match controller(case, entry) {
             Some(controller) => {
-                let why = if has_asked { ", which had asked to be fenced or to shut down" } else { "" };
+                let why = if has_asked {
+                    ", which had asked to be fenced or to shut down"
+                } else {
+                    ""
+                };
                 of_broker(case, broker, report).find(
                     ByteRange::WHOLE_PDU,
                     seen,
-                    say!("Controller {controller} fenced broker {broker}{why}", controller, broker, why),
+                    say!(
+                        "Controller {controller} fenced broker {broker}{why}",
+                        controller,
+                        broker,
+                        why
+                    ),
                     "",
                 );
             }
             None => {
-                let why = if has_asked { ", after it had asked to be fenced or to shut down" } else { "" };
+                let why = if has_asked {
+                    ", after it had asked to be fenced or to shut down"
+                } else {
+                    ""
+                };
                 of_broker(case, broker, report).find(
                     ByteRange::WHOLE_PDU,
                     seen,
@@ -87,7 +124,11 @@ fn unregistered(case: &RuleContext, report: &mut Reporter) {
                     of_broker(case, broker, report).find(
                         ByteRange::WHOLE_PDU,
                         None,
-                        say!("Controller {controller} unregistered broker {broker}", controller, broker),
+                        say!(
+                            "Controller {controller} unregistered broker {broker}",
+                            controller,
+                            broker
+                        ),
                         "",
                     );
                 }
@@ -112,9 +153,19 @@ fn finalized(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn another_process(case: &RuleContext, report: &mut Reporter) {
-    let Some(cluster) = case.state.cluster_of(case.connection) else { return };
+    let Some(cluster) = case.state.cluster_of(case.connection) else {
+        return;
+    };
     for entry in news(case) {
-        let LogRecord::Registered { broker, incarnation, epoch, .. } = &entry.record else { continue };
+        let LogRecord::Registered {
+            broker,
+            incarnation,
+            epoch,
+            ..
+        } = &entry.record
+        else {
+            continue;
+        };
         let accepted = case.state.broker(cluster, *broker).and_then(|known| known.accepted);
         // The registration response is sent when the record is written. The same epoch must therefore belong to the same
         // process.

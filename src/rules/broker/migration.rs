@@ -16,9 +16,14 @@ use crate::state::State;
 pub(crate) static WAITS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST).checks(CHECKS);
 
 const CHECKS: &[Check] = &[Check::new(
-    Rule::new("migration_waits", Warn, Sequence, "Migration from ZooKeeper does not begin")
-        .stands_alone()
-        .until(Until::Shown(has_begun)),
+    Rule::new(
+        "migration_waits",
+        Warn,
+        Sequence,
+        "Migration from ZooKeeper does not begin",
+    )
+    .stands_alone()
+    .until(Until::Shown(has_begun)),
     migration_waits,
 )];
 
@@ -26,7 +31,10 @@ const CHECKS: &[Check] = &[Check::new(
 const LONG: TimeDelta = TimeDelta::from_secs(30);
 
 fn migration_waits(case: &RuleContext, report: &mut Reporter) {
-    let cluster = case.subject.and_then(|(cluster, _)| case.state.quorum_of(cluster)).or(case.subject.map(|of| of.0));
+    let cluster = case
+        .subject
+        .and_then(|(cluster, _)| case.state.quorum_of(cluster))
+        .or(case.subject.map(|of| of.0));
     let waiting = cluster.and_then(|cluster| case.state.log(cluster)?.waits_for_migration);
     let Some((seen, began)) = waiting else { return };
     if case.now - began >= LONG {
@@ -41,6 +49,11 @@ fn migration_waits(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn has_begun(subject: &Subject, _: &Streak, state: &State) -> bool {
-    let cluster = subject.who.cluster().map(|cluster| state.quorum_of(cluster).unwrap_or(cluster));
-    cluster.and_then(|cluster| state.log(cluster)).is_some_and(|log| log.waits_for_migration.is_none())
+    let cluster = subject
+        .who
+        .cluster()
+        .map(|cluster| state.quorum_of(cluster).unwrap_or(cluster));
+    cluster
+        .and_then(|cluster| state.log(cluster))
+        .is_some_and(|log| log.waits_for_migration.is_none())
 }

@@ -25,25 +25,45 @@ const CHECKS: &[Check] = &[
         restart,
     ),
     Check::new(
-        Rule::new("another_process", Note, Sequence, "Broker id is registered by another process")
-            .leads_to(code("DUPLICATE_BROKER_REGISTRATION"))
-            .evidence(Evidence::PreviousRegistration),
+        Rule::new(
+            "another_process",
+            Note,
+            Sequence,
+            "Broker id is registered by another process",
+        )
+        .leads_to(code("DUPLICATE_BROKER_REGISTRATION"))
+        .evidence(Evidence::PreviousRegistration),
         another_process,
     ),
     Check::new(
-        Rule::new("second_process", Warn, Sequence, "Broker id is in use by another running process")
-            .evidence(Evidence::PreviousRegistration),
+        Rule::new(
+            "second_process",
+            Warn,
+            Sequence,
+            "Broker id is in use by another running process",
+        )
+        .evidence(Evidence::PreviousRegistration),
         second_process,
     ),
-    Check::new(Rule::new("unclean_shutdown", Note, Sequence, "Broker was not shut down cleanly"), unclean_shutdown),
-    Check::new(Rule::new("two_processes", Error, Sequence, "Broker id is used by two processes"), two_processes),
-    Check::new(Rule::new("two_addresses", Warn, Sequence, "Broker id is used from two addresses"), two_addresses),
+    Check::new(
+        Rule::new("unclean_shutdown", Note, Sequence, "Broker was not shut down cleanly"),
+        unclean_shutdown,
+    ),
+    Check::new(
+        Rule::new("two_processes", Error, Sequence, "Broker id is used by two processes"),
+        two_processes,
+    ),
+    Check::new(
+        Rule::new("two_addresses", Warn, Sequence, "Broker id is used from two addresses"),
+        two_addresses,
+    ),
 ];
 
 /// Whether another process has registered with the broker id, or has tried to.
 fn are_several(case: &RuleContext) -> bool {
     let is_other = |accepted: AcceptedRegistration| Some(accepted.incarnation) != case.message.uuid(INCARNATION_ID);
-    case.broker.is_some_and(|broker| broker.previous_incarnation.is_some() || broker.accepted.is_some_and(is_other))
+    case.broker
+        .is_some_and(|broker| broker.previous_incarnation.is_some() || broker.accepted.is_some_and(is_other))
 }
 
 /// The state of the process that is registered with the broker id.
@@ -81,7 +101,9 @@ fn restart(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn another_process(case: &RuleContext, report: &mut Reporter) {
-    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else { return };
+    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else {
+        return;
+    };
     let (there, here) = (before.origin.listener, origin(case).listener);
     if there.is_known() && there != here {
         let cause = say!(
@@ -94,13 +116,18 @@ fn another_process(case: &RuleContext, report: &mut Reporter) {
     report.find(
         place,
         Some(before.request),
-        say!("Broker {id} is still registered: is this a restart after a crash, or a second broker?", id),
+        say!(
+            "Broker {id} is still registered: is this a restart after a crash, or a second broker?",
+            id
+        ),
         "",
     );
 }
 
 fn second_process(case: &RuleContext, report: &mut Reporter) {
-    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Alive) else { return };
+    let Some((before, place, id)) = registered_process(case, RegisteredProcess::Alive) else {
+        return;
+    };
     let twins = same_id(id, twins::locate(before.origin, origin(case)));
     report.find(place, Some(before.request), twins, "");
 }
@@ -117,7 +144,10 @@ fn unclean_shutdown(case: &RuleContext, report: &mut Reporter) {
         report.find(
             place(case, PREVIOUS_EPOCH),
             Some(before.request),
-            say!("Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch", id),
+            say!(
+                "Broker {id} was not shut down cleanly: Previous Broker Epoch is not its last epoch",
+                id
+            ),
             "",
         );
     }
@@ -127,7 +157,9 @@ fn two_processes(case: &RuleContext, report: &mut Reporter) {
     let (Some(broker), Some(id), Some(now)) = (case.broker, id(case), case.message.uuid(INCARNATION_ID)) else {
         return;
     };
-    let (Some(last), Some(earlier)) = (broker.last_attempt, broker.previous_incarnation) else { return };
+    let (Some(last), Some(earlier)) = (broker.last_attempt, broker.previous_incarnation) else {
+        return;
+    };
     if earlier.incarnation == now && last.incarnation != now {
         let twins = same_id(id, twins::locate(last.origin, origin(case)));
         report.find(place(case, INCARNATION_ID), Some(last.request), twins, "");
@@ -135,16 +167,24 @@ fn two_processes(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn two_addresses(case: &RuleContext, report: &mut Reporter) {
-    let (Some(broker), Some(id)) = (case.broker, id(case)) else { return };
+    let (Some(broker), Some(id)) = (case.broker, id(case)) else {
+        return;
+    };
     let Some(before) = broker.accepted else { return };
-    let timeout = case.subject.map_or(TimeDelta::ZERO, |(cluster, _)| case.state.session_timeout_of(cluster));
-    let is_alive = broker.heartbeat.is_some_and(|heartbeat| case.now - heartbeat.history.last.time < timeout);
+    let timeout = case
+        .subject
+        .map_or(TimeDelta::ZERO, |(cluster, _)| case.state.session_timeout_of(cluster));
+    let is_alive = broker
+        .heartbeat
+        .is_some_and(|heartbeat| case.now - heartbeat.history.last.time < timeout);
     if before.origin.sender.host != case.client.host
         && is_alive
         && Some(before.incarnation) != case.message.uuid(INCARNATION_ID)
     {
         let addresses = [before.origin, origin(case)].map(|origin| origin.sender);
-        let Some([one, other]) = twins::pair(addresses) else { return };
+        let Some([one, other]) = twins::pair(addresses) else {
+            return;
+        };
         report.find(
             place(case, BROKER_ID),
             Some(before.request),

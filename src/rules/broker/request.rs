@@ -37,10 +37,14 @@ const WITH_LOG_DIRS: i16 = 2;
 const DIRECTORY_ASSIGNMENT: i64 = 17;
 
 /// Reserved directory id among the log directories.
-pub(crate) const RESERVED_DIRECTORY: Rule =
-    Rule::new("reserved_log_dir", Warn, Request, "Reserved directory id among the log directories")
-        .leads_to(code("INVALID_REGISTRATION"))
-        .until(Until::Succeeds);
+pub(crate) const RESERVED_DIRECTORY: Rule = Rule::new(
+    "reserved_log_dir",
+    Warn,
+    Request,
+    "Reserved directory id among the log directories",
+)
+.leads_to(code("INVALID_REGISTRATION"))
+.until(Until::Succeeds);
 
 /// Log directory is listed twice.
 pub(crate) const DUPLICATE_DIRECTORY: Rule =
@@ -49,16 +53,24 @@ pub(crate) const DUPLICATE_DIRECTORY: Rule =
         .until(Until::Succeeds);
 
 /// Log directory is registered by another broker.
-pub(crate) const FOREIGN_DIRECTORY: Rule =
-    Rule::new("foreign_log_dir", Warn, Request, "Log directory is registered by another broker")
-        .leads_to(code("INVALID_REGISTRATION"))
-        .until(Until::Succeeds);
+pub(crate) const FOREIGN_DIRECTORY: Rule = Rule::new(
+    "foreign_log_dir",
+    Warn,
+    Request,
+    "Log directory is registered by another broker",
+)
+.leads_to(code("INVALID_REGISTRATION"))
+.until(Until::Succeeds);
 
 /// Finalized feature level outside the broker's range.
-pub(crate) const LEVEL_NOT_SUPPORTED: Rule =
-    Rule::new("level_not_supported", Warn, Request, "Finalized feature level outside the broker's range")
-        .leads_to(code("UNSUPPORTED_VERSION"))
-        .until(Until::Succeeds);
+pub(crate) const LEVEL_NOT_SUPPORTED: Rule = Rule::new(
+    "level_not_supported",
+    Warn,
+    Request,
+    "Finalized feature level outside the broker's range",
+)
+.leads_to(code("UNSUPPORTED_VERSION"))
+.until(Until::Succeeds);
 
 /// Broker is migrating from ZooKeeper.
 pub(crate) const MIGRATING: Rule =
@@ -80,13 +92,24 @@ const CHECKS: &[Check] = &[
     Check::new(DUPLICATE_DIRECTORY, duplicate_log_dir),
     Check::new(FOREIGN_DIRECTORY, foreign_log_dir),
     Check::new(
-        Rule::new("many_log_dirs", Note, Request, "Several log directories below metadata.version 3.7-IV2")
-            .tier(Tier::Note),
+        Rule::new(
+            "many_log_dirs",
+            Note,
+            Request,
+            "Several log directories below metadata.version 3.7-IV2",
+        )
+        .tier(Tier::Note),
         many_log_dirs,
     ),
     Check::new(LEVEL_NOT_SUPPORTED, level_not_supported),
     Check::new(
-        Rule::new("odd_cluster_id", Note, Request, "Cluster id is not a UUID as Kafka generates it").tier(Tier::Note),
+        Rule::new(
+            "odd_cluster_id",
+            Note,
+            Request,
+            "Cluster id is not a UUID as Kafka generates it",
+        )
+        .tier(Tier::Note),
         odd_cluster_id,
     ),
     Check::new(MIGRATING, zk_migration),
@@ -96,8 +119,13 @@ const CHECKS: &[Check] = &[
     ),
     Check::new(RETRY, retry),
     Check::new(
-        Rule::new("amended", Chat, Sequence, "Registration updates an earlier one of the same process")
-            .evidence(Evidence::PreviousRegistration),
+        Rule::new(
+            "amended",
+            Chat,
+            Sequence,
+            "Registration updates an earlier one of the same process",
+        )
+        .evidence(Evidence::PreviousRegistration),
         amended,
     ),
 ];
@@ -110,7 +138,10 @@ pub(super) fn id(facts: &Facts) -> Option<i32> {
 pub(super) fn origin(facts: &Facts) -> RegistrationOrigin {
     match facts.content {
         MessageContent::Registration(registration) => registration.origin,
-        _ => RegistrationOrigin { listener: Endpoint::UNKNOWN, sender: Endpoint::host_only(facts.client.host) },
+        _ => RegistrationOrigin {
+            listener: Endpoint::UNKNOWN,
+            sender: Endpoint::host_only(facts.client.host),
+        },
     }
 }
 
@@ -120,7 +151,9 @@ fn cluster<'a>(case: &RuleContext<'a>) -> Option<&'a Cluster> {
 }
 
 pub(super) fn place(case: &RuleContext, ord: u16) -> ByteRange {
-    case.message.find(ord).map_or(ByteRange::WHOLE_PDU, |found| found.range())
+    case.message
+        .find(ord)
+        .map_or(ByteRange::WHOLE_PDU, |found| found.range())
 }
 
 /// The finalized feature levels that the controller has sent on this connection, and the response with them.
@@ -130,17 +163,26 @@ fn finalized(case: &RuleContext) -> impl Iterator<Item = (Name, i64, PduId)> {
         .into_iter()
         .flat_map(|(seen, levels)| levels.iter().map(|(name, level)| (*name, i64::from(*level), *seen)));
     // If the controller has not sent them on this connection, use those in its metadata log.
-    let log = case.subject.filter(|_| finalized.is_none()).and_then(|(cluster, _)| case.state.log(cluster));
-    told.chain(
-        log.into_iter()
-            .flat_map(|log| log.feature_levels.iter().map(|(name, (level, seen))| (name, i64::from(*level), *seen))),
-    )
+    let log = case
+        .subject
+        .filter(|_| finalized.is_none())
+        .and_then(|(cluster, _)| case.state.log(cluster));
+    told.chain(log.into_iter().flat_map(|log| {
+        log.feature_levels
+            .iter()
+            .map(|(name, (level, seen))| (name, i64::from(*level), *seen))
+    }))
 }
 
 fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
     if let (WITH_LOG_DIRS.., Some((0, place))) = (case.version, case.message.count(LOG_DIRS)) {
         let remedy = "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
-        report.find(place, None, "No log directories: check the broker's log for failed directories", remedy);
+        report.find(
+            place,
+            None,
+            "No log directories: check the broker's log for failed directories",
+            remedy,
+        );
     }
     if let Some((level, seen)) = too_old_for_log_dirs(case) {
         let (version, level) = (case.version, Argument::Level(level));
@@ -156,7 +198,11 @@ fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
 
 /// The finalized level, if it requires log directories but this version of the request cannot contain them.
 fn too_old_for_log_dirs(case: &RuleContext) -> Option<(i64, PduId)> {
-    let (level, seen) = if case.version < WITH_LOG_DIRS { finalized_metadata_version(case)? } else { return None };
+    let (level, seen) = if case.version < WITH_LOG_DIRS {
+        finalized_metadata_version(case)?
+    } else {
+        return None;
+    };
     (level >= DIRECTORY_ASSIGNMENT).then_some((level, seen))
 }
 
@@ -175,7 +221,10 @@ fn reserved_log_dir(case: &RuleContext, report: &mut Reporter) {
             report.find(
                 found.range(),
                 None,
-                say!("Directory id {directory} is reserved: check directory.id in meta.properties", directory),
+                say!(
+                    "Directory id {directory} is reserved: check directory.id in meta.properties",
+                    directory
+                ),
                 "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
             );
         }
@@ -183,7 +232,10 @@ fn reserved_log_dir(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn directories<'a>(case: &Facts<'a>) -> impl Iterator<Item = (FoundValue<'a>, [u8; 16])> + Clone {
-    case.message.values(LOG_DIRS).take(COMPARED).filter_map(|found| Some((found, found.uuid()?)))
+    case.message
+        .values(LOG_DIRS)
+        .take(COMPARED)
+        .filter_map(|found| Some((found, found.uuid()?)))
 }
 
 /// How two log directories get the same id.
@@ -196,13 +248,18 @@ fn duplicate_log_dir(case: &RuleContext, report: &mut Reporter) {
             place,
             None,
             say!("Log directory {directory} is listed twice", directory),
-            say!("{copied} Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on", copied = COPIED),
+            say!(
+                "{copied} Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+                copied = COPIED
+            ),
         );
     });
 }
 
 fn foreign_log_dir(case: &RuleContext, report: &mut Reporter) {
-    let (Some(cluster), Some(broker)) = (cluster(case), id(case)) else { return };
+    let (Some(cluster), Some(broker)) = (cluster(case), id(case)) else {
+        return;
+    };
     for (found, directory) in directories(case) {
         if let Some(&(owner, seen)) = cluster.directories.get(&u128::from_be_bytes(directory)) {
             if owner != broker {
@@ -211,7 +268,10 @@ fn foreign_log_dir(case: &RuleContext, report: &mut Reporter) {
                     found.range(),
                     Some(seen),
                     say!("Log directory {directory} belongs to broker {owner}", directory, owner),
-                    say!("{copied} Likely refused with INVALID_REGISTRATION (119)", copied = COPIED),
+                    say!(
+                        "{copied} Likely refused with INVALID_REGISTRATION (119)",
+                        copied = COPIED
+                    ),
                 );
             }
         }
@@ -219,7 +279,9 @@ fn foreign_log_dir(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn many_log_dirs(case: &RuleContext, report: &mut Reporter) {
-    let Some((2.., place)) = case.message.count(LOG_DIRS) else { return };
+    let Some((2.., place)) = case.message.count(LOG_DIRS) else {
+        return;
+    };
     if let Some((level @ ..DIRECTORY_ASSIGNMENT, seen)) = finalized_metadata_version(case) {
         let level = Argument::Level(level);
         report.find(
@@ -241,7 +303,9 @@ const MAX_RANGES: usize = 8;
 /// the same place and the same remedy.
 fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
     const UPGRADE: &str = "Upgrade this broker: likely refused with UNSUPPORTED_VERSION (35)";
-    let Some((_, list)) = case.message.count(FEATURES) else { return };
+    let Some((_, list)) = case.message.count(FEATURES) else {
+        return;
+    };
     let (offered, mut ranges) = (features(case), 0);
     let (mut first_missing, mut missing) = (None, 0_usize);
     for (feature, level, seen) in finalized(case).filter(|(_, level, _)| *level != 0) {
@@ -262,9 +326,16 @@ fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
         }
         ranges += 1;
         // The controller checks log directories first.
-        let remedy =
-            if is_metadata_version && too_old_for_log_dirs(case).is_some() { "Upgrade this broker" } else { UPGRADE };
-        let level = if is_metadata_version { Argument::Level(level) } else { Argument::Number(level) };
+        let remedy = if is_metadata_version && too_old_for_log_dirs(case).is_some() {
+            "Upgrade this broker"
+        } else {
+            UPGRADE
+        };
+        let level = if is_metadata_version {
+            Argument::Level(level)
+        } else {
+            Argument::Number(level)
+        };
         let cause = say!(
             "The broker supports {feature} {min}-{max}, but the finalized level is {level}",
             feature,
@@ -276,17 +347,25 @@ fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
     }
     if let Some((feature, level, seen)) = first_missing {
         let more = (missing > 1).then(|| say!(". It lacks {missing} finalized features in all", missing));
-        let cause =
-            say!("The broker does not support {feature}, but level {level} is finalized{more}", feature, level, more);
+        let cause = say!(
+            "The broker does not support {feature}, but level {level} is finalized{more}",
+            feature,
+            level,
+            more
+        );
         report.find(list, Some(seen), cause, UPGRADE);
     }
 }
 
 fn odd_cluster_id(case: &RuleContext, report: &mut Reporter) {
-    let Some(id) = case.message.text(CLUSTER_ID) else { return };
+    let Some(id) = case.message.text(CLUSTER_ID) else {
+        return;
+    };
     let place = place(case, CLUSTER_ID);
     let mut find = |cause: Sentence| report.find(place, None, cause, "");
-    let is_base64 = id.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
+    let is_base64 = id
+        .iter()
+        .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
     match id.len() {
         0 => find(say!("Cluster id is empty")),
         // 22 characters contain 132 bits. Only the upper two bits of the last character belong to the UUID.
@@ -336,7 +415,9 @@ fn last_attempt<'a>(case: &RuleContext<'a>) -> Option<&'a RegistrationAttempt> {
 }
 
 fn retry(case: &RuleContext, report: &mut Reporter) {
-    let (Some(last), Some(id)) = (last_attempt(case), id(case)) else { return };
+    let (Some(last), Some(id)) = (last_attempt(case), id(case)) else {
+        return;
+    };
     let mut find =
         |cause: Sentence, remedy: &'static str| report.find(ByteRange::WHOLE_PDU, Some(last.request), cause, remedy);
     let known = case.state.connection(last.connection);
@@ -355,17 +436,26 @@ fn retry(case: &RuleContext, report: &mut Reporter) {
             say!("Broker {id} got no answer: the server closed the last connection", id),
             "Does the listener require SASL or TLS?",
         ),
-        (None, Some(Direction::Request)) => {
-            find(say!("Broker {id} got no answer and closed the last connection", id), "Is the controller overloaded?")
-        }
+        (None, Some(Direction::Request)) => find(
+            say!("Broker {id} got no answer and closed the last connection", id),
+            "Is the controller overloaded?",
+        ),
         (None, None) => {
-            find(say!("Broker {id} tries to register again: its last attempt had no answer yet", id), "");
+            find(
+                say!(
+                    "Broker {id} tries to register again: its last attempt had no answer yet",
+                    id
+                ),
+                "",
+            );
         }
     }
 }
 
 fn amended(case: &RuleContext, report: &mut Reporter) {
-    let Some(before) = case.broker.and_then(|broker| broker.accepted) else { return };
+    let Some(before) = case.broker.and_then(|broker| broker.accepted) else {
+        return;
+    };
     if let (Some(id), true) = (id(case), Some(before.incarnation) == case.message.uuid(INCARNATION_ID)) {
         report.find(
             place(case, INCARNATION_ID),

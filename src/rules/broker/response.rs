@@ -39,71 +39,143 @@ const INCONSISTENT_CLUSTER_ID: i64 = error_codes::code("INCONSISTENT_CLUSTER_ID"
 const INVALID_REGISTRATION: i64 = error_codes::code("INVALID_REGISTRATION");
 
 /// Registration with a node that is not the active controller.
-pub(crate) const NOT_ACTIVE: Rule =
-    Rule::new("not_controller", Note, Response, "Registration with a node that is not the active controller");
+pub(crate) const NOT_ACTIVE: Rule = Rule::new(
+    "not_controller",
+    Note,
+    Response,
+    "Registration with a node that is not the active controller",
+);
 
 /// Rules for a registration that was refused.
-pub(crate) static REFUSED: Rules =
-    Rules::of(&RESPONSE).only_if(|case| case.error_code() != Some(NONE)).checks(REFUSALS);
+pub(crate) static REFUSED: Rules = Rules::of(&RESPONSE)
+    .only_if(|case| case.error_code() != Some(NONE))
+    .checks(REFUSALS);
 /// Rules for all responses.
 pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(CHECKS);
 
 const REFUSALS: &[Check] = &[
     Check::new(
-        Rule::new("timed_out", Warn, Response, "Controller did not process the registration in time").symptom(),
+        Rule::new(
+            "timed_out",
+            Warn,
+            Response,
+            "Controller did not process the registration in time",
+        )
+        .symptom(),
         timed_out,
     )
     .on_error(REQUEST_TIMED_OUT),
-    Check::new(Rule::new("not_authorized", Error, Response, "Broker is not authorized to register"), not_authorized)
-        .on_error(CLUSTER_AUTHORIZATION_FAILED),
     Check::new(
-        Rule::new("unsupported_feature", Error, Response, "Broker does not support a finalized feature level"),
+        Rule::new(
+            "not_authorized",
+            Error,
+            Response,
+            "Broker is not authorized to register",
+        ),
+        not_authorized,
+    )
+    .on_error(CLUSTER_AUTHORIZATION_FAILED),
+    Check::new(
+        Rule::new(
+            "unsupported_feature",
+            Error,
+            Response,
+            "Broker does not support a finalized feature level",
+        ),
         unsupported,
     )
     .on_error(UNSUPPORTED_VERSION),
     Check::new(NOT_ACTIVE, not_controller).on_error(NOT_CONTROLLER),
     Check::new(
-        Rule::new("duplicate_registration", Error, Response, "Broker id is in use by another process"),
+        Rule::new(
+            "duplicate_registration",
+            Error,
+            Response,
+            "Broker id is in use by another process",
+        ),
         duplicate,
     )
     .on_error(DUPLICATE_BROKER_REGISTRATION),
     Check::new(
-        Rule::new("session_lingers", Note, Response, "Session of a broker that has shut down is not over yet"),
+        Rule::new(
+            "session_lingers",
+            Note,
+            Response,
+            "Session of a broker that has shut down is not over yet",
+        ),
         session_lingers,
     )
     .on_error(DUPLICATE_BROKER_REGISTRATION),
     Check::new(
-        Rule::new("id_not_registered", Error, Response, "Controller does not accept this kind of broker"),
+        Rule::new(
+            "id_not_registered",
+            Error,
+            Response,
+            "Controller does not accept this kind of broker",
+        ),
         migration,
     )
     .on_error(BROKER_ID_NOT_REGISTERED),
-    Check::new(Rule::new("wrong_cluster", Error, Response, "Controller belongs to another cluster"), other_cluster)
-        .on_error(INCONSISTENT_CLUSTER_ID),
     Check::new(
-        Rule::new("invalid_registration", Error, Response, "Registration is invalid, likely its log directories"),
+        Rule::new(
+            "wrong_cluster",
+            Error,
+            Response,
+            "Controller belongs to another cluster",
+        ),
+        other_cluster,
+    )
+    .on_error(INCONSISTENT_CLUSTER_ID),
+    Check::new(
+        Rule::new(
+            "invalid_registration",
+            Error,
+            Response,
+            "Registration is invalid, likely its log directories",
+        ),
         invalid,
     )
     .on_error(INVALID_REGISTRATION),
     Check::new(
-        Rule::new("controller_failed", Error, Response, "Controller failed while processing the registration"),
+        Rule::new(
+            "controller_failed",
+            Error,
+            Response,
+            "Controller failed while processing the registration",
+        ),
         failed,
     )
     .on_error(UNKNOWN_SERVER_ERROR),
-    Check::new(Rule::new("refused", Error, Response, "Registration was refused").repeats_error(), otherwise_refused)
-        .on_other_errors(),
+    Check::new(
+        Rule::new("refused", Error, Response, "Registration was refused").repeats_error(),
+        otherwise_refused,
+    )
+    .on_other_errors(),
 ];
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("epoch_changed", Warn, Sequence, "Broker epoch of a running process has changed"),
+        Rule::new(
+            "epoch_changed",
+            Warn,
+            Sequence,
+            "Broker epoch of a running process has changed",
+        ),
         epoch_changed,
     ),
-    Check::new(Rule::new("throttled", Note, Response, "Request was throttled by a quota").tier(Tier::Note), throttled),
+    Check::new(
+        Rule::new("throttled", Note, Response, "Request was throttled by a quota").tier(Tier::Note),
+        throttled,
+    ),
 ];
 
 /// The registration that is answered: the request, and what it asked for.
 fn waiting<'a>(case: &RuleContext<'a>) -> Option<(PduId, &'a Registration)> {
-    if let RequestInfo::Registration(asked) = case.facts.request_info { Some((case.request?, asked)) } else { None }
+    if let RequestInfo::Registration(asked) = case.facts.request_info {
+        Some((case.request?, asked))
+    } else {
+        None
+    }
 }
 
 /// The first finding of one of these rules about the request: the rule, the cause, and what proves it.
@@ -121,7 +193,10 @@ pub(super) fn timeout(case: &RuleContext) -> Sentence {
         }
         // It is measured, and not as exact as that.
         Some(TimeDelta(nanos)) => {
-            say!("{timeout}", timeout = TimeDelta::from_millis((nanos / 1_000_000 + 50) / 100 * 100))
+            say!(
+                "{timeout}",
+                timeout = TimeDelta::from_millis((nanos / 1_000_000 + 50) / 100 * 100)
+            )
         }
     }
 }
@@ -141,14 +216,27 @@ fn timed_out(case: &RuleContext, report: &mut Reporter) {
 
 fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
     let Some((code, place)) = case.error else { return };
-    let cause = say!("The registration was refused with {error}", error = Argument::Error(code));
-    report.find(place, None, cause, "Apache Kafka's controllers never answer a registration with that error");
+    let cause = say!(
+        "The registration was refused with {error}",
+        error = Argument::Error(code)
+    );
+    report.find(
+        place,
+        None,
+        cause,
+        "Apache Kafka's controllers never answer a registration with that error",
+    );
 }
 
 fn throttled(case: &RuleContext, report: &mut Reporter) {
     let found = case.message.find(THROTTLE_TIME);
     if let Some((found, 1..)) = found.and_then(|found| Some((found, found.int()?))) {
-        report.find(found.range(), None, "A quota throttled the request", "The response says for how long");
+        report.find(
+            found.range(),
+            None,
+            "A quota throttled the request",
+            "The response says for how long",
+        );
     }
 }
 
@@ -159,7 +247,11 @@ fn unsupported(case: &RuleContext, report: &mut Reporter) {
             place,
             Some(evidence),
             cause,
-            if *rule == RANGE_INVERTED { "" } else { "Upgrade this broker" },
+            if *rule == RANGE_INVERTED {
+                ""
+            } else {
+                "Upgrade this broker"
+            },
         );
     }
     let seen = case.session.finalized_features.as_ref().map(|(seen, _)| *seen);
@@ -211,7 +303,12 @@ pub(crate) fn not_controller(case: &RuleContext, report: &mut Reporter) {
     let cause = say!("{server} is not the active controller", server);
     match cluster.and_then(|cluster| case.state.last_leader(cluster)) {
         Some(Leader { node, pdu: seen, .. }) => {
-            report.find(place, Some(seen), cause, say!("The last leader seen here was node {node}", node));
+            report.find(
+                place,
+                Some(seen),
+                cause,
+                say!("The last leader seen here was node {node}", node),
+            );
         }
         None => report.find(place, None, cause, "The broker will try another one"),
     }
@@ -229,7 +326,11 @@ fn holder(case: &RuleContext, waiting: &Registration) -> Option<(RegistrationOri
     // The refused broker may have read in the metadata log who has its id.
     let logged = || case.state.log(waiting.cluster)?.brokers.get(&waiting.broker);
     let logged = || logged().filter(|logged| logged.incarnation != waiting.incarnation && !logged.fenced);
-    let earlier = || case.broker?.previous_incarnation.filter(|earlier| earlier.incarnation != waiting.incarnation);
+    let earlier = || {
+        case.broker?
+            .previous_incarnation
+            .filter(|earlier| earlier.incarnation != waiting.incarnation)
+    };
     match accepted {
         Some(accepted) if accepted.incarnation != waiting.incarnation => Some((accepted.origin, accepted.request)),
         Some(_) => None,
@@ -252,8 +353,11 @@ fn duplicate(case: &RuleContext, report: &mut Reporter) {
         return report.find(place, None, say!("This node.id is taken").symptom(), taken);
     };
     let (id, here, holder) = (waiting.broker, waiting.origin, holder(case, waiting));
-    let rival =
-        case.broker.and_then(Broker::heartbeat_despite_duplicate).filter(|_| holder.is_some()).map(|beat| beat.request);
+    let rival = case
+        .broker
+        .and_then(Broker::heartbeat_despite_duplicate)
+        .filter(|_| holder.is_some())
+        .map(|beat| beat.request);
     let node = case.state.quorums.node(waiting.cluster, waiting.broker);
     // Both processes send heartbeats, or both read the metadata log.
     if let Some(proof) = rival.or_else(|| node?.fetches.proof_of_two_processes()) {
@@ -268,26 +372,45 @@ fn duplicate(case: &RuleContext, report: &mut Reporter) {
         Some([one, other]) => report.find(
             place,
             Some(seen),
-            say!("Two brokers likely have node.id {id}, change one: {one} and {other}", id, one, other).likely(),
-            say!("If one broker has moved, it is accepted when its old session times out ({timeout})", timeout),
+            say!(
+                "Two brokers likely have node.id {id}, change one: {one} and {other}",
+                id,
+                one,
+                other
+            )
+            .likely(),
+            say!(
+                "If one broker has moved, it is accepted when its old session times out ({timeout})",
+                timeout
+            ),
         ),
         None => report.find(
             place,
             Some(seen),
-            say!("Broker {id} has likely restarted: wait until its old session times out ({timeout})", id, timeout)
-                .likely(),
+            say!(
+                "Broker {id} has likely restarted: wait until its old session times out ({timeout})",
+                id,
+                timeout
+            )
+            .likely(),
             "If it is still refused then, look for a second broker with this node.id",
         ),
     }
 }
 
 fn session_lingers(case: &RuleContext, report: &mut Reporter) {
-    let Some((answer, (_, waiting))) = allowed_shutdown(case).zip(waiting(case)) else { return };
+    let Some((answer, (_, waiting))) = allowed_shutdown(case).zip(waiting(case)) else {
+        return;
+    };
     let (id, timeout) = (waiting.broker, timeout(case));
     report.find(
         case.error_place(),
         Some(answer),
-        say!("Broker {id} must wait until its old session times out ({timeout})", id, timeout),
+        say!(
+            "Broker {id} must wait until its old session times out ({timeout})",
+            id,
+            timeout
+        ),
         "It has shut down and restarted, and tries again",
     );
 }
@@ -312,22 +435,42 @@ fn other_cluster(case: &RuleContext, report: &mut Reporter) {
         return report.find(place, None, cause, compare);
     };
     let Some((cluster, broker, request)) = case.state.last_registration() else {
-        let cause = say!("Controller {server} does not belong to cluster {cluster}", server, cluster = meant);
+        let cause = say!(
+            "Controller {server} does not belong to cluster {cluster}",
+            server,
+            cluster = meant
+        );
         return report.find(place, None, cause, compare);
     };
     if cluster != meant {
-        let cause = say!("Controller {server} belongs to another cluster, likely {cluster}", server, cluster).likely();
+        let cause = say!(
+            "Controller {server} belongs to another cluster, likely {cluster}",
+            server,
+            cluster
+        )
+        .likely();
         return report.find(place, Some(request), cause, compare);
     }
-    let cause = say!("Controller {server} does not belong to cluster {cluster}", server, cluster);
-    let remedy = say!("Was its storage reformatted? Broker {broker} was accepted with that id", broker);
+    let cause = say!(
+        "Controller {server} does not belong to cluster {cluster}",
+        server,
+        cluster
+    );
+    let remedy = say!(
+        "Was its storage reformatted? Broker {broker} was accepted with that id",
+        broker
+    );
     report.find(place, Some(request), cause, remedy);
 }
 
 /// The causes are in the order of the controller's checks.
 fn invalid(case: &RuleContext, report: &mut Reporter) {
     let waiting = waiting(case).filter(|(_, waiting)| waiting.is_complete);
-    let of_directory = foretold(case, report, &[&RESERVED_DIRECTORY, &DUPLICATE_DIRECTORY, &FOREIGN_DIRECTORY]);
+    let of_directory = foretold(
+        case,
+        report,
+        &[&RESERVED_DIRECTORY, &DUPLICATE_DIRECTORY, &FOREIGN_DIRECTORY],
+    );
     let found = |rule| foretold(case, report, &[rule]).map(|(.., request)| request);
     // Requests up to v1 cannot contain log directories.
     let (evidence, cause, remedy) = if let Some((request, _)) =
@@ -336,7 +479,15 @@ fn invalid(case: &RuleContext, report: &mut Reporter) {
         let remedy = "Is it older than 3.7, or have all its directories failed? metadata.version 3.7-IV2 and later requires them";
         (Some(request), say!("The broker has no log directories"), remedy)
     } else if let Some((rule, cause, evidence)) = of_directory {
-        (Some(evidence), cause, if *rule == RESERVED_DIRECTORY { "" } else { super::request::COPIED })
+        (
+            Some(evidence),
+            cause,
+            if *rule == RESERVED_DIRECTORY {
+                ""
+            } else {
+                super::request::COPIED
+            },
+        )
     } else if let Some(request) = found(&MIGRATING) {
         let cause = say!(
             "The migrating broker likely lacks a listener with the controller's inter.broker.listener.name (Kafka 3.4 to 3.9)"
@@ -363,7 +514,10 @@ fn failed(case: &RuleContext, report: &mut Reporter) {
     match foretold(case, report, &[&UNKNOWN_PROTOCOL]) {
         Some((_, cause, request)) => report.find(place, Some(request), cause, ""),
         None => {
-            let cause = say!("Controller {server} failed while processing the registration", server = case.server);
+            let cause = say!(
+                "Controller {server} failed while processing the registration",
+                server = case.server
+            );
             report.find(place, None, cause.symptom(), "See its log for the exception");
         }
     }
@@ -371,8 +525,11 @@ fn failed(case: &RuleContext, report: &mut Reporter) {
 
 fn epoch_changed(case: &RuleContext, report: &mut Reporter) {
     let waiting = waiting(case).map(|(_, waiting)| waiting);
-    let before = waiting
-        .and_then(|waiting| case.broker?.accepted.filter(|accepted| accepted.incarnation == waiting.incarnation));
+    let before = waiting.and_then(|waiting| {
+        case.broker?
+            .accepted
+            .filter(|accepted| accepted.incarnation == waiting.incarnation)
+    });
     let found = case.message.find(EPOCH);
     if let (Some(before), Some(found), Some((NONE, _)), Some((_, id))) = (before, found, case.error, case.subject) {
         if found.int() != Some(before.epoch) {

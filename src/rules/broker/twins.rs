@@ -7,7 +7,12 @@ use crate::findings::sentence::{Sentence, say};
 /// Two brokers with one id, at these addresses if the capture tells them apart.
 pub(crate) fn same_id(id: i32, machines: Option<[Endpoint; 2]>) -> Sentence {
     match machines {
-        Some([one, other]) => say!("Two brokers have node.id {id}, change one: {one} and {other}", id, one, other),
+        Some([one, other]) => say!(
+            "Two brokers have node.id {id}, change one: {one} and {other}",
+            id,
+            one,
+            other
+        ),
         None => say!("Two brokers have node.id {id}: change one of them", id),
     }
 }

@@ -37,20 +37,34 @@ pub(crate) static TWO_CLUSTERS: EndCheck = EndCheck {
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("advertised_name", Warn, Response, "Client does not connect to the address that a broker advertises")
-            .depth(Depth::Client)
-            .until(Until::Shown(is_at_work)),
+        Rule::new(
+            "advertised_name",
+            Warn,
+            Response,
+            "Client does not connect to the address that a broker advertises",
+        )
+        .depth(Depth::Client)
+        .until(Until::Shown(is_at_work)),
         never_connects,
     ),
     Check::new(
-        Rule::new("brokers_share_address", Note, Sequence, "Several brokers advertise the same address")
-            .tier(Tier::Note),
+        Rule::new(
+            "brokers_share_address",
+            Note,
+            Sequence,
+            "Several brokers advertise the same address",
+        )
+        .tier(Tier::Note),
         shared_address,
     ),
 ];
 
-const WRONG_BROKER: Rule =
-    Rule::new("wrong_broker", Error, Response, "Requests reach the wrong one of several brokers with the same address");
+const WRONG_BROKER: Rule = Rule::new(
+    "wrong_broker",
+    Error,
+    Response,
+    "Requests reach the wrong one of several brokers with the same address",
+);
 const ELSEWHERE: &[i64] = &[code("NOT_LEADER_OR_FOLLOWER"), code("NOT_COORDINATOR")];
 
 /// A client that cannot resolve the name of a broker never connects to it. It only asks again and again where the brokers are.
@@ -58,23 +72,48 @@ fn never_connects(case: &RuleContext, report: &mut Reporter) {
     /// The time after which a client should have connected to a broker.
     const SEARCHING: TimeDelta = TimeDelta::from_secs(4);
     let may_search = case.errors.is_empty() && !case.state.advertised.has_failed_connection;
-    let Some(known) =
-        case.known_client().filter(|client| may_search && (client.topic.is_some() || client.is_ready_to_work))
+    let Some(known) = case
+        .known_client()
+        .filter(|client| may_search && (client.topic.is_some() || client.is_ready_to_work))
     else {
         return;
     };
     let is_long = |search: &BootstrapAttempts| search.count + 1 >= SEVERAL && case.now - search.began >= SEARCHING;
-    let Some(search) = known.bootstrap.filter(|search| is_long(search) && search.is_ongoing(case.now)) else { return };
-    let Some((id, name, port)) = metadata::addresses(case.kind.id, &case.message).next() else { return };
+    let Some(search) = known
+        .bootstrap
+        .filter(|search| is_long(search) && search.is_ongoing(case.now))
+    else {
+        return;
+    };
+    let Some((id, name, port)) = metadata::addresses(case.kind.id, &case.message).next() else {
+        return;
+    };
     let is_unknown = case.state.advertised.is_nxdomain(name);
     if case.state.activity_of(known).next().is_some() || !(is_unknown || is_in_vain(case, known, search)) {
         return;
     }
-    let (client, address) = (case.client, Endpoint { host: case.name(NameKind::Host, name), port });
-    let cause = say!("{client} does not connect to {address}, which broker {id} advertises", client, address, id);
+    let (client, address) = (
+        case.client,
+        Endpoint {
+            host: case.name(NameKind::Host, name),
+            port,
+        },
+    );
+    let cause = say!(
+        "{client} does not connect to {address}, which broker {id} advertises",
+        client,
+        address,
+        id
+    );
     let (cause, remedy) = match is_unknown {
-        true => (cause, "The name server does not know this name: check advertised.listeners of the brokers"),
-        false => (cause.symptom(), "Can it resolve this name? Else check advertised.listeners of the brokers"),
+        true => (
+            cause,
+            "The name server does not know this name: check advertised.listeners of the brokers",
+        ),
+        false => (
+            cause.symptom(),
+            "Can it resolve this name? Else check advertised.listeners of the brokers",
+        ),
     };
     report.find_once(address.host, ByteRange::WHOLE_PDU, None, cause, remedy);
 }
@@ -94,7 +133,9 @@ fn is_in_vain(case: &RuleContext, known: &Client, search: BootstrapAttempts) -> 
 /// The client has found a broker after all.
 fn is_at_work(subject: &Subject, _: &Streak, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
-    state.connections_of(client).any(|connection| connection.activity.is_some())
+    state
+        .connections_of(client)
+        .any(|connection| connection.activity.is_some())
 }
 
 fn sharing(brokers: &BrokerList) -> Option<Sentence> {
@@ -119,7 +160,9 @@ fn shared_address(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn misdirected(case: &RuleContext, report: &mut Reporter) {
-    let Some(cause) = case.known_client().and_then(|client| sharing(client.brokers.as_ref()?)) else { return };
+    let Some(cause) = case.known_client().and_then(|client| sharing(client.brokers.as_ref()?)) else {
+        return;
+    };
     for refusal in case.errors.with_code(ELSEWHERE) {
         if report.about(refusal.target()).tally((), still_refused(case)).count >= SEVERAL {
             let remedy = say!(
@@ -139,8 +182,13 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
     let is_refused = |trouble: &&Problem| {
         trouble.occurrences.count >= SEVERAL && trouble.explanation().is_some_and(|said| said.rule.group == Response)
     };
-    let refused: HashSet<Who> =
-        journal.problems().into_iter().map(|(_, it)| it).filter(is_refused).map(|it| it.subject.who).collect();
+    let refused: HashSet<Who> = journal
+        .problems()
+        .into_iter()
+        .map(|(_, it)| it)
+        .filter(is_refused)
+        .map(|it| it.subject.who)
+        .collect();
     let conclude = |(client, known): (ClientKey, &Client)| {
         let (who, other) = (Who::Client(client), known.other_cluster.as_deref()?);
         let does = match other.topic_in_both {
@@ -150,10 +198,21 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
         let mut ids = [known.cluster?, other.id];
         ids.sort_unstable();
         let [one, second] = ids;
-        let cause = say!("{who} {does} two clusters, {one} and {second}", who = the_client(client), does, one, second);
+        let cause = say!(
+            "{who} {does} two clusters, {one} and {second}",
+            who = the_client(client),
+            does,
+            one,
+            second
+        );
         let remedy =
             "Unless that is meant, check `bootstrap.servers`: all addresses there must lead to the same cluster";
-        Some(Conclusion::of(who, Occurrences::once(other.first_response), cause, remedy))
+        Some(Conclusion::of(
+            who,
+            Occurrences::once(other.first_response),
+            cause,
+            remedy,
+        ))
     };
     state.clients.all.iter().filter_map(conclude).collect()
 }

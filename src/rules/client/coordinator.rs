@@ -19,13 +19,22 @@ pub(crate) const NO_TOPIC: Check = Check::new(TOO_FEW_BROKERS, no_topic).explain
 pub(crate) const NOT_CREATED: Check = Check::new(TOO_FEW_BROKERS, not_created).explains(TOO_MANY);
 /// Finds commits from outside of a group that has members.
 pub(crate) const NO_MEMBER: Check = Check::new(
-    Rule::new("commit_of_stranger", Error, Response, "Client commits offsets of a group without being a member"),
+    Rule::new(
+        "commit_of_stranger",
+        Error,
+        Response,
+        "Client commits offsets of a group without being a member",
+    ),
     no_member,
 )
 .explains(UNKNOWN);
 
-const TOO_FEW_BROKERS: Rule =
-    Rule::new("too_few_brokers", Error, Response, "Cluster has too few brokers for the topic of a coordinator");
+const TOO_FEW_BROKERS: Rule = Rule::new(
+    "too_few_brokers",
+    Error,
+    Response,
+    "Cluster has too few brokers for the topic of a coordinator",
+);
 
 const UNAVAILABLE: &[i64] = &[code("COORDINATOR_NOT_AVAILABLE")];
 const TOO_MANY: &[i64] = &[code("INVALID_REPLICATION_FACTOR")];
@@ -36,13 +45,22 @@ const REPLICAS: usize = 3;
 /// The topics of the coordinators of groups and of transactions, and their settings.
 const TOPICS: [(&str, &str); 2] = [
     ("__consumer_offsets", "offsets.topic.replication.factor"),
-    ("__transaction_state", "transaction.state.log.replication.factor and transaction.state.log.min.isr"),
+    (
+        "__transaction_state",
+        "transaction.state.log.replication.factor and transaction.state.log.min.isr",
+    ),
 ];
 
 /// The first client that needs the topic lets it be created, and gets this error until that is done.
 fn no_topic(case: &RuleContext, report: &mut Reporter) {
-    let refusal = case.errors.with_code(UNAVAILABLE).next().filter(|_| case.kind.id == FIND_COORDINATOR_RESPONSE.id);
-    let brokers = case.known_client().and_then(|client| Some(client.brokers.as_ref()?.count));
+    let refusal = case
+        .errors
+        .with_code(UNAVAILABLE)
+        .next()
+        .filter(|_| case.kind.id == FIND_COORDINATOR_RESPONSE.id);
+    let brokers = case
+        .known_client()
+        .and_then(|client| Some(client.brokers.as_ref()?.count));
     let (Some(refusal), Some(name), Some(count @ 1..REPLICAS)) = (refusal, case.group_or_transaction(), brokers) else {
         return;
     };
@@ -62,16 +80,28 @@ fn no_topic(case: &RuleContext, report: &mut Reporter) {
         count,
         brokers
     );
-    let remedy = say!("Set {settings} to {count} on the brokers, or start those that are missing", settings, count);
+    let remedy = say!(
+        "Set {settings} to {count} on the brokers, or start those that are missing",
+        settings,
+        count
+    );
     report.raise_at(&TOO_FEW_BROKERS, refusal.place, || (cause.likely(), remedy));
 }
 
 fn not_created(case: &RuleContext, report: &mut Reporter) {
     for refusal in case.errors.with_code(TOO_MANY) {
         if let Some(&(topic, settings)) = TOPICS.iter().find(|(topic, _)| refusal.name == Some(topic.as_bytes())) {
-            let cause = say!("Clients get no coordinator: the cluster has too few brokers to create {topic}", topic);
-            let remedy = say!("Lower {settings} on the brokers, or start those that are missing", settings);
-            report.about(refusal.target()).find_once(topic, refusal.place, None, cause, remedy);
+            let cause = say!(
+                "Clients get no coordinator: the cluster has too few brokers to create {topic}",
+                topic
+            );
+            let remedy = say!(
+                "Lower {settings} on the brokers, or start those that are missing",
+                settings
+            );
+            report
+                .about(refusal.target())
+                .find_once(topic, refusal.place, None, cause, remedy);
         }
     }
 }
@@ -82,11 +112,17 @@ fn no_member(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     // A member that has lost its id commits like a stranger, too.
-    let was_member = case.known_client().and_then(|client| client.membership).is_some_and(|it| it.join_count > 0);
+    let was_member = case
+        .known_client()
+        .and_then(|client| client.membership)
+        .is_some_and(|it| it.join_count > 0);
     if let Some(asked) = commit.1.filter(|asked| asked.member.is_none() && !was_member) {
         let (who, group) = (the_client(case.client), asked.group);
-        let cause =
-            say!("{who} cannot commit offsets of group {group}: it is no member, and the group has some", who, group);
+        let cause = say!(
+            "{who} cannot commit offsets of group {group}: it is no member, and the group has some",
+            who,
+            group
+        );
         let remedy =
             "Stop the members first. A consumer that assigns its partitions itself needs a group id of its own";
         report.find_once(group, refusal.place, case.request, cause, remedy);

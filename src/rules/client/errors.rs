@@ -7,7 +7,10 @@ use crate::rules::stages::is_of_clients;
 use crate::schema::RESPONSE_IDS;
 
 /// Rules for all responses that refuse something to a client.
-pub(crate) static REFUSED: Rules = Rules::of_each(&RESPONSE_IDS).on_errors().only_if(is_of_clients).checks(CHECKS);
+pub(crate) static REFUSED: Rules = Rules::of_each(&RESPONSE_IDS)
+    .on_errors()
+    .only_if(is_of_clients)
+    .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     access::DENIED,

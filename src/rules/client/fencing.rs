@@ -12,7 +12,13 @@ use crate::schema::messages::END_TXN_RESPONSE;
 
 /// Finds producers that may not write any more.
 pub(crate) const FENCED: Check = Check::new(
-    Rule::new("producer_fenced", Error, Response, "Producer was replaced by another one").until(Until::Never),
+    Rule::new(
+        "producer_fenced",
+        Error,
+        Response,
+        "Producer was replaced by another one",
+    )
+    .until(Until::Never),
     producer_fenced,
 )
 .explains(&[CODES[0], CODES[1], ABORTED[0]]);
@@ -22,9 +28,16 @@ const CODES: [i64; 2] = [code("INVALID_PRODUCER_EPOCH"), code("PRODUCER_FENCED")
 const ABORTED: [i64; 1] = [code("INVALID_TXN_STATE")];
 
 fn producer_fenced(case: &RuleContext, report: &mut Reporter) {
-    let aborted = case.errors.with_code(&ABORTED).filter(|_| case.kind.id == END_TXN_RESPONSE.id);
-    let Some(refusal) = case.errors.with_code(&CODES).chain(aborted).next() else { return };
-    let Some(id) = case.known_client().and_then(|client| client.transactional_id) else { return };
+    let aborted = case
+        .errors
+        .with_code(&ABORTED)
+        .filter(|_| case.kind.id == END_TXN_RESPONSE.id);
+    let Some(refusal) = case.errors.with_code(&CODES).chain(aborted).next() else {
+        return;
+    };
+    let Some(id) = case.known_client().and_then(|client| client.transactional_id) else {
+        return;
+    };
     let (client, producer) = (case.client, case.state.clients.producers.get(&id));
     let own = "Give each instance of the application a transactional.id of its own";
     let other = producer.and_then(|producer| match producer.client {
@@ -33,13 +46,30 @@ fn producer_fenced(case: &RuleContext, report: &mut Reporter) {
         _ => Some(Argument::Term("another instance on another machine")),
     });
     let (cause, remedy) = match other {
-        Some(other) => {
-            (say!("Producer {client} was fenced: {other} uses transactional.id {id}, too", client, other, id), own)
-        }
+        Some(other) => (
+            say!(
+                "Producer {client} was fenced: {other} uses transactional.id {id}, too",
+                client,
+                other,
+                id
+            ),
+            own,
+        ),
         None => (
-            say!("Producer {client} was fenced: its transaction {id} likely took too long", client, id).likely(),
+            say!(
+                "Producer {client} was fenced: its transaction {id} likely took too long",
+                client,
+                id
+            )
+            .likely(),
             "Commit sooner, or raise `transaction.timeout.ms`. Or does another instance use the same transactional.id?",
         ),
     };
-    report.find_once((id, remedy), refusal.place, producer.map(|producer| producer.response), cause, remedy);
+    report.find_once(
+        (id, remedy),
+        refusal.place,
+        producer.map(|producer| producer.response),
+        cause,
+        remedy,
+    );
 }

@@ -19,28 +19,57 @@ use crate::state::partition::{ProducedPartition, Truncation};
 
 /// Finds partitions that lose their end.
 pub(crate) static TRUNCATED: EndCheck = EndCheck {
-    rule: Rule::new("log_truncated", Error, Sequence, "Partition has lost records at its end"),
+    rule: Rule::new(
+        "log_truncated",
+        Error,
+        Sequence,
+        "Partition has lost records at its end",
+    ),
     look: truncated,
 };
 /// Finds records that are deleted at once because of their timestamps.
 pub(crate) static EXPIRED: EndCheck = EndCheck {
-    rule: Rule::new("records_expired", Warn, Sequence, "Records with old timestamps are deleted at once"),
+    rule: Rule::new(
+        "records_expired",
+        Warn,
+        Sequence,
+        "Records with old timestamps are deleted at once",
+    ),
     look: |state, _| stale(state, true),
 };
 /// Finds records to which that will happen.
 pub(crate) static IN_SECONDS: EndCheck = EndCheck {
-    rule: Rule::new("timestamp_in_seconds", Note, Sequence, "Records have timestamps in 1970").tier(Tier::Note),
+    rule: Rule::new(
+        "timestamp_in_seconds",
+        Note,
+        Sequence,
+        "Records have timestamps in 1970",
+    )
+    .tier(Tier::Note),
     look: |state, _| stale(state, false),
 };
 /// Finds consumers that come too late.
 pub(crate) static MISSED: EndCheck = EndCheck {
-    rule: Rule::new("records_missed", Note, Sequence, "Records were deleted before a consumer started")
-        .tier(Tier::Note),
+    rule: Rule::new(
+        "records_missed",
+        Note,
+        Sequence,
+        "Records were deleted before a consumer started",
+    )
+    .tier(Tier::Note),
     look: missed,
 };
 
 fn truncated(state: &State, _: &Journal) -> Vec<Conclusion> {
-    let conclude = |(target, &Truncation { client, from, to, response: seen }): (TopicPartition, &Truncation)| {
+    let conclude = |(
+        target,
+        &Truncation {
+            client,
+            from,
+            to,
+            response: seen,
+        },
+    ): (TopicPartition, &Truncation)| {
         let (from, to) = (Argument::Measure(from), Argument::Measure(to));
         let cause = say!(
             "Partition {target} has lost records: it had reached offset {from}, and then ended at {to}",
@@ -52,14 +81,26 @@ fn truncated(state: &State, _: &Journal) -> Vec<Conclusion> {
         Conclusion::of(Who::Client(client), Occurrences::once(seen), cause, remedy).about(target)
     };
     // Partitions in two clusters have offsets of their own.
-    let has_one_cluster = |client| state.clients.get(client).is_none_or(|client| client.other_cluster.is_none());
-    state.truncations.iter().filter(|(_, it)| has_one_cluster(it.client)).map(conclude).collect()
+    let has_one_cluster = |client| {
+        state
+            .clients
+            .get(client)
+            .is_none_or(|client| client.other_cluster.is_none())
+    };
+    state
+        .truncations
+        .iter()
+        .filter(|(_, it)| has_one_cluster(it.client))
+        .map(conclude)
+        .collect()
 }
 
 /// For each partition, the consumer that has last started at its first offset, that offset, and the response.
 fn starts(state: &State) -> HashMap<TopicPartition, (ClientKey, i64, PduRef)> {
     let all = state.consumed.iter().filter_map(|((client, target), reading)| {
-        reading.reset_to_earliest.map(|(start, seen)| (target, (client, start, seen)))
+        reading
+            .reset_to_earliest
+            .map(|(start, seen)| (target, (client, start, seen)))
     });
     all.collect()
 }
@@ -73,7 +114,9 @@ fn stale(state: &State, are_deleted: bool) -> Vec<Conclusion> {
     let starts = starts(state);
     let conclude = |((client, target), writing): ((ClientKey, TopicPartition), &ProducedPartition)| {
         let time = writing.expired_timestamp?;
-        let start = writing.log_start_offset.max(starts.get(&target).map(|(_, start, _)| *start));
+        let start = writing
+            .log_start_offset
+            .max(starts.get(&target).map(|(_, start, _)| *start));
         let is_deleted = start > Some(writing.first_offset);
         (is_deleted == are_deleted && (is_deleted || is_in_seconds(time))).then_some(())?;
         let day = Argument::Day(time);
@@ -88,7 +131,13 @@ fn stale(state: &State, are_deleted: bool) -> Vec<Conclusion> {
             }
         };
         Some(
-            Conclusion::of(Who::Client(client), Occurrences::once(writing.first_response), cause, remedy).about(target),
+            Conclusion::of(
+                Who::Client(client),
+                Occurrences::once(writing.first_response),
+                cause,
+                remedy,
+            )
+            .about(target),
         )
     };
     state.produced.iter().filter_map(conclude).collect()

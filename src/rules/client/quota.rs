@@ -10,15 +10,27 @@ use crate::schema::messages::*;
 
 /// Finds responses that order a pause.
 pub(crate) const THROTTLED: Check = Check::new(
-    Rule::new("quota_exceeded", Warn, Response, "Broker slows a client down because of a quota").until(Until::Never),
+    Rule::new(
+        "quota_exceeded",
+        Warn,
+        Response,
+        "Broker slows a client down because of a quota",
+    )
+    .until(Until::Never),
     throttled,
 );
 
 /// The requests that have a quota of their own (KIP-599).
-const MUTATIONS: [i16; 3] = [CREATE_TOPICS_REQUEST.key, CREATE_PARTITIONS_REQUEST.key, DELETE_TOPICS_REQUEST.key];
+const MUTATIONS: [i16; 3] = [
+    CREATE_TOPICS_REQUEST.key,
+    CREATE_PARTITIONS_REQUEST.key,
+    DELETE_TOPICS_REQUEST.key,
+];
 
 fn throttled(case: &RuleContext, report: &mut Reporter) {
-    let Some((ms, place)) = case.errors.throttle else { return };
+    let Some((ms, place)) = case.errors.throttle else {
+        return;
+    };
 
     let quota = match case.kind.key {
         key if key == PRODUCE_REQUEST.key => "producer_byte_rate",
@@ -27,12 +39,19 @@ fn throttled(case: &RuleContext, report: &mut Reporter) {
         _ => "request_percentage",
     };
     if report.is_new(quota) {
-        let cause = say!("{client} exceeds its quota {quota}, so brokers slow it down", client = case.client, quota);
+        let cause = say!(
+            "{client} exceeds its quota {quota}, so brokers slow it down",
+            client = case.client,
+            quota
+        );
         report.say(
             place,
             None,
             cause,
-            say!("Raise the quota (kafka-configs.sh), or use less. The first pause took {ms} ms", ms),
+            say!(
+                "Raise the quota (kafka-configs.sh), or use less. The first pause took {ms} ms",
+                ms
+            ),
         );
     }
 }

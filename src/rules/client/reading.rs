@@ -16,15 +16,25 @@ use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, HEARTBEAT_REQUEST, 
 
 /// Finds consumers whose next records are gone. They stay gone, even if the consumer goes on at another offset.
 pub(crate) const OUT_OF_RANGE: Check = Check::new(
-    Rule::new("offset_out_of_range", Warn, Response, "Consumer asks for an offset that the partition does not have")
-        .until(Until::Never),
+    Rule::new(
+        "offset_out_of_range",
+        Warn,
+        Response,
+        "Consumer asks for an offset that the partition does not have",
+    )
+    .until(Until::Never),
     out_of_range,
 )
 .explains(GONE);
 /// Finds members of share groups that work too long on their records (KIP-932).
 pub(crate) const LOCK_EXPIRED: Check = Check::new(
-    Rule::new("lock_expired", Warn, Response, "Share consumer acknowledges records after their lock has expired")
-        .until(Until::Never),
+    Rule::new(
+        "lock_expired",
+        Warn,
+        Response,
+        "Share consumer acknowledges records after their lock has expired",
+    )
+    .until(Until::Never),
     lock_expired,
 )
 .explains(UNLOCKED);
@@ -33,9 +43,15 @@ const GONE: &[i64] = &[code("OFFSET_OUT_OF_RANGE")];
 const UNLOCKED: &[i64] = &[code("INVALID_RECORD_STATE")];
 
 /// Rules for members of groups whose heartbeats have the version of Kafka 0.10.
-pub(crate) static OLD_MEMBERS: Rules =
-    Rules::of(&HEARTBEAT_REQUEST).only_if(|case| case.version == 0).checks(&[Check::new(
-        Rule::new("no_common_version", Warn, Sequence, "Consumer knows no version of Fetch that Kafka 4 accepts"),
+pub(crate) static OLD_MEMBERS: Rules = Rules::of(&HEARTBEAT_REQUEST)
+    .only_if(|case| case.version == 0)
+    .checks(&[Check::new(
+        Rule::new(
+            "no_common_version",
+            Warn,
+            Sequence,
+            "Consumer knows no version of Fetch that Kafka 4 accepts",
+        ),
         no_common_version,
     )]);
 
@@ -43,8 +59,14 @@ pub(crate) static OLD_MEMBERS: Rules =
 fn no_common_version(case: &RuleContext, report: &mut Reporter) {
     const IDLE: TimeDelta = TimeDelta::from_secs(5);
     let offer = case.session.api_versions;
-    let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else { return };
-    let work = || case.known_client().into_iter().flat_map(|client| case.state.activity_of(client));
+    let Some(offer) = offer.filter(|offer| offer.is_kafka_4) else {
+        return;
+    };
+    let work = || {
+        case.known_client()
+            .into_iter()
+            .flat_map(|client| case.state.activity_of(client))
+    };
     let has_stopped = work().any(|(connection, work)| {
         let is_idle = case.now - work.last_request_at >= IDLE && !connection.is_closed();
         work.api == (LIST_OFFSETS_REQUEST.key, 1) && is_idle
@@ -66,7 +88,11 @@ fn no_common_version(case: &RuleContext, report: &mut Reporter) {
 
 fn out_of_range(case: &RuleContext, report: &mut Reporter) {
     // A broker that copies a partition begins at offset 0, and learns like this where the log begins.
-    let is_broker = || case.client.id.is_some_and(|name| is_replica_fetcher(&case.state.names.bytes(name)));
+    let is_broker = || {
+        case.client
+            .id
+            .is_some_and(|name| is_replica_fetcher(&case.state.names.bytes(name)))
+    };
     // A topic that was created anew starts at offset 0, too.
     if case.kind.id != FETCH_RESPONSE.id || is_broker() || case.now - case.state.topic_deleted_at <= PAUSE {
         return;
@@ -88,9 +114,12 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
 fn lock_expired(case: &RuleContext, report: &mut Reporter) {
     for refusal in case.errors.with_code(UNLOCKED) {
         let (client, topic) = (case.client, topic(refusal.topic));
-        let cause =
-            say!("{client} acknowledges records of {topic} too late: their lock has likely expired", client, topic)
-                .likely();
+        let cause = say!(
+            "{client} acknowledges records of {topic} too late: their lock has likely expired",
+            client,
+            topic
+        )
+        .likely();
         let remedy =
             "Work faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
         report.find_once(refusal.topic, refusal.place, case.request, cause, remedy);

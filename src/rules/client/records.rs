@@ -19,9 +19,16 @@ pub(crate) const REFUSED: Check = Check::new(
 )
 .explains(&CODES);
 /// Finds records that the producer sends again until enough brokers are back.
-pub(crate) const FEW_REPLICAS: Check =
-    Check::new(Rule::new("too_few_replicas", Error, Response, "Partition has too few in-sync replicas"), few_replicas)
-        .explains(&TOO_FEW);
+pub(crate) const FEW_REPLICAS: Check = Check::new(
+    Rule::new(
+        "too_few_replicas",
+        Error,
+        Response,
+        "Partition has too few in-sync replicas",
+    ),
+    few_replicas,
+)
+.explains(&TOO_FEW);
 
 const TOO_LARGE: i64 = code("MESSAGE_TOO_LARGE");
 const TOO_MANY: i64 = code("RECORD_LIST_TOO_LARGE");
@@ -48,10 +55,17 @@ fn records_refused(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     // Kafka's own producer splits a batch of several records that is too large, and sends the parts.
-    let has_several =
-        case.request_info.produce().and_then(|sending| sending.largest_batch).is_some_and(|(_, records)| records > 1);
+    let has_several = case
+        .request_info
+        .produce()
+        .and_then(|sending| sending.largest_batch)
+        .is_some_and(|(_, records)| records > 1);
     let is_split = has_several && case.state.library_of(case.client) == Library::Java;
-    for refusal in case.errors.with_code(&CODES).filter(|refusal| !(is_split && refusal.code == TOO_LARGE)) {
+    for refusal in case
+        .errors
+        .with_code(&CODES)
+        .filter(|refusal| !(is_split && refusal.code == TOO_LARGE))
+    {
         if report.is_new((refusal.code, refusal.topic)) {
             let (cause, remedy) = cause_and_remedy(case, refusal);
             report.say(refusal.place, case.request, cause, remedy);
@@ -60,7 +74,11 @@ fn records_refused(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn few_replicas(case: &RuleContext, report: &mut Reporter) {
-    for refusal in case.errors.with_code(&TOO_FEW).filter(|_| case.kind.id == PRODUCE_RESPONSE.id) {
+    for refusal in case
+        .errors
+        .with_code(&TOO_FEW)
+        .filter(|_| case.kind.id == PRODUCE_RESPONSE.id)
+    {
         if report.about(refusal.target()).is_new(()) {
             let cause = say!(
                 "{client} cannot write to {topic}: it has too few in-sync replicas",
@@ -90,8 +108,13 @@ fn cause_and_remedy(case: &RuleContext, refusal: &ResponseError) -> (Sentence, S
         }
 
         code => (
-            say!("Records of {client} for {topic} are refused: {error}", client, topic, error = Argument::Error(code))
-                .symptom(),
+            say!(
+                "Records of {client} for {topic} are refused: {error}",
+                client,
+                topic,
+                error = Argument::Error(code)
+            )
+            .symptom(),
             ErrorCode::from_code(code).map_or("", |known| known.remedy),
         ),
     };
@@ -110,8 +133,14 @@ fn error_message(case: &RuleContext, refusal: &ResponseError) -> Option<Sentence
     const ERROR: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.ErrorCode");
     const OF_RECORD: u16 = PRODUCE_RESPONSE
         .ord("Responses.Response.PartitionResponses.PartitionResponse.RecordErrors.RecordError.BatchIndexErrorMessage");
-    let behind = case.message.all_values(TOPICS).take(SEARCHED).skip_while(|(_, value)| value.at <= refusal.place.at);
-    let of_record = behind.take_while(|(ord, _)| *ord != ERROR).find(|(ord, _)| *ord == OF_RECORD);
+    let behind = case
+        .message
+        .all_values(TOPICS)
+        .take(SEARCHED)
+        .skip_while(|(_, value)| value.at <= refusal.place.at);
+    let of_record = behind
+        .take_while(|(ord, _)| *ord != ERROR)
+        .find(|(ord, _)| *ord == OF_RECORD);
     let words = of_record.and_then(|(_, words)| words.text()).or(refusal.message)?;
     Some(say!("The broker says: {words}", words = said(case, words)))
 }

@@ -18,7 +18,12 @@ use crate::state::partition::ConsumedPartition;
 
 /// Finds consumers that wait for a transaction.
 pub(crate) static HOLDS_BACK: EndCheck = EndCheck {
-    rule: Rule::new("transaction_holds_back", Warn, Sequence, "Open transaction holds consumers back"),
+    rule: Rule::new(
+        "transaction_holds_back",
+        Warn,
+        Sequence,
+        "Open transaction holds consumers back",
+    ),
     look: |state, _| open(state, true),
 };
 /// Finds transactions that are open for a while, but hold nobody back for long yet.
@@ -44,12 +49,17 @@ fn standing(reading: &ConsumedPartition, state: &State) -> Option<(RepeatedOffse
 }
 
 fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
-    let all = state.consumed.iter().filter_map(|(key, reading)| Some((key, standing(reading, state)?)));
+    let all = state
+        .consumed
+        .iter()
+        .filter_map(|(key, reading)| Some((key, standing(reading, state)?)));
     let found: Vec<_> = all.collect();
     let writings = state.produced.iter().filter(|_| !found.is_empty());
     let producers: HashMap<(TopicPartition, i64), _> = writings
         .filter_map(|((client, target), writing)| {
-            writing.transaction.map(|(id, offset, _)| ((target, offset), (client, id, writing.last.2)))
+            writing
+                .transaction
+                .map(|(id, offset, _)| ((target, offset), (client, id, writing.last.2)))
         })
         .collect();
     let conclude = |((client, target), (open, is_held)): ((ClientKey, TopicPartition), (RepeatedOffset, bool))| {
@@ -58,7 +68,11 @@ fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
         let is_at_work = producer.is_some_and(|(.., at)| state.now - *at < NOTABLE);
         ((is_held && !is_at_work) == are_held_back).then_some(())?;
         let whose = producer.map(|(producer, id, _)| {
-            say!(" of {producer} (transactional.id {id})", producer = producer.id.unwrap_or(producer.host), id = *id)
+            say!(
+                " of {producer} (transactional.id {id})",
+                producer = producer.id.unwrap_or(producer.host),
+                id = *id
+            )
         });
         let offset = Argument::Measure(open.offset);
         let cause = say!(

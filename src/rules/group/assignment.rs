@@ -22,8 +22,13 @@ use crate::state::occurrences::Occurrences;
 
 /// Finds them, if records are written there.
 pub(crate) static UNASSIGNED: EndCheck = EndCheck {
-    rule: Rule::new("partition_unassigned", Warn, Sequence, "Partition is assigned to no member of a group")
-        .tier(Tier::ProblemIf(|_, streak, _| streak.lasts() >= LASTING)),
+    rule: Rule::new(
+        "partition_unassigned",
+        Warn,
+        Sequence,
+        "Partition is assigned to no member of a group",
+    )
+    .tier(Tier::ProblemIf(|_, streak, _| streak.lasts() >= LASTING)),
     look: unassigned,
 };
 
@@ -34,18 +39,31 @@ fn unassigned(state: &State, _: &Journal) -> Vec<Conclusion> {
     let groups = state.groups.iter().filter(|(_, group)| group.rebalance.is_none());
     let mut written = Written::default();
     for ((_, target), writing) in state.produced.iter() {
-        let first = written.entry(target.topic).or_default().entry(target).or_insert(writing.first_response);
+        let first = written
+            .entry(target.topic)
+            .or_default()
+            .entry(target)
+            .or_insert(writing.first_response);
         *first = min_by_key(*first, writing.first_response, |seen| seen.pdu);
     }
-    groups.filter_map(|(name, group)| of_group(name, group, &written, state)).flatten().collect()
+    groups
+        .filter_map(|(name, group)| of_group(name, group, &written, state))
+        .flatten()
+        .collect()
 }
 
 /// For each topic, the partitions in which records were written, each with the first response that says so.
 type Written = HashMap<Name, BTreeMap<TopicPartition, PduRef>>;
 
 fn of_group(name: Name, group: &ConsumerGroup, written: &Written, state: &State) -> Option<Vec<Conclusion>> {
-    let Assignment { by: (leader, assigned), partitions } = group.assignment.as_deref()?;
-    let heard = group.live_members(state.now).map(|member| member.last_request).max_by_key(|seen| seen.pdu)?;
+    let Assignment {
+        by: (leader, assigned),
+        partitions,
+    } = group.assignment.as_deref()?;
+    let heard = group
+        .live_members(state.now)
+        .map(|member| member.last_request)
+        .max_by_key(|seen| seen.pdu)?;
     let topics: HashSet<Name> = partitions.iter().map(|target| target.topic).collect();
     let conclude = |(&target, &first_write): (&TopicPartition, &PduRef)| {
         let seen = Occurrences::spanning(max_by_key(*assigned, first_write, |seen| seen.pdu), heard);

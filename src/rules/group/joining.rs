@@ -19,18 +19,33 @@ pub(crate) static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("instance_id_twice", Error, Response, "Two consumers have the same group.instance.id"),
+        Rule::new(
+            "instance_id_twice",
+            Error,
+            Response,
+            "Two consumers have the same group.instance.id",
+        ),
         instance_id_twice,
     )
     .explains(&DUPLICATE_INSTANCE_ERRORS),
     Check::new(
-        Rule::new("no_common_assignor", Error, Response, "Consumer has no assignor in common with its group"),
+        Rule::new(
+            "no_common_assignor",
+            Error,
+            Response,
+            "Consumer has no assignor in common with its group",
+        ),
         no_common_assignor,
     )
     .on_error(code("INCONSISTENT_GROUP_PROTOCOL")),
     Check::new(
-        Rule::new("source_topics_missing", Warn, Sequence, "Streams application lacks its source topics")
-            .until(until::SETTLED),
+        Rule::new(
+            "source_topics_missing",
+            Warn,
+            Sequence,
+            "Streams application lacks its source topics",
+        )
+        .until(until::SETTLED),
         source_topics_missing,
     ),
 ];
@@ -49,18 +64,31 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     // The other one has just joined.
-    let members =
-        case.state.groups.get(&asked.group).into_iter().flat_map(|group| group.members.iter().rev().take(SEARCHED));
+    let members = case
+        .state
+        .groups
+        .get(&asked.group)
+        .into_iter()
+        .flat_map(|group| group.members.iter().rev().take(SEARCHED));
     let others = members.filter(|(id, other)| Some(*id) != asked.member && other.instance_id == Some(instance));
     let other = others.map(|(_, other)| other).max_by_key(|other| other.first_request);
     let both = match (case.client.id, other.and_then(|other| other.client.id)) {
         (Some(one), Some(other)) if one != other => {
-            say!("{one} and {other}", one = Argument::Party(one), other = Argument::Party(other))
+            say!(
+                "{one} and {other}",
+                one = Argument::Party(one),
+                other = Argument::Party(other)
+            )
         }
         _ => say!("Two consumers"),
     };
     let (group, id) = (asked.group, instance);
-    let cause = say!("{both} have the same group.instance.id in group {group}: {id}", both, group, id);
+    let cause = say!(
+        "{both} have the same group.instance.id in group {group}: {id}",
+        both,
+        group,
+        id
+    );
     let remedy = "Give each its own, or the broker refuses one of them";
     report.say(response.error.1, other.map(|other| other.first_request), cause, remedy);
 }
@@ -69,16 +97,26 @@ fn no_common_assignor(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let Some(assignors) = asked.assignors else { return };
     let (who, group, own) = (consumer(case.client), asked.group, assignors);
-    let cause =
-        say!("{who} cannot join group {group}: other members do not support its assignors ({own})", who, group, own);
+    let cause = say!(
+        "{who} cannot join group {group}: other members do not support its assignors ({own})",
+        who,
+        group,
+        own
+    );
     let remedy = "Set the same `partition.assignment.strategy` on all of them";
     report.find_once(asked.group, response.error.1, None, cause, remedy);
 }
 
 fn source_topics_missing(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
-    let Some((detail, place)) = response.missing_topics(case.kind) else { return };
+    let Some((detail, place)) = response.missing_topics(case.kind) else {
+        return;
+    };
     let words = case.name(NameKind::ServerMessage, detail.strip_suffix(b".").unwrap_or(detail));
-    let cause = say!("Streams application {group} does not start: {words}", group = asked.group, words);
+    let cause = say!(
+        "Streams application {group} does not start: {words}",
+        group = asked.group,
+        words
+    );
     report.find_once(words, place, None, cause, "Create the topics, or check their names");
 }

@@ -16,21 +16,32 @@ use crate::state::State;
 use crate::state::group::LagSample;
 
 /// Rules for what a member of a group reads.
-pub(crate) static READ: Rules =
-    Rules::of(&FETCH_RESPONSE).only_if(|case| matches!(case.content, MessageContent::Fetched(_))).checks(CHECKS);
+pub(crate) static READ: Rules = Rules::of(&FETCH_RESPONSE)
+    .only_if(|case| matches!(case.content, MessageContent::Fetched(_)))
+    .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("group_falls_behind", Note, Sequence, "Group reads more slowly than others write")
-            .tier(Tier::Problem)
-            .until(Until::Shown(has_caught_up))
-            .depth(Depth::Client)
-            .symptom(),
+        Rule::new(
+            "group_falls_behind",
+            Note,
+            Sequence,
+            "Group reads more slowly than others write",
+        )
+        .tier(Tier::Problem)
+        .until(Until::Shown(has_caught_up))
+        .depth(Depth::Client)
+        .symptom(),
         behind,
     ),
     Check::new(
-        Rule::new("starts_at_end", Note, Sequence, "Group without an offset starts at the end of a partition")
-            .tier(Tier::Note),
+        Rule::new(
+            "starts_at_end",
+            Note,
+            Sequence,
+            "Group without an offset starts at the end of a partition",
+        )
+        .tier(Tier::Note),
         starts_at_end,
     ),
 ];
@@ -41,7 +52,9 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let Some(known) = case.state.groups.get(&group) else { return };
+    let Some(known) = case.state.groups.get(&group) else {
+        return;
+    };
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
         let (now, target) = (LagSample::of(fetched, case.now), fetched.target);
         let pace = known.partitions.get(&target).and_then(|progress| progress.fetch_trend);
@@ -63,11 +76,19 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::Fetched(partitions) = case.content else { return };
+    let MessageContent::Fetched(partitions) = case.content else {
+        return;
+    };
     for fetched in partitions {
         let target = fetched.target;
-        let resuming = case.state.consumed.get(&(case.client, target)).and_then(|reading| reading.resuming);
-        let group = resuming.filter(|it| it.committed.is_none() && it.has_sought_end).map(|it| it.group);
+        let resuming = case
+            .state
+            .consumed
+            .get(&(case.client, target))
+            .and_then(|reading| reading.resuming);
+        let group = resuming
+            .filter(|it| it.committed.is_none() && it.has_sought_end)
+            .map(|it| it.group);
         if let Some((group, start)) = group.zip(fetched.log_start_offset.filter(|start| *start < fetched.fetch_offset))
         {
             let records = Argument::Measure(fetched.fetch_offset.saturating_sub(start));
@@ -79,7 +100,9 @@ fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
             );
             let remedy =
                 "If it should read them, let `auto.offset.reset` choose the earliest offset, and reset the group";
-            report.about(Some(target)).find_once(group, fetched.place, None, cause, remedy);
+            report
+                .about(Some(target))
+                .find_once(group, fetched.place, None, cause, remedy);
         }
     }
 }
@@ -87,7 +110,9 @@ fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
 /// The group reads the partition as fast as others write it.
 fn has_caught_up(subject: &Subject, _: &Streak, state: &State) -> bool {
     let pace = || {
-        let (Who::Client(client), Some(target)) = (subject.who, subject.target) else { return None };
+        let (Who::Client(client), Some(target)) = (subject.who, subject.target) else {
+            return None;
+        };
         let group = state.groups.get(&state.clients.get(client)?.group()?)?;
         group.partitions.get(&target)?.fetch_trend
     };

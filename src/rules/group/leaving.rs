@@ -27,34 +27,59 @@ pub(crate) static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(RESPONSE_CH
 
 const REQUEST_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("poll_too_late", Warn, Sequence, "Consumer left its group because it did not call poll() in time")
-            .until(until::SETTLED),
+        Rule::new(
+            "poll_too_late",
+            Warn,
+            Sequence,
+            "Consumer left its group because it did not call poll() in time",
+        )
+        .until(until::SETTLED),
         poll_too_late,
     ),
     Check::new(
-        Rule::new("member_in_circle", Warn, Sequence, "Consumer leaves its group and joins it again and again")
-            .until(until::SETTLED),
+        Rule::new(
+            "member_in_circle",
+            Warn,
+            Sequence,
+            "Consumer leaves its group and joins it again and again",
+        )
+        .until(until::SETTLED),
         member_in_circle,
     ),
 ];
 const RESPONSE_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("member_silent", Warn, Response, "Group has removed a consumer that sent no heartbeat")
-            .until(until::SETTLED),
+        Rule::new(
+            "member_silent",
+            Warn,
+            Response,
+            "Group has removed a consumer that sent no heartbeat",
+        )
+        .until(until::SETTLED),
         member_silent,
     )
     .explains(&UNKNOWN_MEMBER_ERRORS),
     Check::new(
-        Rule::new("member_gone", Note, Sequence, "Consumer has ended without leaving its group")
-            .depth(Depth::Client)
-            .tier(Tier::ProblemIf(|_, streak, state| {
-                streak.count >= SEVERAL && state.now - streak.last.time < LASTING
-            })),
+        Rule::new(
+            "member_gone",
+            Note,
+            Sequence,
+            "Consumer has ended without leaving its group",
+        )
+        .depth(Depth::Client)
+        .tier(Tier::ProblemIf(|_, streak, state| {
+            streak.count >= SEVERAL && state.now - streak.last.time < LASTING
+        })),
         member_gone,
     ),
     Check::new(
-        Rule::new("commit_after_leave", Warn, Response, "Consumer commits after it has left its group")
-            .until(until::SETTLED),
+        Rule::new(
+            "commit_after_leave",
+            Warn,
+            Response,
+            "Consumer commits after it has left its group",
+        )
+        .until(until::SETTLED),
         commit_after_leave,
     )
     .explains(&UNKNOWN_MEMBER_ERRORS),
@@ -72,14 +97,18 @@ fn member<'a>(case: &RuleContext<'a>, group: Name, id: Option<MemberId>) -> Opti
 }
 
 fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::GroupRequest(request) = case.content else { return };
-    for (leaving, place) in
-        request.leaving_members().filter_map(|leaving| Some((leaving, leaving.poll_timeout_reason()?)))
+    let MessageContent::GroupRequest(request) = case.content else {
+        return;
+    };
+    for (leaving, place) in request
+        .leaving_members()
+        .filter_map(|leaving| Some((leaving, leaving.poll_timeout_reason()?)))
     {
         let group = case.name(NameKind::Group, request.group);
         let member = member(case, group, MemberId::of(leaving.member_id));
-        let (client, limits) =
-            member.map_or((case.client, request.timeouts), |member| (member.client, member.timeouts));
+        let (client, limits) = member.map_or((case.client, request.timeouts), |member| {
+            (member.client, member.timeouts)
+        });
         let (who, limit) = (consumer(client), shown(limits.max_poll_interval));
         let cause = say!(
             "{who} left group {group}: it did not call poll() within max.poll.interval.ms{limit}",
@@ -87,15 +116,21 @@ fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
             group,
             limit
         );
-        report.of(Who::Client(client)).find_once(group, place, member.map(|member| member.first_request), cause, FEWER);
+        report
+            .of(Who::Client(client))
+            .find_once(group, place, member.map(|member| member.first_request), cause, FEWER);
     }
 }
 
 /// In the new protocol, and with other clients than Kafka's own, members do not say why they leave.
 fn member_in_circle(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::GroupRequest(request) = case.content else { return };
+    let MessageContent::GroupRequest(request) = case.content else {
+        return;
+    };
     let goes_in_circles = || {
-        case.known_client().and_then(|client| client.membership).is_some_and(|it| it.is_in_rejoin_loop(case.connection))
+        case.known_client()
+            .and_then(|client| client.membership)
+            .is_some_and(|it| it.is_in_rejoin_loop(case.connection))
     };
     if request.action == MemberAction::Join && goes_in_circles() {
         let (who, group, limit) = (
@@ -126,7 +161,9 @@ fn member_silent(case: &RuleContext, report: &mut Reporter) {
             limit
         );
         let remedy = "Was it stopped or paused, or its machine overloaded? Else raise `session.timeout.ms`";
-        report.of(Who::Client(client)).find_once(group, place, None, cause, remedy);
+        report
+            .of(Who::Client(client))
+            .find_once(group, place, None, cause, remedy);
     };
     if asked.had_session_expired && UNKNOWN_MEMBER_ERRORS.contains(&response.error.0) {
         removed(
@@ -148,8 +185,10 @@ fn commit_after_leave(case: &RuleContext, report: &mut Reporter) {
     else {
         return;
     };
-    let has_left =
-        case.known_client().and_then(|client| client.membership).is_some_and(|it| it.has_left_without_reason());
+    let has_left = case
+        .known_client()
+        .and_then(|client| client.membership)
+        .is_some_and(|it| it.has_left_without_reason());
     if has_left && matches!(case.request_info, RequestInfo::Commit(_)) {
         let (who, group) = (consumer(case.client), asked.group);
         let cause = say!(
@@ -165,9 +204,18 @@ fn commit_after_leave(case: &RuleContext, report: &mut Reporter) {
 fn dropped<'a>(case: &RuleContext<'a>) -> impl Iterator<Item = &'a GroupMember> {
     let listed = answer(case).filter(|(_, response)| response.error.0 == 0);
     let unlisted = listed.and_then(|(asked, response)| {
-        Some(case.state.groups.get(&asked.group)?.unlisted_members(response.listed_members(case.kind)))
+        Some(
+            case.state
+                .groups
+                .get(&asked.group)?
+                .unlisted_members(response.listed_members(case.kind)),
+        )
     });
-    unlisted.into_iter().flatten().map(|(_, member)| member).filter(|member| member.is_session_expired(case.now))
+    unlisted
+        .into_iter()
+        .flatten()
+        .map(|(_, member)| member)
+        .filter(|member| member.is_session_expired(case.now))
 }
 
 /// Whether a member has closed its connection to the coordinator. One that hangs does not.

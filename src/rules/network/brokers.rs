@@ -20,31 +20,67 @@ use crate::schema::messages::{
 use crate::state::connection::{Connection, is_workload_api};
 
 /// Finds brokers that do not answer.
-pub(crate) static HANGING: EventCheck = EventCheck { rules: &[&BROKER_HANGS], look: hangs };
+pub(crate) static HANGING: EventCheck = EventCheck {
+    rules: &[&BROKER_HANGS],
+    look: hangs,
+};
 /// Finds clients that use a version that Kafka 4 has dropped.
-pub(crate) static TOO_OLD: EventCheck = EventCheck { rules: &[&CLIENT_TOO_OLD], look: too_old };
+pub(crate) static TOO_OLD: EventCheck = EventCheck {
+    rules: &[&CLIENT_TOO_OLD],
+    look: too_old,
+};
 /// Finds requests that are too large.
-pub(crate) static TOO_LARGE: EventCheck = EventCheck { rules: &[&REQUEST_TOO_LARGE], look: too_large };
+pub(crate) static TOO_LARGE: EventCheck = EventCheck {
+    rules: &[&REQUEST_TOO_LARGE],
+    look: too_large,
+};
 /// Finds listeners that require a login.
-pub(crate) static NO_LOGIN: EventCheck = EventCheck { rules: &[&LOGIN_MISSING, &SASL_REQUIRED], look: no_login };
+pub(crate) static NO_LOGIN: EventCheck = EventCheck {
+    rules: &[&LOGIN_MISSING, &SASL_REQUIRED],
+    look: no_login,
+};
 /// Finds producers that use each connection once.
-pub(crate) static USED_ONCE: EventCheck = EventCheck { rules: &[&CONNECTION_PER_MESSAGE], look: used_once };
+pub(crate) static USED_ONCE: EventCheck = EventCheck {
+    rules: &[&CONNECTION_PER_MESSAGE],
+    look: used_once,
+};
 
-static BROKER_HANGS: Rule = Rule::new("broker_hangs", Warn, Sequence, "Broker receives requests but does not answer")
-    .symptom()
-    .fails("no answer");
-static CLIENT_TOO_OLD: Rule =
-    Rule::new("client_too_old", Error, Sequence, "Client uses a version that Kafka 4 has dropped").fails("closed");
-static REQUEST_TOO_LARGE: Rule =
-    Rule::new("request_too_large", Error, Sequence, "Broker closes connections at large requests").fails("closed");
-static LOGIN_MISSING: Rule =
-    first_sign("login_missing", "Server closed the connection at the first request after ApiVersions")
-        .symptom()
-        .fails("closed");
+static BROKER_HANGS: Rule = Rule::new(
+    "broker_hangs",
+    Warn,
+    Sequence,
+    "Broker receives requests but does not answer",
+)
+.symptom()
+.fails("no answer");
+static CLIENT_TOO_OLD: Rule = Rule::new(
+    "client_too_old",
+    Error,
+    Sequence,
+    "Client uses a version that Kafka 4 has dropped",
+)
+.fails("closed");
+static REQUEST_TOO_LARGE: Rule = Rule::new(
+    "request_too_large",
+    Error,
+    Sequence,
+    "Broker closes connections at large requests",
+)
+.fails("closed");
+static LOGIN_MISSING: Rule = first_sign(
+    "login_missing",
+    "Server closed the connection at the first request after ApiVersions",
+)
+.symptom()
+.fails("closed");
 static SASL_REQUIRED: Rule =
     Rule::new("sasl_required", Error, Sequence, "Listener likely requires SASL").fails("closed");
-static CONNECTION_PER_MESSAGE: Rule =
-    Rule::new("connection_per_message", Warn, Sequence, "Producer opens a new connection for each message");
+static CONNECTION_PER_MESSAGE: Rule = Rule::new(
+    "connection_per_message",
+    Warn,
+    Sequence,
+    "Producer opens a new connection for each message",
+);
 
 /// The oldest versions that Kafka 4 accepts (KIP-896), of the APIs that every client uses. ApiVersions responses contain Produce v0,
 /// because some clients need to see it there.
@@ -59,13 +95,18 @@ const OLDEST: [(i16, i16); 5] = [
 /// The connection, if a broker closes it before it has done anything for the client.
 fn refused<'a>(case: &EventContext<'a>) -> Option<&'a Connection> {
     case.closed_by_server().filter(|_| !case.asks_controller_in_vain())?;
-    case.connection.filter(|connection| !connection.has_worked() && !case.known_server().is_controller)
+    case.connection
+        .filter(|connection| !connection.has_worked() && !case.known_server().is_controller)
 }
 
 fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
     given_up(case).filter(|unacknowledged| *unacknowledged <= 1)?;
     // Other threads of a broker that hangs may still answer Metadata requests.
-    let until = if is_workload_api(case.pending_request()?.api.0) { Goal::Works } else { Goal::Served };
+    let until = if is_workload_api(case.pending_request()?.api.0) {
+        Goal::Works
+    } else {
+        Goal::Served
+    };
     report.count((), &[until(case.server)], goes_on(case));
     let cause = say!(
         "{server} receives {api} requests but does not answer them",
@@ -80,14 +121,28 @@ fn too_old(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (connection, (key, version)) = (refused(case)?, call_of_client(case)?.api);
     let &(_, oldest) = OLDEST.iter().find(|(of, oldest)| *of == key && version < *oldest)?;
     // A client whose greeting is not answered may try older and older requests.
-    connection.session.api_versions.map_or(!closes_at_once(case, report), |offer| offer.is_kafka_4).then_some(())?;
+    connection
+        .session
+        .api_versions
+        .map_or(!closes_at_once(case, report), |offer| offer.is_kafka_4)
+        .then_some(())?;
     report.count((), &[Goal::Succeeds(key, None)], goes_on(case));
     let (who, server, api) = (the_client(case.client), case.server, api_name(key));
-    let cause = say!("{who} is too old for {server}: it sends {api} v{version}", who, server, api, version);
+    let cause = say!(
+        "{who} is too old for {server}: it sends {api} v{version}",
+        who,
+        server,
+        api,
+        version
+    );
     report.raise(
         &CLIENT_TOO_OLD,
         cause,
-        say!("Upgrade its Kafka library: Kafka 4 accepts {api} v{oldest} and higher", api, oldest),
+        say!(
+            "Upgrade its Kafka library: Kafka 4 accepts {api} v{oldest} and higher",
+            api,
+            oldest
+        ),
     );
     Some(())
 }
@@ -105,8 +160,11 @@ fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
     };
     let streak = report.count((), &[], goes_on(case));
     let (server, bytes) = (case.server, Argument::Measure(bytes.into()));
-    let cause =
-        say!("{server} closes connections at requests with {bytes} bytes: they are likely too large", server, bytes);
+    let cause = say!(
+        "{server} closes connections at requests with {bytes} bytes: they are likely too large",
+        server,
+        bytes
+    );
     let remedy = "Send smaller ones (`max.request.size`), or raise socket.request.max.bytes of the broker";
     // A broker that stops closes many connections, too, but accepts no new ones.
     (streak.count >= SEVERAL && case.known_server().accepted_frame > streak.first.frame)
@@ -120,7 +178,11 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
         && connection.session.mechanism.is_none()
         && call_of_client(case).is_some();
     // Some clients ask for the versions only on their first connection.
-    let is_recent = || report.streak(&LOGIN_MISSING, case.client.host).is_some_and(|streak| goes_on(case)(&streak));
+    let is_recent = || {
+        report
+            .streak(&LOGIN_MISSING, case.client.host)
+            .is_some_and(|streak| goes_on(case)(&streak))
+    };
     let is_again = || {
         case.is_unanswered()
             && case.pending_request().is_some()
@@ -137,7 +199,10 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
             "Set `security.protocol` for SASL_PLAINTEXT (with TLS: SASL_SSL), `sasl.mechanism`, and a user for the clients",
         );
     } else {
-        let cause = say!("{server} closed the connection at the first request after ApiVersions", server);
+        let cause = say!(
+            "{server} closed the connection at the first request after ApiVersions",
+            server
+        );
         report.raise(&LOGIN_MISSING, cause, "Does the listener require SASL?");
     }
     Some(())

@@ -18,37 +18,63 @@ use crate::state::State;
 use crate::state::connection::is_workload_api;
 
 /// Finds connections that do not last.
-pub(crate) static BY_SERVER: EventCheck = EventCheck { rules: &[&CONNECTIONS_CUT], look: by_server };
+pub(crate) static BY_SERVER: EventCheck = EventCheck {
+    rules: &[&CONNECTIONS_CUT],
+    look: by_server,
+};
 /// Finds requests that their client gives up.
-pub(crate) static BY_CLIENT: EventCheck = EventCheck { rules: &[&CALL_GIVEN_UP, &CALLS_GIVEN_UP], look: by_client };
+pub(crate) static BY_CLIENT: EventCheck = EventCheck {
+    rules: &[&CALL_GIVEN_UP, &CALLS_GIVEN_UP],
+    look: by_client,
+};
 
-static CONNECTIONS_CUT: Rule =
-    Rule::new("connections_cut", Warn, Sequence, "Server closes working connections again and again")
-        .symptom()
-        .until(Until::Shown(a_connection_lasts))
-        .fails("closed");
-static CALL_GIVEN_UP: Rule =
-    Rule::new("call_given_up", Note, Sequence, "Client gave up a request that was not answered")
-        .symptom()
-        .tier(Tier::FailureIf(has_tried_again))
-        .fails("no answer");
-static CALLS_GIVEN_UP: Rule =
-    Rule::new("client_impatient", Warn, Sequence, "Client gives up requests before they can be answered")
-        .symptom()
-        .fails("no answer");
+static CONNECTIONS_CUT: Rule = Rule::new(
+    "connections_cut",
+    Warn,
+    Sequence,
+    "Server closes working connections again and again",
+)
+.symptom()
+.until(Until::Shown(a_connection_lasts))
+.fails("closed");
+static CALL_GIVEN_UP: Rule = Rule::new(
+    "call_given_up",
+    Note,
+    Sequence,
+    "Client gave up a request that was not answered",
+)
+.symptom()
+.tier(Tier::FailureIf(has_tried_again))
+.fails("no answer");
+static CALLS_GIVEN_UP: Rule = Rule::new(
+    "client_impatient",
+    Warn,
+    Sequence,
+    "Client gives up requests before they can be answered",
+)
+.symptom()
+.fails("no answer");
 
 fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A server that stops may accept some more connections, and close them.
     const STOPS: TimeDelta = TimeDelta::from_secs(5);
-    let connection = case.closed_by_server().and(case.connection).filter(|it| it.first_regular_response.is_some())?;
+    let connection = case
+        .closed_by_server()
+        .and(case.connection)
+        .filter(|it| it.first_regular_response.is_some())?;
     // With acks=0, a broker has no other way to refuse records.
     let one_way = connection.activity.filter(|work| {
         work.api.0 == PRODUCE_REQUEST.key && connection.is_one_way && case.at.time - work.last_request_at < LOSS_TIMEOUT
     });
-    let api = case.pending_request().map(|call| call.api).or(one_way.map(|work| work.api))?;
+    let api = case
+        .pending_request()
+        .map(|call| call.api)
+        .or(one_way.map(|work| work.api))?;
     // A restart closes all connections at once. Only one that was opened since then makes it happen again.
     let before = report.streak(&CONNECTIONS_CUT, case.client.host);
-    before.is_none_or(|before| connection.first_request_at > Some(before.last.time)).then_some(())?;
+    before
+        .is_none_or(|before| connection.first_request_at > Some(before.last.time))
+        .then_some(())?;
     let (streak, server) = (report.count((), &[], goes_on(case)), case.server);
     let (cause, remedy) = match case.pending_request() {
         Some(_) => (
@@ -69,7 +95,10 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
             },
         ),
         None => (
-            say!("{server} closes connections again and again after records with acks=0, so records are lost", server),
+            say!(
+                "{server} closes connections again and again after records with acks=0, so records are lost",
+                server
+            ),
             "That is how a broker refuses them. Set acks=1 to get the error, or see the log of the broker",
         ),
     };
@@ -83,7 +112,9 @@ fn a_connection_lasts(subject: &Subject, streak: &Streak, state: &State) -> bool
     let later = state
         .connections_of(client)
         .filter(|it| it.server() == Some(subject.server) && it.first_request_at > Some(streak.last.time));
-    later.filter_map(|it| Some(it.activity?.last_request_at - it.first_request_at?)).any(|lasts| lasts > usual * 2)
+    later
+        .filter_map(|it| Some(it.activity?.last_request_at - it.first_request_at?))
+        .any(|lasts| lasts > usual * 2)
 }
 
 fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
@@ -101,7 +132,10 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
     .then_some(())?;
     let streak = report.count((case.client, key), &[Goal::Succeeds(key, None)], goes_on(case));
     let (who, server, api) = (the_client(case.client), case.server, api_name(key));
-    let (seconds, wait) = (Argument::Measure(waited.as_secs_f64().round() as i64), connection.max_wait_of(key));
+    let (seconds, wait) = (
+        Argument::Measure(waited.as_secs_f64().round() as i64),
+        connection.max_wait_of(key),
+    );
     if waited >= wait + LATE && !call.waits_for_group() {
         let cause = say!(
             "{server} did not answer a {api} request in {seconds} s, so {client} gave it up",
@@ -134,5 +168,9 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
 /// The client has connected again, so it has not just ended.
 fn has_tried_again(subject: &Subject, streak: &Streak, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
-    streak.count > 1 || state.clients.get(client).is_some_and(|client| client.connected_at > streak.first.time)
+    streak.count > 1
+        || state
+            .clients
+            .get(client)
+            .is_some_and(|client| client.connected_at > streak.first.time)
 }

@@ -42,14 +42,24 @@ pub(crate) static TAKEN: Rules = Rules::of_each(&[
 
 /// Finds clients that look for brokers at the port of a controller.
 pub(crate) static AT_CONTROLLER: EndCheck = EndCheck {
-    rule: Rule::new("client_at_controller", Warn, Sequence, "Client is connected to a controller, not a broker")
-        .tier(Tier::ProblemIf(has_stopped_there)),
+    rule: Rule::new(
+        "client_at_controller",
+        Warn,
+        Sequence,
+        "Client is connected to a controller, not a broker",
+    )
+    .tier(Tier::ProblemIf(has_stopped_there)),
     look: at_controller,
 };
 
 const OFFER_CHECKS: &[Check] = &[Check::new(
-    Rule::new("raft_at_broker", Warn, Sequence, "Raft client is connected to a broker, not a controller")
-        .until(Until::Shown(has_read)),
+    Rule::new(
+        "raft_at_broker",
+        Warn,
+        Sequence,
+        "Raft client is connected to a broker, not a controller",
+    )
+    .until(Until::Shown(has_read)),
     raft_at_broker,
 )];
 
@@ -59,14 +69,20 @@ const TAKEN_CHECKS: &[Check] = &[Check::new(
 )];
 
 fn raft_at_broker(case: &RuleContext, report: &mut Reporter) {
-    let (MessageContent::ApiVersions(offer), Some(client)) = (case.content, case.client.id) else { return };
+    let (MessageContent::ApiVersions(offer), Some(client)) = (case.content, case.client.id) else {
+        return;
+    };
     if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&case.state.names.bytes(client)).is_some() {
         let (name, server) = (client, case.server);
         report.find_once(
             (case.server, client),
             ByteRange::WHOLE_PDU,
             None,
-            say!("{name} is connected to a broker ({server}), not a controller", name, server),
+            say!(
+                "{name} is connected to a broker ({server}), not a controller",
+                name,
+                server
+            ),
             "Check controller.quorum.voters or controller.quorum.bootstrap.servers",
         );
     }
@@ -75,7 +91,9 @@ fn raft_at_broker(case: &RuleContext, report: &mut Reporter) {
 fn api_not_offered(case: &RuleContext, report: &mut Reporter) {
     let offer = case.session.api_versions;
     let key = case.kind.key;
-    let Some(offer) = offer.filter(|offer| !offer.supports(key)) else { return };
+    let Some(offer) = offer.filter(|offer| !offer.supports(key)) else {
+        return;
+    };
     let (server, is_broker) = (case.server, offer.supports(PRODUCE_REQUEST.key));
     let api = schema::api(key).map_or("this API", |api| api.name);
     let cause = (case.server, key, is_broker);
@@ -100,8 +118,17 @@ fn at_controller(state: &State, _: &Journal) -> Vec<Conclusion> {
             .controller_contact
             .as_ref()
             .filter(|_| !known.is_served && !is_node_client_id(&state.names.bytes(client.id.unwrap_or(client.host))))?;
-        let cause = say!("{server} is a controller, not a broker, so {client} gets no metadata there", server, client);
-        Some(Conclusion::of(Who::Client(client), seen, cause, "Name the port of a broker in `bootstrap.servers`"))
+        let cause = say!(
+            "{server} is a controller, not a broker, so {client} gets no metadata there",
+            server,
+            client
+        );
+        Some(Conclusion::of(
+            Who::Client(client),
+            seen,
+            cause,
+            "Name the port of a broker in `bootstrap.servers`",
+        ))
     };
     state.clients.all.iter().filter_map(conclude).collect()
 }
@@ -109,8 +136,12 @@ fn at_controller(state: &State, _: &Journal) -> Vec<Conclusion> {
 /// An administrator would have gone on by now. Kafka's own producers and consumers never do.
 fn has_stopped_there(subject: &Subject, streak: &Streak, state: &State) -> bool {
     const SOON: TimeDelta = TimeDelta::from_secs(2);
-    let Who::Client(ClientKey { id: Some(id), .. }) = subject.who else { return false };
+    let Who::Client(ClientKey { id: Some(id), .. }) = subject.who else {
+        return false;
+    };
     let id = state.names.bytes(id);
     state.now - streak.first.time >= SOON
-        || [&b"producer-"[..], b"consumer-", b"console-"].iter().any(|start| id.starts_with(start))
+        || [&b"producer-"[..], b"consumer-", b"console-"]
+            .iter()
+            .any(|start| id.starts_with(start))
 }

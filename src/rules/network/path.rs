@@ -15,17 +15,33 @@ use crate::rules::stages::{first_sign, goes_on};
 use crate::state::connection::PendingRequest;
 
 /// Finds paths that carry only small packets.
-pub(crate) static ONLY_SMALL: EventCheck = EventCheck { rules: &[&ONLY_SMALL_PACKETS], look: only_small };
+pub(crate) static ONLY_SMALL: EventCheck = EventCheck {
+    rules: &[&ONLY_SMALL_PACKETS],
+    look: only_small,
+};
 /// Finds idle connections that are dropped.
-pub(crate) static DROPPED: EventCheck =
-    EventCheck { rules: &[&IDLE_CONNECTION_DROPPED, &IDLE_CONNECTION_DROPPED_AGAIN], look: dropped };
+pub(crate) static DROPPED: EventCheck = EventCheck {
+    rules: &[&IDLE_CONNECTION_DROPPED, &IDLE_CONNECTION_DROPPED_AGAIN],
+    look: dropped,
+};
 /// Finds requests on idle connections that do not arrive, while the client opens no other one.
-pub(crate) static LOST: EventCheck = EventCheck { rules: &[&REQUEST_LOST], look: lost };
+pub(crate) static LOST: EventCheck = EventCheck {
+    rules: &[&REQUEST_LOST],
+    look: lost,
+};
 
-static ONLY_SMALL_PACKETS: Rule =
-    Rule::new("only_small_packets", Warn, Sequence, "Large packets get lost, but small ones arrive").fails("no answer");
-static IDLE_CONNECTION_DROPPED: Rule =
-    first_sign("idle_connection_dropped", "Idle connection was dropped between client and broker").fails("closed");
+static ONLY_SMALL_PACKETS: Rule = Rule::new(
+    "only_small_packets",
+    Warn,
+    Sequence,
+    "Large packets get lost, but small ones arrive",
+)
+.fails("no answer");
+static IDLE_CONNECTION_DROPPED: Rule = first_sign(
+    "idle_connection_dropped",
+    "Idle connection was dropped between client and broker",
+)
+.fails("closed");
 static IDLE_CONNECTION_DROPPED_AGAIN: Rule = Rule::new(
     "idle_connection_dropped_again",
     Warn,
@@ -33,10 +49,14 @@ static IDLE_CONNECTION_DROPPED_AGAIN: Rule = Rule::new(
     "Idle connections are dropped between client and broker",
 )
 .fails("closed");
-static REQUEST_LOST: Rule =
-    Rule::new("request_lost", Warn, Sequence, "Request on an idle connection does not reach the broker")
-        .symptom()
-        .fails("no answer");
+static REQUEST_LOST: Rule = Rule::new(
+    "request_lost",
+    Warn,
+    Sequence,
+    "Request on an idle connection does not reach the broker",
+)
+.symptom()
+.fails("no answer");
 
 /// What to do if idle connections are dropped.
 pub(crate) const KEEP: &str =
@@ -90,7 +110,9 @@ fn raise_only_small(case: &EventContext, report: &mut Reporter) {
 /// Whether TCP shows that only small packets reach the server of a message, or come from it.
 pub(crate) fn carries_only_small(case: &RuleContext, report: &Reporter) -> bool {
     let accepted_frame = case.state.servers.get(case.server).accepted_frame;
-    report.streak(&ONLY_SMALL_PACKETS, case.client.host).is_some_and(|streak| accepted_frame > streak.first.frame)
+    report
+        .streak(&ONLY_SMALL_PACKETS, case.client.host)
+        .is_some_and(|streak| accepted_frame > streak.first.frame)
 }
 
 /// The request of this host that still has not reached the server, on an idle connection.
@@ -118,12 +140,18 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
     match streak.count > 1 || is_replaced {
         true => report.raise(
             &IDLE_CONNECTION_DROPPED_AGAIN,
-            say!("Idle connections to {server} are dropped by something in between", server),
+            say!(
+                "Idle connections to {server} are dropped by something in between",
+                server
+            ),
             KEEP,
         ),
         false => report.raise(
             &IDLE_CONNECTION_DROPPED,
-            say!("An idle connection to {server} was dropped by something in between", server),
+            say!(
+                "An idle connection to {server} was dropped by something in between",
+                server
+            ),
             KEEP,
         ),
     }
@@ -143,15 +171,22 @@ fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let known = case.known_server();
     let is_tried =
         known.accepted_frame > case.state.pdus.frame(call.request)? || known.unreachable_frame > known.accepted_frame;
-    let cause = say!("An idle connection to {server} was dropped, or the broker is cut off", server = case.server);
+    let cause = say!(
+        "An idle connection to {server} was dropped, or the broker is cut off",
+        server = case.server
+    );
     (!is_tried).then(|| report.raise(&REQUEST_LOST, cause, KEEP))
 }
 
 /// A client does not send the rest of a request as long as this segment of `size` bytes is not acknowledged.
 fn lost_in_part(case: &EventContext, size: u32, report: &mut Reporter) -> Option<()> {
-    case.connection.filter(|connection| connection.exchanges.has_seen_response() && !connection.is_closed())?;
+    case.connection
+        .filter(|connection| connection.exchanges.has_seen_response() && !connection.is_closed())?;
     let streak = report.count(case.tcp?.stream, &[Goal::Works(case.server)], goes_on(case));
-    let cause = say!("A request does not reach {server}: TCP repeats its beginning in vain", server = case.server);
+    let cause = say!(
+        "A request does not reach {server}: TCP repeats its beginning in vain",
+        server = case.server
+    );
     let remedy = match size >= LARGE_SEGMENT {
         true => "Is the host down, a firewall in between, or the MTU of a link too small?",
         false => "Is the host down, or has a firewall, NAT or load balancer dropped the connection?",

@@ -10,7 +10,10 @@ use crate::findings::subject::Goal;
 use crate::net::framing::ForeignProtocol;
 
 /// Finds them.
-pub static FOREIGN: EventCheck = EventCheck { rules: &[&TLS_ANSWER, &HTTP_ANSWER], look: answers };
+pub static FOREIGN: EventCheck = EventCheck {
+    rules: &[&TLS_ANSWER, &HTTP_ANSWER],
+    look: answers,
+};
 
 static TLS_ANSWER: Rule =
     Rule::new("tls_answer", Error, Protocol, "TLS listener answers a plaintext client").fails("refused");
@@ -18,8 +21,14 @@ static HTTP_ANSWER: Rule =
     Rule::new("http_answer", Error, Protocol, "Web server answers a Kafka client").fails("refused");
 
 fn answers(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let (NetworkEvent::ForeignResponse(protocol), server) = (case.event, case.server) else { return None };
-    report.count(*protocol == ForeignProtocol::Tls, &[Goal::Served(server), Goal::Leader], |_| true);
+    let (NetworkEvent::ForeignResponse(protocol), server) = (case.event, case.server) else {
+        return None;
+    };
+    report.count(
+        *protocol == ForeignProtocol::Tls,
+        &[Goal::Served(server), Goal::Leader],
+        |_| true,
+    );
     match protocol {
         ForeignProtocol::Tls => report.raise(
             &TLS_ANSWER,

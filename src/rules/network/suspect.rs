@@ -28,8 +28,11 @@ impl Suspect {
     pub(crate) fn of(case: &EventContext) -> Option<Suspect> {
         // Without the start of a connection, nobody knows what the server has said on it.
         let tcp = case.tcp.filter(|tcp| tcp.has(seen::SYN | seen::SYN_ACK))?;
-        let (servers, known, is_tls) =
-            (&case.state.servers, case.known_server(), case.state.streams.is_tls(tcp.stream));
+        let (servers, known, is_tls) = (
+            &case.state.servers,
+            case.known_server(),
+            case.state.streams.is_tls(tcp.stream),
+        );
         let by_address = servers.kind(Some(case.server.host), case.server.port, tcp.is_controller_port);
         let of_login = case.pending_sasl_step().map(|_| ServerKind::Sasl);
         let of_kafka = (case.asks_versions() || known.is_kafka).then_some(ServerKind::Kafka);
@@ -46,7 +49,12 @@ impl Suspect {
                 ServerKind::ConfiguredPort => servers.has_controllers(),
                 ServerKind::NearControllerPort(_) | ServerKind::UsualPort => false,
             };
-        Some(Suspect { kind, is_certain, is_tls, was_up: known.is_up })
+        Some(Suspect {
+            kind,
+            is_certain,
+            is_tls,
+            was_up: known.is_up,
+        })
     }
 
     /// The same, if it is likely meant to be a controller. Other programs may use the usual ports, too.
@@ -67,6 +75,9 @@ impl Suspect {
     pub(crate) fn is_spared(&self, case: &EventContext, streak: &Streak) -> bool {
         self.was_up
             && streak.lasts() < LASTING
-            && case.state.servers.has_other_controller_responded(case.server, streak.first.time, case.at.time)
+            && case
+                .state
+                .servers
+                .has_other_controller_responded(case.server, streak.first.time, case.at.time)
     }
 }

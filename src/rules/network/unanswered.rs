@@ -17,48 +17,87 @@ use crate::state::server::ServerKind;
 
 /// Finds logins that do not come to their end.
 pub(crate) static LOGIN: EventCheck = EventCheck {
-    rules: &[&SASL_UNANSWERED, &SASL_SILENT, &SASL_CUT, &SASL_CUT_AGAIN, &SASL_UNFINISHED, &SASL_NEVER_FINISHED],
+    rules: &[
+        &SASL_UNANSWERED,
+        &SASL_SILENT,
+        &SASL_CUT,
+        &SASL_CUT_AGAIN,
+        &SASL_UNFINISHED,
+        &SASL_NEVER_FINISHED,
+    ],
     look: login,
 };
 /// Finds servers that do not understand TLS.
-pub(crate) static NO_TLS: EventCheck = EventCheck { rules: &[&TLS_UNANSWERED, &TLS_CLIENT], look: no_tls };
+pub(crate) static NO_TLS: EventCheck = EventCheck {
+    rules: &[&TLS_UNANSWERED, &TLS_CLIENT],
+    look: no_tls,
+};
 /// Finds servers that close connections.
-pub(crate) static CLOSES: EventCheck =
-    EventCheck { rules: &[&CLOSED_UNANSWERED, &CLOSED_UNANSWERED_AGAIN], look: closes };
+pub(crate) static CLOSES: EventCheck = EventCheck {
+    rules: &[&CLOSED_UNANSWERED, &CLOSED_UNANSWERED_AGAIN],
+    look: closes,
+};
 /// Finds controllers that accept connections and are silent.
-pub(crate) static SILENT: EventCheck = EventCheck { rules: &[&GAVE_UP, &SILENT_CONTROLLER], look: silent };
+pub(crate) static SILENT: EventCheck = EventCheck {
+    rules: &[&GAVE_UP, &SILENT_CONTROLLER],
+    look: silent,
+};
 
-static SASL_UNANSWERED: Rule =
-    first_sign("sasl_unanswered", "SASL login was not answered").symptom().fails("no answer");
-static SASL_SILENT: Rule =
-    Rule::new("sasl_silent", Warn, Sequence, "Server does not answer SASL logins").symptom().fails("no answer");
-static SASL_CUT: Rule =
-    first_sign("sasl_cut", "Server closed the connection during a SASL login").symptom().fails("closed");
-static SASL_CUT_AGAIN: Rule =
-    Rule::new("sasl_cut_again", Warn, Sequence, "Server closes connections during SASL logins")
-        .symptom()
-        .fails("closed");
-static SASL_UNFINISHED: Rule = first_sign("sasl_unfinished", "SASL login was not finished").symptom().fails("closed");
-static SASL_NEVER_FINISHED: Rule =
-    Rule::new("sasl_never_finished", Warn, Sequence, "Clients do not finish their SASL logins")
-        .symptom()
-        .fails("closed");
-static TLS_UNANSWERED: Rule =
-    first_sign("tls_unanswered", "Server closed a TLS connection without an answer").symptom().fails("closed");
+static SASL_UNANSWERED: Rule = first_sign("sasl_unanswered", "SASL login was not answered")
+    .symptom()
+    .fails("no answer");
+static SASL_SILENT: Rule = Rule::new("sasl_silent", Warn, Sequence, "Server does not answer SASL logins")
+    .symptom()
+    .fails("no answer");
+static SASL_CUT: Rule = first_sign("sasl_cut", "Server closed the connection during a SASL login")
+    .symptom()
+    .fails("closed");
+static SASL_CUT_AGAIN: Rule = Rule::new(
+    "sasl_cut_again",
+    Warn,
+    Sequence,
+    "Server closes connections during SASL logins",
+)
+.symptom()
+.fails("closed");
+static SASL_UNFINISHED: Rule = first_sign("sasl_unfinished", "SASL login was not finished")
+    .symptom()
+    .fails("closed");
+static SASL_NEVER_FINISHED: Rule = Rule::new(
+    "sasl_never_finished",
+    Warn,
+    Sequence,
+    "Clients do not finish their SASL logins",
+)
+.symptom()
+.fails("closed");
+static TLS_UNANSWERED: Rule = first_sign("tls_unanswered", "Server closed a TLS connection without an answer")
+    .symptom()
+    .fails("closed");
 static TLS_CLIENT: Rule =
     Rule::new("tls_client", Error, Sequence, "TLS client of a plaintext listener").fails("closed");
-static CLOSED_UNANSWERED: Rule =
-    first_sign("closed_unanswered", "Server closed a new connection without an answer").symptom().fails("closed");
-static CLOSED_UNANSWERED_AGAIN: Rule =
-    Rule::new("closed_unanswered_again", Warn, Sequence, "Server closes new connections without an answer")
-        .symptom()
-        .fails("closed");
-static GAVE_UP: Rule =
-    first_sign("gave_up", "Client closed a connection that was never answered").symptom().fails("no answer");
-static SILENT_CONTROLLER: Rule =
-    Rule::new("silent_controller", Warn, Sequence, "Controller accepts connections but does not answer")
-        .symptom()
-        .fails("no answer");
+static CLOSED_UNANSWERED: Rule = first_sign("closed_unanswered", "Server closed a new connection without an answer")
+    .symptom()
+    .fails("closed");
+static CLOSED_UNANSWERED_AGAIN: Rule = Rule::new(
+    "closed_unanswered_again",
+    Warn,
+    Sequence,
+    "Server closes new connections without an answer",
+)
+.symptom()
+.fails("closed");
+static GAVE_UP: Rule = first_sign("gave_up", "Client closed a connection that was never answered")
+    .symptom()
+    .fails("no answer");
+static SILENT_CONTROLLER: Rule = Rule::new(
+    "silent_controller",
+    Warn,
+    Sequence,
+    "Controller accepts connections but does not answer",
+)
+.symptom()
+.fails("no answer");
 
 /// Counts a connection that ends like this. Returns how many have, and whether that has gone on for so long.
 fn count(case: &EventContext, report: &mut Reporter, key: impl std::hash::Hash, long: TimeDelta) -> (u32, bool) {
@@ -68,14 +107,20 @@ fn count(case: &EventContext, report: &mut Reporter, key: impl std::hash::Hash, 
 
 fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.after(TcpEvent::Closed).filter(|_| !case.may_lack_answer())?;
-    let (server, waits, by_client) =
-        (case.server, case.pending_sasl_step()? == SaslTurn::Server, case.closed_by_client().is_some());
+    let (server, waits, by_client) = (
+        case.server,
+        case.pending_sasl_step()? == SaslTurn::Server,
+        case.closed_by_client().is_some(),
+    );
     Suspect::controller(case)?;
     let (count, lasts) = count(case, report, (waits, waits && by_client), TimeDelta::from_secs(1));
     let (rule, cause, remedy) = match (waits, by_client, lasts) {
         (true, true, false) => (
             &SASL_UNANSWERED,
-            say!("{server} did not answer the SASL login before the client closed the connection", server),
+            say!(
+                "{server} did not answer the SASL login before the client closed the connection",
+                server
+            ),
             "",
         ),
         (true, true, true) => (
@@ -85,7 +130,10 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
         ),
         (true, false, false) => (
             &SASL_CUT,
-            say!("{server} closed the connection instead of answering the SASL login", server),
+            say!(
+                "{server} closed the connection instead of answering the SASL login",
+                server
+            ),
             "See its log for the reason",
         ),
         (true, false, true) => (
@@ -121,10 +169,18 @@ fn no_tls(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let is_usual = suspect.kind == ServerKind::UsualPort;
     if known.is_plaintext {
         let cause = say!("{server} speaks plaintext, but the client speaks TLS", server);
-        report.raise(&TLS_CLIENT, cause, "Check `security.protocol` and listener.security.protocol.map");
+        report.raise(
+            &TLS_CLIENT,
+            cause,
+            "Check `security.protocol` and listener.security.protocol.map",
+        );
     } else if streak.count >= SEVERAL && (suspect.is_certain || (is_usual && known.accepted <= streak.count)) {
         let cause = say!("{server} likely speaks plaintext, but the client speaks TLS", server).likely();
-        report.raise(&TLS_CLIENT, cause, "Use its port for TLS, or set security.protocol=PLAINTEXT");
+        report.raise(
+            &TLS_CLIENT,
+            cause,
+            "Use its port for TLS, or set security.protocol=PLAINTEXT",
+        );
     } else if suspect.is_certain || !is_usual {
         // On a controller port it is suspicious, whoever uses it.
         report.raise(
@@ -138,14 +194,19 @@ fn no_tls(case: &EventContext, report: &mut Reporter) -> Option<()> {
 
 /// Whether the server has lately closed connections of this host at their greeting.
 pub(crate) fn closes_at_once(case: &EventContext, report: &Reporter) -> bool {
-    report.streak(&CLOSED_UNANSWERED, case.client.host).is_some_and(|streak| goes_on(case)(&streak))
+    report
+        .streak(&CLOSED_UNANSWERED, case.client.host)
+        .is_some_and(|streak| goes_on(case)(&streak))
 }
 
 fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.closed_by_server().filter(|_| !case.asks_controller_in_vain())?;
     let is_greeted = case.connection.is_some_and(Connection::is_stuck_after_api_versions);
     let suspect = Suspect::kafka(case).filter(|suspect| is_greeted || (case.is_unanswered() && !suspect.is_tls))?;
-    let (server, at_once) = (case.server, !is_greeted && (case.asks_versions() || closes_at_once(case, report)));
+    let (server, at_once) = (
+        case.server,
+        !is_greeted && (case.asks_versions() || closes_at_once(case, report)),
+    );
     let (_, lasts) = if at_once {
         count(case, report, (), TimeDelta::from_secs(1))
     } else {
@@ -160,7 +221,10 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
         ),
         (true, false) => (
             &CLOSED_UNANSWERED,
-            say!("{server} closed the connection instead of answering ApiVersions", server),
+            say!(
+                "{server} closed the connection instead of answering ApiVersions",
+                server
+            ),
             "Is Kafka stopping there, or is it a load balancer without Kafka behind it?",
         ),
         (false, true) => (
@@ -170,17 +234,27 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
         ),
         (true, true) if is_kafka => (
             &CLOSED_UNANSWERED_AGAIN,
-            say!("{server} has served clients, but now closes new connections at once", server),
+            say!(
+                "{server} has served clients, but now closes new connections at once",
+                server
+            ),
             "Has the client too many connections (max.connections.per.ip)? Or is it a load balancer without Kafka behind it any more?",
         ),
         (true, true) if server.port == ZOOKEEPER => (
             &CLOSED_UNANSWERED_AGAIN,
-            say!("{server} closes connections at once: it is likely ZooKeeper, not a broker", server).likely(),
+            say!(
+                "{server} closes connections at once: it is likely ZooKeeper, not a broker",
+                server
+            )
+            .likely(),
             "Name a broker in `bootstrap.servers`. Its port is usually 9092",
         ),
         (true, true) => (
             &CLOSED_UNANSWERED_AGAIN,
-            say!("{server} closes connections at once: is it a load balancer without Kafka behind it?", server),
+            say!(
+                "{server} closes connections at once: is it a load balancer without Kafka behind it?",
+                server
+            ),
             "Check its targets. If it is Kafka itself, check max.connections.per.ip and its log",
         ),
     };
@@ -198,7 +272,10 @@ fn silent(case: &EventContext, report: &mut Reporter) -> Option<()> {
         ),
         (_, false) => (
             &GAVE_UP,
-            say!("{server} accepted the connection but did not answer before the client closed it", server),
+            say!(
+                "{server} accepted the connection but did not answer before the client closed it",
+                server
+            ),
             "",
         ),
     };

@@ -17,44 +17,69 @@ use crate::state::advertised::AdvertisedBroker;
 use crate::state::server::ServerKind;
 
 /// Finds clients that do not reach their first broker.
-pub(crate) static BOOTSTRAP: EventCheck = EventCheck { rules: &[&NO_BROKER_FOUND], look: bootstrap };
+pub(crate) static BOOTSTRAP: EventCheck = EventCheck {
+    rules: &[&NO_BROKER_FOUND],
+    look: bootstrap,
+};
 /// Finds brokers that clients do not reach at the address that they advertise.
-pub(crate) static ADVERTISED: EventCheck =
-    EventCheck { rules: &[&ADVERTISED_ADDRESS, &BROKER_UNREACHABLE], look: advertised };
+pub(crate) static ADVERTISED: EventCheck = EventCheck {
+    rules: &[&ADVERTISED_ADDRESS, &BROKER_UNREACHABLE],
+    look: advertised,
+};
 /// Finds controllers that refuse connections.
-pub(crate) static REFUSED: EventCheck =
-    EventCheck { rules: &[&CONNECTION_REFUSED, &NO_CONTROLLER_FOUND, &NOBODY_LISTENS], look: refused };
+pub(crate) static REFUSED: EventCheck = EventCheck {
+    rules: &[&CONNECTION_REFUSED, &NO_CONTROLLER_FOUND, &NOBODY_LISTENS],
+    look: refused,
+};
 /// Finds controllers that do not answer connection attempts.
-pub(crate) static UNANSWERED: EventCheck = EventCheck { rules: &[&SYN_UNANSWERED, &NOBODY_ANSWERS], look: unanswered };
+pub(crate) static UNANSWERED: EventCheck = EventCheck {
+    rules: &[&SYN_UNANSWERED, &NOBODY_ANSWERS],
+    look: unanswered,
+};
 
 static NO_BROKER_FOUND: Rule = first_sign("no_broker_found", "Client likely does not find its first broker")
     .symptom()
     .until(OVER_IPV4)
     .fails("not reached");
-static ADVERTISED_ADDRESS: Rule =
-    Rule::new("advertised_address", Warn, Sequence, "Clients cannot reach the address that a broker advertises")
-        .until(OVER_IPV4)
-        .fails("not reached");
+static ADVERTISED_ADDRESS: Rule = Rule::new(
+    "advertised_address",
+    Warn,
+    Sequence,
+    "Clients cannot reach the address that a broker advertises",
+)
+.until(OVER_IPV4)
+.fails("not reached");
 static BROKER_UNREACHABLE: Rule = Rule::new("broker_unreachable", Warn, Sequence, "Clients cannot reach a broker")
     .symptom()
     .until(OVER_IPV4)
     .fails("not reached");
-static CONNECTION_REFUSED: Rule =
-    first_sign("connection_refused", "Connection to a controller was refused").symptom().fails("refused");
-static NO_CONTROLLER_FOUND: Rule =
-    first_sign("no_controller_found", "Kafka node likely does not find its controller").symptom().fails("refused");
-static NOBODY_LISTENS: Rule =
-    Rule::new("nobody_listens", Warn, Sequence, "Controller refuses all connections").symptom().fails("refused");
-static SYN_UNANSWERED: Rule =
-    first_sign("syn_unanswered", "Controller did not answer a connection attempt").symptom().fails("no answer");
-static NOBODY_ANSWERS: Rule =
-    Rule::new("nobody_answers", Warn, Sequence, "Controller does not answer connection attempts")
-        .symptom()
-        .fails("no answer");
+static CONNECTION_REFUSED: Rule = first_sign("connection_refused", "Connection to a controller was refused")
+    .symptom()
+    .fails("refused");
+static NO_CONTROLLER_FOUND: Rule = first_sign("no_controller_found", "Kafka node likely does not find its controller")
+    .symptom()
+    .fails("refused");
+static NOBODY_LISTENS: Rule = Rule::new("nobody_listens", Warn, Sequence, "Controller refuses all connections")
+    .symptom()
+    .fails("refused");
+static SYN_UNANSWERED: Rule = first_sign("syn_unanswered", "Controller did not answer a connection attempt")
+    .symptom()
+    .fails("no answer");
+static NOBODY_ANSWERS: Rule = Rule::new(
+    "nobody_answers",
+    Warn,
+    Sequence,
+    "Controller does not answer connection attempts",
+)
+.symptom()
+.fails("no answer");
 
 /// The address is one of IPv6, and clients have reached its port over IPv4 since.
-pub(crate) const OVER_IPV4: Until =
-    Until::Shown(|subject, found, state| state.servers.works_over_ipv4(subject.server, found.last.time, &state.names));
+pub(crate) const OVER_IPV4: Until = Until::Shown(|subject, found, state| {
+    state
+        .servers
+        .works_over_ipv4(subject.server, found.last.time, &state.names)
+});
 
 /// A restart takes up to ten seconds on a busy machine. After this time a server is considered down.
 pub(crate) const DOWN: TimeDelta = TimeDelta::from_secs(11);
@@ -78,7 +103,11 @@ pub(crate) fn client_fails(case: &EventContext) -> Option<bool> {
 /// Tells whether an attempt belongs to the failures before it. A client that gets through over IPv4 each time has not failed.
 pub(crate) fn still_fails<'a>(case: &'a EventContext) -> impl Fn(&Streak) -> bool + 'a {
     |streak| {
-        goes_on(case)(streak) && !case.state.servers.works_over_ipv4(case.server, streak.last.time, &case.state.names)
+        goes_on(case)(streak)
+            && !case
+                .state
+                .servers
+                .works_over_ipv4(case.server, streak.last.time, &case.state.names)
     }
 }
 
@@ -101,7 +130,10 @@ fn bootstrap(case: &EventContext, report: &mut Reporter) -> Option<()> {
         || (is_common_broker_port(server.port) && server.port < FIRST_EPHEMERAL_PORT);
     client_fails(case).filter(|_| is_usual && state.advertised.is_empty() && !state.clients.is_any_at_work)?;
     let streak = report.count((), &[Goal::Connects(server), Goal::Kafka], still_fails(case));
-    let cause = say!("{server} does not accept connections: is the broker down, or bootstrap.servers wrong?", server);
+    let cause = say!(
+        "{server} does not accept connections: is the broker down, or bootstrap.servers wrong?",
+        server
+    );
     // A client that tries 127.0.0.1, too, may take a moment for that.
     let over_ipv6 = only_over_ipv6(case);
     (over_ipv6.is_none() || streak.lasts() >= TimeDelta::from_secs(1)).then_some(())?;
@@ -114,33 +146,74 @@ fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
     // A capture may begin after the clients have learned the addresses.
     let may_be_controller = case.tcp?.is_controller_port && case.state.servers.has_controllers();
     let was_used = case.known_server().is_kafka && case.state.clients.is_any_at_work && !may_be_controller;
-    let unnamed = was_used.then_some(AdvertisedBroker { address: case.server, broker: None, is_certain: true });
-    let AdvertisedBroker { address: server, broker: id, is_certain } =
-        case.state.advertised.find(case.server, &case.state.names).or(unnamed)?;
+    let unnamed = was_used.then_some(AdvertisedBroker {
+        address: case.server,
+        broker: None,
+        is_certain: true,
+    });
+    let AdvertisedBroker {
+        address: server,
+        broker: id,
+        is_certain,
+    } = case.state.advertised.find(case.server, &case.state.names).or(unnamed)?;
     let connects = Goal::Connects(case.server);
-    let streak = report.count(is_refused, &[connects, id.map_or(connects, Goal::Broker)], still_fails(case));
+    let streak = report.count(
+        is_refused,
+        &[connects, id.map_or(connects, Goal::Broker)],
+        still_fails(case),
+    );
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
     let is_right = case.known_server().is_up || case.state.clients.is_any_at_work;
     if streak.count < ATTEMPTS || streak.lasts() < if is_right { DOWN } else { TimeDelta::from_secs(1) } {
         return None;
     }
     let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
-    let (fails, or) = if is_refused { ("refuses", "") } else { ("does not answer", ", or is a firewall in between") };
+    let (fails, or) = if is_refused {
+        ("refuses", "")
+    } else {
+        ("does not answer", ", or is a firewall in between")
+    };
     if is_right {
-        let cause = say!("{server} {fails} clients: is {broker} down{or}?", server, fails, broker, or);
-        report.raise(&BROKER_UNREACHABLE, cause, "If it is running, check its advertised.listeners");
+        let cause = say!(
+            "{server} {fails} clients: is {broker} down{or}?",
+            server,
+            fails,
+            broker,
+            or
+        );
+        report.raise(
+            &BROKER_UNREACHABLE,
+            cause,
+            "If it is running, check its advertised.listeners",
+        );
     } else {
         let cause = match is_certain {
-            true => say!("{server} {fails} clients, but {broker} advertises this address", server, fails, broker),
-            false if id.is_some() => {
-                say!("{server} {fails} clients, but {broker} advertises this address", server, fails, broker).likely()
-            }
-            false => {
-                say!("{server} {fails} clients, but a broker likely advertises this address", server, fails).likely()
-            }
+            true => say!(
+                "{server} {fails} clients, but {broker} advertises this address",
+                server,
+                fails,
+                broker
+            ),
+            false if id.is_some() => say!(
+                "{server} {fails} clients, but {broker} advertises this address",
+                server,
+                fails,
+                broker
+            )
+            .likely(),
+            false => say!(
+                "{server} {fails} clients, but a broker likely advertises this address",
+                server,
+                fails
+            )
+            .likely(),
         };
         let check = "Check advertised.listeners of all brokers: clients must be able to reach each of them";
-        report.raise(&ADVERTISED_ADDRESS, cause, only_over_ipv6(case).map_or(check, |(_, remedy)| remedy));
+        report.raise(
+            &ADVERTISED_ADDRESS,
+            cause,
+            only_over_ipv6(case).map_or(check, |(_, remedy)| remedy),
+        );
     }
     Some(())
 }
@@ -150,9 +223,13 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
     const PAUSE: TimeDelta = TimeDelta::from_secs(5);
     case.after(TcpEvent::Refused)?;
     // That a broker is restarted is no problem of its clients' configuration.
-    let (server, suspect) = (case.server, Suspect::of(case).filter(|suspect| suspect.kind != ServerKind::Kafka)?);
-    let streak =
-        report.count((), &[Goal::Connects(server), Goal::Leader], |streak| case.at.time - streak.last.time <= PAUSE);
+    let (server, suspect) = (
+        case.server,
+        Suspect::of(case).filter(|suspect| suspect.kind != ServerKind::Kafka)?,
+    );
+    let streak = report.count((), &[Goal::Connects(server), Goal::Leader], |streak| {
+        case.at.time - streak.last.time <= PAUSE
+    });
     let is_node = !suspect.was_up && is_at_pace(&streak);
     let is_known = (suspect.is_certain || is_node) && suspect.kind != ServerKind::UsualPort;
     if is_known && streak.count >= REFUSALS && !suspect.is_spared(case, &streak) && is_too_long(case, suspect, &streak)
@@ -169,7 +246,11 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
             ),
             _ if suspect.was_up => (
                 say!("{server} refuses all connections: is this controller down?", server),
-                match case.state.servers.has_other_controller_responded(server, streak.first.time, case.at.time) {
+                match case
+                    .state
+                    .servers
+                    .has_other_controller_responded(server, streak.first.time, case.at.time)
+                {
                     true => "Check its process and its log. Another controller leads",
                     false => "Check its process and its log. No other controller answers",
                 },
@@ -185,10 +266,21 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
         report.raise(&NOBODY_LISTENS, cause, remedy);
     } else if suspect.is_certain {
         let cause = say!("{server} refuses connections (RST): nothing listens there", server);
-        report.raise(&CONNECTION_REFUSED, cause, "Is this controller down, or still starting?");
+        report.raise(
+            &CONNECTION_REFUSED,
+            cause,
+            "Is this controller down, or still starting?",
+        );
     } else if is_node {
-        let cause = say!("{server} refuses connections of a Kafka node that likely looks for its controller", server);
-        report.raise(&NO_CONTROLLER_FOUND, cause, "Is the controller down, or its address wrong?");
+        let cause = say!(
+            "{server} refuses connections of a Kafka node that likely looks for its controller",
+            server
+        );
+        report.raise(
+            &NO_CONTROLLER_FOUND,
+            cause,
+            "Is the controller down, or its address wrong?",
+        );
     }
     Some(())
 }
@@ -209,7 +301,12 @@ fn is_too_long(case: &EventContext, suspect: Suspect, streak: &Streak) -> bool {
         false if servers.has_controllers() && !case.state.quorums.awaits_voter() => WRONG,
         false => STARTS,
     };
-    case.at.time - streak.first.time.max(servers.controllers_since.unwrap_or(Timestamp::MIN)) >= patience
+    case.at.time
+        - streak
+            .first
+            .time
+            .max(servers.controllers_since.unwrap_or(Timestamp::MIN))
+        >= patience
 }
 
 fn unanswered(case: &EventContext, report: &mut Reporter) -> Option<()> {

@@ -15,16 +15,28 @@ pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(RESPONSE_CHECKS)
 
 const RESPONSE_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("version_refused", Note, Response, "ApiVersions version is not supported by the server")
-            .until(Until::Succeeds)
-            .tier(Tier::ProblemIf(|_, streak, _| streak.count >= SEVERAL && streak.lasts() >= NOTABLE)),
+        Rule::new(
+            "version_refused",
+            Note,
+            Response,
+            "ApiVersions version is not supported by the server",
+        )
+        .until(Until::Succeeds)
+        .tier(Tier::ProblemIf(|_, streak, _| {
+            streak.count >= SEVERAL && streak.lasts() >= NOTABLE
+        })),
         version_refused,
     )
     .on_error(UNSUPPORTED_VERSION),
     Check::new(
-        Rule::new("api_versions_refused", Error, Response, "ApiVersions request was refused")
-            .fails("refused")
-            .repeats_error(),
+        Rule::new(
+            "api_versions_refused",
+            Error,
+            Response,
+            "ApiVersions request was refused",
+        )
+        .fails("refused")
+        .repeats_error(),
         refused,
     )
     .on_other_errors(),
@@ -42,7 +54,10 @@ fn version_refused(case: &RuleContext, report: &mut Reporter) {
 
 fn refused(case: &RuleContext, report: &mut Reporter) {
     if let Some((code, place)) = case.error {
-        let cause = say!("The ApiVersions request was refused with {error}", error = Argument::Error(code));
+        let cause = say!(
+            "The ApiVersions request was refused with {error}",
+            error = Argument::Error(code)
+        );
         report.find_once((case.server, code), place, None, cause, "");
     }
 }

@@ -21,7 +21,11 @@ impl<'a> QuorumContext<'a> {
     /// Returns `None` if the message is not about a quorum.
     pub(crate) fn of(case: &RuleContext<'a>) -> Option<QuorumContext<'a>> {
         let (quorum_message, cluster) = case.quorum_message?;
-        Some(QuorumContext { quorum_message, cluster, quorum: case.state.quorums.get(cluster) })
+        Some(QuorumContext {
+            quorum_message,
+            cluster,
+            quorum: case.state.quorums.get(cluster),
+        })
     }
 
     /// What was known about a node.

@@ -28,36 +28,75 @@ pub(crate) static VOTED: Rules = Rules::of(&VOTE_RESPONSE).checks(VOTE_CHECKS);
 pub(crate) static ENDED: Rules = Rules::of(&END_QUORUM_EPOCH_REQUEST).checks(END_CHECKS);
 
 /// Rules for all messages that name a leader.
-pub(crate) static LED: Rules = Rules::of_each(quorum::MESSAGES).only_if(is_of_quorum).checks(LEADER_CHECKS);
+pub(crate) static LED: Rules = Rules::of_each(quorum::MESSAGES)
+    .only_if(is_of_quorum)
+    .checks(LEADER_CHECKS);
 
 const VOTE_CHECKS: &[Check] = &[
-    Check::new(Rule::new("vote_granted", Chat, Response, "Vote was granted"), vote_granted),
-    Check::new(Rule::new("vote_refused", Note, Response, "Vote was refused"), vote_refused),
     Check::new(
-        Rule::new("candidate_cut_off", Warn, Sequence, "Candidate is cut off from the leader")
-            .until(Until::Shown(has_rejoined)),
+        Rule::new("vote_granted", Chat, Response, "Vote was granted"),
+        vote_granted,
+    ),
+    Check::new(
+        Rule::new("vote_refused", Note, Response, "Vote was refused"),
+        vote_refused,
+    ),
+    Check::new(
+        Rule::new(
+            "candidate_cut_off",
+            Warn,
+            Sequence,
+            "Candidate is cut off from the leader",
+        )
+        .until(Until::Shown(has_rejoined)),
         candidate_cut_off,
     ),
 ];
 
 const END_CHECKS: &[Check] = &[
-    Check::new(Rule::new("leader_resigned", Note, Request, "Leader resigns"), leader_resigned),
-    Check::new(Rule::new("late_resignation", Chat, Request, "Leader resigns from an old epoch"), late_resignation),
+    Check::new(
+        Rule::new("leader_resigned", Note, Request, "Leader resigns"),
+        leader_resigned,
+    ),
+    Check::new(
+        Rule::new("late_resignation", Chat, Request, "Leader resigns from an old epoch"),
+        late_resignation,
+    ),
 ];
 
 const LEADER_CHECKS: &[Check] = &[
-    Check::new(Rule::new("leader_changed", Note, Sequence, "Quorum has a new leader"), leader_changed),
     Check::new(
-        Rule::new("leader_changes_often", Warn, Sequence, "Quorum leader changes often").symptom().until(until::LED),
+        Rule::new("leader_changed", Note, Sequence, "Quorum has a new leader"),
+        leader_changed,
+    ),
+    Check::new(
+        Rule::new("leader_changes_often", Warn, Sequence, "Quorum leader changes often")
+            .symptom()
+            .until(until::LED),
         leader_changes_often,
     ),
     Check::new(
-        Rule::new("metadata_lost", Error, Sequence, "New leader has a shorter metadata log").stands_alone(),
+        Rule::new(
+            "metadata_lost",
+            Error,
+            Sequence,
+            "New leader has a shorter metadata log",
+        )
+        .stands_alone(),
         metadata_lost,
     ),
-    Check::new(Rule::new("leader_gave_up", Note, Response, "Leader has resigned"), leader_gave_up),
-    Check::new(Rule::new("two_leaders", Warn, Sequence, "Two leaders in the same epoch").stands_alone(), two_leaders),
-    Check::new(Rule::new("no_leader", Warn, Sequence, "Quorum has no leader").until(until::LED), no_leader),
+    Check::new(
+        Rule::new("leader_gave_up", Note, Response, "Leader has resigned"),
+        leader_gave_up,
+    ),
+    Check::new(
+        Rule::new("two_leaders", Warn, Sequence, "Two leaders in the same epoch").stands_alone(),
+        two_leaders,
+    ),
+    Check::new(
+        Rule::new("no_leader", Warn, Sequence, "Quorum has no leader").until(until::LED),
+        no_leader,
+    ),
 ];
 
 /// This many changes of leader within `MANY` are too many.
@@ -77,24 +116,42 @@ fn answered_vote(quorum_case: &QuorumContext, case: &RuleContext) -> Option<(Vot
 }
 
 fn vote_granted(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let Some((vote, true)) = answered_vote(&quorum_case, case) else { return };
-    let before = quorum_case.node(case, vote.candidate).map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let Some((vote, true)) = answered_vote(&quorum_case, case) else {
+        return;
+    };
+    let before = quorum_case
+        .node(case, vote.candidate)
+        .map_or(0, |node| node.votes(vote.epoch, vote.pre_vote));
     let voters = quorum_case.quorum.map_or(0, |quorum| quorum.voters().0.len());
     // Add this vote and the candidate's own one.
     let votes = before + 2;
     let of_all = (voters > 0).then(|| say!(" of {voters}", voters));
     let (candidate, kind) = (vote.candidate, if vote.pre_vote { "pre-votes" } else { "votes" });
-    let cause =
-        say!("Candidate {candidate} has {votes}{of_all} {kind}, including its own", candidate, votes, of_all, kind);
+    let cause = say!(
+        "Candidate {candidate} has {votes}{of_all} {kind}, including its own",
+        candidate,
+        votes,
+        of_all,
+        kind
+    );
     report.find(ByteRange::WHOLE_PDU, None, cause, "");
 }
 
 /// Reported once if a candidate repeatedly asks the same voter.
 fn vote_refused(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let Some((vote, false)) = answered_vote(&quorum_case, case) else { return };
-    if quorum_case.node(case, vote.candidate).is_some_and(|candidate| candidate.was_rejected(&vote)) {
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let Some((vote, false)) = answered_vote(&quorum_case, case) else {
+        return;
+    };
+    if quorum_case
+        .node(case, vote.candidate)
+        .is_some_and(|candidate| candidate.was_rejected(&vote))
+    {
         return;
     }
     let voter = vote.voter.and_then(|voter| quorum_case.node(case, voter));
@@ -113,18 +170,25 @@ fn vote_refused(case: &RuleContext, report: &mut Reporter) {
         }
         if let Some(node) = claim.node {
             let known = quorum_case.quorum.and_then(|quorum| quorum.leader_of(claim.epoch));
-            let seen = known.filter(|known| known.node == node).map_or(case.id, |known| known.pdu);
+            let seen = known
+                .filter(|known| known.node == node)
+                .map_or(case.id, |known| known.pdu);
             return find(Some(seen), say!("this voter follows node {node}, the leader", node));
         }
     }
-    if let Some((_, request)) = voter.and_then(|voter| voter.candidacy).filter(|(of, _)| *of == vote.epoch) {
+    if let Some((_, request)) = voter
+        .and_then(|voter| voter.candidacy)
+        .filter(|(of, _)| *of == vote.epoch)
+    {
         return find(Some(request), say!("this voter is itself a candidate"));
     }
     if let Some(voter) = voter.filter(|voter| voter.log_end_offset > Some(vote.last_offset)) {
         return find(Some(voter.last_pdu), say!("its log is shorter than this voter's"));
     }
-    if let Some((voters, seen)) =
-        quorum_case.quorum.map(Quorum::voters).and_then(|(voters, seen)| Some((voters, seen?)))
+    if let Some((voters, seen)) = quorum_case
+        .quorum
+        .map(Quorum::voters)
+        .and_then(|(voters, seen)| Some((voters, seen?)))
     {
         // If this voter is not one of them either, the voters have changed since.
         let is_current = vote.voter.is_none_or(|voter| voters.contains(&voter));
@@ -133,13 +197,20 @@ fn vote_refused(case: &RuleContext, report: &mut Reporter) {
             return find(Some(seen), say!("it is not a voter. The voters are {voters}", voters));
         }
     }
-    find(None, say!("this voter likely voted for another candidate, or its log is longer").likely());
+    find(
+        None,
+        say!("this voter likely voted for another candidate, or its log is longer").likely(),
+    );
 }
 
 /// Reported once, until the node fetches the log again or gets a vote.
 fn candidate_cut_off(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let Some((vote, false)) = answered_vote(&quorum_case, case) else { return };
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let Some((vote, false)) = answered_vote(&quorum_case, case) else {
+        return;
+    };
     // The network is well if the leader has only the wrong address.
     if unreachable_controller(case).is_some() {
         return;
@@ -149,7 +220,9 @@ fn candidate_cut_off(case: &RuleContext, report: &mut Reporter) {
         .leader
         .and_then(|claim| claim.node)
         .filter(|_| follows_another_leader(quorum_case.quorum_message, vote));
-    let refused_votes = quorum_case.node(case, vote.candidate).and_then(|node| node.rejected_votes);
+    let refused_votes = quorum_case
+        .node(case, vote.candidate)
+        .and_then(|node| node.rejected_votes);
     let now = case.now;
     if let (Some(leader), Some(refused)) = (leader, refused_votes.filter(|refused| refused.is_long(now))) {
         let candidate = vote.candidate;
@@ -176,22 +249,44 @@ fn has_rejoined(subject: &Subject, found: &Streak, state: &State) -> bool {
 /// The node that resigns, and its epoch.
 fn ended(quorum_case: &QuorumContext) -> Option<(i32, i32)> {
     match (quorum_case.quorum_message.content, quorum_case.quorum_message.leader) {
-        (QuorumContent::EndEpoch, Some(LeaderAndEpoch { node: Some(node), epoch })) => Some((node, epoch)),
+        (
+            QuorumContent::EndEpoch,
+            Some(LeaderAndEpoch {
+                node: Some(node),
+                epoch,
+            }),
+        ) => Some((node, epoch)),
         _ => None,
     }
 }
 
 /// Reported once, although the leader informs each voter.
 fn leader_resigned(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let Some((node, epoch)) = ended(&quorum_case) else { return };
-    let is_over = quorum_case.quorum.and_then(Quorum::leader).is_some_and(|leader| leader.epoch > epoch);
-    if is_over || quorum_case.node(case, node).is_some_and(|known| known.has_ended_epoch(epoch)) {
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let Some((node, epoch)) = ended(&quorum_case) else {
+        return;
+    };
+    let is_over = quorum_case
+        .quorum
+        .and_then(Quorum::leader)
+        .is_some_and(|leader| leader.epoch > epoch);
+    if is_over
+        || quorum_case
+            .node(case, node)
+            .is_some_and(|known| known.has_ended_epoch(epoch))
+    {
         return;
     }
-    let mut successors = quorum::preferred_successors(&case.message).filter_map(|node| node.try_into().ok()).peekable();
+    let mut successors = quorum::preferred_successors(&case.message)
+        .filter_map(|node| node.try_into().ok())
+        .peekable();
     if successors.peek().is_none() {
-        let cause = say!("Node {node} resigns as leader, as in a shutdown, and names no successor", node);
+        let cause = say!(
+            "Node {node} resigns as leader, as in a shutdown, and names no successor",
+            node
+        );
         return report.find(ByteRange::WHOLE_PDU, None, cause, "");
     }
     let cause = say!("Node {node} resigns as leader, as in a shutdown", node);
@@ -199,19 +294,34 @@ fn leader_resigned(case: &RuleContext, report: &mut Reporter) {
         ByteRange::WHOLE_PDU,
         None,
         cause,
-        say!("Its preferred successors are {successors}", successors = Argument::nodes(successors)),
+        say!(
+            "Its preferred successors are {successors}",
+            successors = Argument::nodes(successors)
+        ),
     );
 }
 
 fn late_resignation(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let Some((node, epoch)) = ended(&quorum_case) else { return };
-    let later = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| leader.epoch > epoch);
-    if let Some(leader) =
-        later.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_ended_epoch(epoch)))
-    {
-        let cause =
-            say!("Node {node} resigns, but node {leader} already leads a later epoch", node, leader = leader.node);
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let Some((node, epoch)) = ended(&quorum_case) else {
+        return;
+    };
+    let later = quorum_case
+        .quorum
+        .and_then(Quorum::leader)
+        .filter(|leader| leader.epoch > epoch);
+    if let Some(leader) = later.filter(|_| {
+        !quorum_case
+            .node(case, node)
+            .is_some_and(|known| known.has_ended_epoch(epoch))
+    }) {
+        let cause = say!(
+            "Node {node} resigns, but node {leader} already leads a later epoch",
+            node,
+            leader = leader.node
+        );
         report.find(
             ByteRange::WHOLE_PDU,
             Some(leader.pdu),
@@ -224,13 +334,18 @@ fn late_resignation(case: &RuleContext, report: &mut Reporter) {
 /// The leader that a message names, and what was known about its quorum.
 fn named<'a>(case: &RuleContext<'a>) -> Option<(Leader, &'a Quorum)> {
     let quorum_case = QuorumContext::of(case)?;
-    Some((named_leader(quorum_case.quorum_message.leader?, case)?, quorum_case.quorum?))
+    Some((
+        named_leader(quorum_case.quorum_message.leader?, case)?,
+        quorum_case.quorum?,
+    ))
 }
 
 /// A change of leader: the new one, the previous one, and their quorum.
 fn change<'a>(case: &RuleContext<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
     let (new, quorum) = named(case)?;
-    let before = quorum.leader().filter(|_| quorum.compare_leader(new) == LeaderUpdate::New)?;
+    let before = quorum
+        .leader()
+        .filter(|_| quorum.compare_leader(new) == LeaderUpdate::New)?;
     Some((new, before, quorum))
 }
 
@@ -257,14 +372,19 @@ fn metadata_lost(case: &RuleContext, report: &mut Reporter) {
     };
     let leader = QuorumContext::of(case).and_then(|quorum_case| quorum_case.node(case, new.node));
     let has_asked = |node: &&NodeState| node.candidacy.is_some_and(|(epoch, _)| epoch == new.epoch);
-    let Some((node, (last, committed))) =
-        leader.filter(has_asked).and_then(|node| Some((node, node.log_end_offset.zip(quorum.high_watermark())?)))
+    let Some((node, (last, committed))) = leader
+        .filter(has_asked)
+        .and_then(|node| Some((node, node.log_end_offset.zip(quorum.high_watermark())?)))
     else {
         return;
     };
     if last.saturating_add(2) < committed {
         let (id, log) = (new.node, if last <= 0 { "an empty" } else { "a shorter" });
-        let cause = say!("Node {id} leads with {log} metadata log: the cluster has lost its metadata", id, log);
+        let cause = say!(
+            "Node {id} leads with {log} metadata log: the cluster has lost its metadata",
+            id,
+            log
+        );
         let remedy = "Were controller.quorum.voters changed, or disks replaced? Stop the controllers, and start the one that has \
                       the old log";
         of_quorum(case, report).find(ByteRange::WHOLE_PDU, Some(node.last_pdu), cause, remedy);
@@ -273,26 +393,46 @@ fn metadata_lost(case: &RuleContext, report: &mut Reporter) {
 
 /// Reported at every fifth change.
 fn leader_changes_often(case: &RuleContext, report: &mut Reporter) {
-    let Some((new, before, quorum)) = change(case) else { return };
+    let Some((new, before, quorum)) = change(case) else {
+        return;
+    };
     let is_change = |(a, b): &(Leader, Leader)| a.node != b.node;
     if new.node == before.node || (quorum.leader_changes() as usize + 1) % MANY_CHANGES != 0 {
         return;
     }
     let newest_first = std::iter::once(new).chain(quorum.leaders().rev());
     let pairs = newest_first.clone().zip(newest_first.skip(1));
-    let Some((first, _)) = pairs.filter(is_change).nth(MANY_CHANGES - 1) else { return };
+    let Some((first, _)) = pairs.filter(is_change).nth(MANY_CHANGES - 1) else {
+        return;
+    };
     if new.began - first.began <= OFTEN {
         let remedy = "Check the controllers for long pauses, and the network between them for packet loss";
-        of_quorum(case, report).find(ByteRange::WHOLE_PDU, Some(first.pdu), "The leader changes often", remedy);
+        of_quorum(case, report).find(
+            ByteRange::WHOLE_PDU,
+            Some(first.pdu),
+            "The leader changes often",
+            remedy,
+        );
     }
 }
 
 /// Reported once per epoch.
 fn leader_gave_up(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let Some((node, epoch)) = resigned_leader(case, quorum_case.quorum_message, case.state) else { return };
-    let led = quorum_case.quorum.and_then(Quorum::leader).filter(|leader| (leader.node, leader.epoch) == (node, epoch));
-    if let Some(led) = led.filter(|_| !quorum_case.node(case, node).is_some_and(|known| known.has_resigned(epoch))) {
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let Some((node, epoch)) = resigned_leader(case, quorum_case.quorum_message, case.state) else {
+        return;
+    };
+    let led = quorum_case
+        .quorum
+        .and_then(Quorum::leader)
+        .filter(|leader| (leader.node, leader.epoch) == (node, epoch));
+    if let Some(led) = led.filter(|_| {
+        !quorum_case
+            .node(case, node)
+            .is_some_and(|known| known.has_resigned(epoch))
+    }) {
         let cause = say!("Node {node} has resigned as leader", node);
         let why = "It is shutting down, or most voters have stopped fetching from it";
         report.find(ByteRange::WHOLE_PDU, Some(led.pdu), cause, why);
@@ -315,9 +455,18 @@ fn two_leaders(case: &RuleContext, report: &mut Reporter) {
 
 /// Reported once for each period without a leader, and only if the current message shows that it still lasts.
 fn no_leader(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let Some(lost) = lost_leader(case, quorum_case.quorum_message, quorum_case.cluster, case.state) else { return };
-    let LeaderlessPeriod { since, first_epoch, last_epoch, .. } = lost.period;
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let Some(lost) = lost_leader(case, quorum_case.quorum_message, quorum_case.cluster, case.state) else {
+        return;
+    };
+    let LeaderlessPeriod {
+        since,
+        first_epoch,
+        last_epoch,
+        ..
+    } = lost.period;
     if !of_quorum(case, report).is_new(since) {
         return;
     }
@@ -341,9 +490,18 @@ fn no_leader(case: &RuleContext, report: &mut Reporter) {
     }
     let lacks_votes = quorum_case.quorum.is_some_and(Quorum::lacks_voters) && is_one_epoch;
     if let Some((cause, remedy)) = lacks_votes.then(|| why_nobody_asks_for_votes(case)).flatten() {
-        return report.say(ByteRange::WHOLE_PDU, Some(since), Sentence::from(cause).likely(), remedy);
+        return report.say(
+            ByteRange::WHOLE_PDU,
+            Some(since),
+            Sentence::from(cause).likely(),
+            remedy,
+        );
     }
-    let cause = if is_one_epoch { "No leader" } else { "No leader, because nobody wins the elections" };
+    let cause = if is_one_epoch {
+        "No leader"
+    } else {
+        "No leader, because nobody wins the elections"
+    };
     report.say(
         ByteRange::WHOLE_PDU,
         Some(since),
@@ -359,13 +517,20 @@ fn why_nobody_asks_for_votes(case: &RuleContext) -> Option<(&'static str, &'stat
     // Controllers on different machines are clients of each other.
     let is_up = |server: Endpoint| case.state.servers.get(server).is_up;
     let is_of_peers = |client: Endpoint, server: Endpoint| {
-        client.host != server.host && is_up(server) && is_up(Endpoint { port: server.port, ..client })
+        client.host != server.host
+            && is_up(server)
+            && is_up(Endpoint {
+                port: server.port,
+                ..client
+            })
     };
     let of_peers = case
         .state
         .connections()
         .filter(|it| is_of_peers(it.endpoints[0], it.endpoints[1]) || is_of_peers(it.endpoints[1], it.endpoints[0]));
-    let last_at = of_peers.map(|connection| connection.activity.map(|work| work.last_request_at)).max()?;
+    let last_at = of_peers
+        .map(|connection| connection.activity.map(|work| work.last_request_at))
+        .max()?;
     Some(match last_at.is_some_and(|last_at| case.now - last_at >= SILENT) {
         true => (
             "No leader, because no requests for votes are sent: can the voters' host names be resolved?",

@@ -23,13 +23,24 @@ pub(crate) static NAMED: Rules =
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("local_controller", Warn, Response, "Controller address that other machines cannot reach")
-            .stands_alone()
-            .until(Until::Never),
+        Rule::new(
+            "local_controller",
+            Warn,
+            Response,
+            "Controller address that other machines cannot reach",
+        )
+        .stands_alone()
+        .until(Until::Never),
         local_controller,
     ),
     Check::new(
-        Rule::new("shared_address", Note, Response, "One address leads to several controllers").tier(Tier::Note),
+        Rule::new(
+            "shared_address",
+            Note,
+            Response,
+            "One address leads to several controllers",
+        )
+        .tier(Tier::Note),
         shared_address,
     ),
 ];
@@ -52,8 +63,13 @@ macro_rules! layout {
     };
 }
 
-const LAYOUTS: [EndpointFields; 5] =
-    [layout!(FETCHED), layout!(LOADED), layout!(VOTED), layout!(BEGUN), layout!(ENDED)];
+const LAYOUTS: [EndpointFields; 5] = [
+    layout!(FETCHED),
+    layout!(LOADED),
+    layout!(VOTED),
+    layout!(BEGUN),
+    layout!(ENDED),
+];
 
 /// A controller in the response that only processes on its own machine can reach: its id, its address, and the bytes of the host.
 pub(crate) fn unreachable_controller(case: &RuleContext) -> Option<(i64, Endpoint, ByteRange)> {
@@ -63,18 +79,27 @@ pub(crate) fn unreachable_controller(case: &RuleContext) -> Option<(i64, Endpoin
     all.find_map(|endpoint| {
         let (found, port) = (endpoint.find(*host)?, endpoint.int(*port)?.try_into().ok()?);
         let host = found.text().filter(|host| is_loopback(host))?;
-        let machine = Endpoint { host: case.name(NameKind::Host, host), port };
+        let machine = Endpoint {
+            host: case.name(NameKind::Host, host),
+            port,
+        };
         Some((endpoint.int(*node)?, machine, found.range()))
     })
 }
 
 fn local_controller(case: &RuleContext, report: &mut Reporter) {
-    let Some((node, address, place)) = unreachable_controller(case) else { return };
+    let Some((node, address, place)) = unreachable_controller(case) else {
+        return;
+    };
     of_quorum(case, report).find_once(
         node,
         place,
         None,
-        say!("Controller {node} is advertised as {address}, which other machines cannot reach", node, address),
+        say!(
+            "Controller {node} is advertised as {address}, which other machines cannot reach",
+            node,
+            address
+        ),
         "Check advertised.listeners of the controllers",
     );
 }
@@ -85,13 +110,29 @@ fn shared_address(case: &RuleContext, report: &mut Reporter) {
     let Some(quorum_case) = QuorumContext::of(case).filter(|quorum_case| quorum_case.quorum_message.error == 0) else {
         return;
     };
-    let known = case.state.servers.get(case.server).node.and_then(|number| case.state.quorum_nodes.get(number));
+    let known = case
+        .state
+        .servers
+        .get(case.server)
+        .node
+        .and_then(|number| case.state.quorum_nodes.get(number));
     let now = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
-    let Some((known, now)) = known.map(|known| known.node).zip(now).filter(|(known, now)| known != now) else { return };
+    let Some((known, now)) = known
+        .map(|known| known.node)
+        .zip(now)
+        .filter(|(known, now)| known != now)
+    else {
+        return;
+    };
     let is_answer = case.kind.id == FETCHED.id || case.kind.id == LOADED.id;
     if is_answer {
         let (server, one, other) = (case.server, known.min(now), known.max(now));
-        let cause = say!("{server} leads to several controllers: {one} and {other}", server, one, other);
+        let cause = say!(
+            "{server} leads to several controllers: {one} and {other}",
+            server,
+            one,
+            other
+        );
         let remedy = "Is it a load balancer or a service? List each controller in controller.quorum.bootstrap.servers";
         of_quorum(case, report).find_once(case.server, ByteRange::WHOLE_PDU, None, cause, remedy);
     }

@@ -29,31 +29,74 @@ use crate::schema::messages::{
 use crate::state::State;
 
 /// Rules for the responses.
-pub(crate) static ANSWERED: Rules =
-    Rules::of_each(&[FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id]).only_if(is_of_quorum).checks(CHECKS);
+pub(crate) static ANSWERED: Rules = Rules::of_each(&[FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id])
+    .only_if(is_of_quorum)
+    .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("quorum_wrong_cluster", Error, Response, "Node and controller belong to different clusters"),
+        Rule::new(
+            "quorum_wrong_cluster",
+            Error,
+            Response,
+            "Node and controller belong to different clusters",
+        ),
         wrong_cluster,
     ),
     Check::new(
-        Rule::new("quorum_not_authorized", Error, Response, "Node is not authorized to read the metadata log"),
+        Rule::new(
+            "quorum_not_authorized",
+            Error,
+            Response,
+            "Node is not authorized to read the metadata log",
+        ),
         not_authorized,
     ),
     Check::new(
-        Rule::new("wrong_listener", Error, Response, "Node is connected to a broker, not a controller"),
+        Rule::new(
+            "wrong_listener",
+            Error,
+            Response,
+            "Node is connected to a broker, not a controller",
+        ),
         wrong_listener,
     ),
-    Check::new(Rule::new("quorum_voter_set", Error, Response, "Node is not a voter for this controller"), voter_set),
-    Check::new(Rule::new("quorum_voter_key", Warn, Response, "Request was meant for another voter"), voter_key),
     Check::new(
-        Rule::new("quorum_out_of_range", Warn, Response, "Requested offset or position does not exist").symptom(),
+        Rule::new(
+            "quorum_voter_set",
+            Error,
+            Response,
+            "Node is not a voter for this controller",
+        ),
+        voter_set,
+    ),
+    Check::new(
+        Rule::new(
+            "quorum_voter_key",
+            Warn,
+            Response,
+            "Request was meant for another voter",
+        ),
+        voter_key,
+    ),
+    Check::new(
+        Rule::new(
+            "quorum_out_of_range",
+            Warn,
+            Response,
+            "Requested offset or position does not exist",
+        )
+        .symptom(),
         out_of_range,
     ),
     Check::new(
-        Rule::new("authorizer_not_ready", Error, Response, "Controller cannot authorize requests yet")
-            .until(until::LED),
+        Rule::new(
+            "authorizer_not_ready",
+            Error,
+            Response,
+            "Controller cannot authorize requests yet",
+        )
+        .until(until::LED),
         authorizer_not_ready,
     ),
     Check::new(
@@ -61,18 +104,45 @@ const CHECKS: &[Check] = &[
         otherwise_refused,
     ),
     Check::new(
-        Rule::new("quorum_unknown_epoch", Note, Response, "Node is in a newer epoch than the controller it asks"),
+        Rule::new(
+            "quorum_unknown_epoch",
+            Note,
+            Response,
+            "Node is in a newer epoch than the controller it asks",
+        ),
         unknown_epoch,
     ),
-    Check::new(Rule::new("snapshot_gone", Note, Response, "Snapshot no longer exists"), snapshot_gone),
-    Check::new(Rule::new("quorum_shutting_down", Note, Response, "Controller is shutting down"), shutting_down),
-    Check::new(Rule::new("quorum_not_leader", Chat, Response, "Node is not the leader of the quorum"), not_leader),
-    Check::new(Rule::new("quorum_fenced_epoch", Chat, Response, "Request has an old epoch"), fenced_epoch),
     Check::new(
-        Rule::new("never_registers", Note, Sequence, "Node reads the metadata log but does not register")
-            .tier(Tier::ProblemIf(has_given_up))
-            .until(Until::Shown(has_registered))
-            .symptom(),
+        Rule::new("snapshot_gone", Note, Response, "Snapshot no longer exists"),
+        snapshot_gone,
+    ),
+    Check::new(
+        Rule::new("quorum_shutting_down", Note, Response, "Controller is shutting down"),
+        shutting_down,
+    ),
+    Check::new(
+        Rule::new(
+            "quorum_not_leader",
+            Chat,
+            Response,
+            "Node is not the leader of the quorum",
+        ),
+        not_leader,
+    ),
+    Check::new(
+        Rule::new("quorum_fenced_epoch", Chat, Response, "Request has an old epoch"),
+        fenced_epoch,
+    ),
+    Check::new(
+        Rule::new(
+            "never_registers",
+            Note,
+            Sequence,
+            "Node reads the metadata log but does not register",
+        )
+        .tier(Tier::ProblemIf(has_given_up))
+        .until(Until::Shown(has_registered))
+        .symptom(),
         never_registers,
     ),
 ];
@@ -152,31 +222,51 @@ fn server_and_node(case: &RuleContext, answer: &FetchOutcome) -> (Endpoint, Opti
 }
 
 fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else { return };
+    let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else {
+        return;
+    };
     let (place, PendingQuorumRequest { node, cluster, .. }, server) = (answer.place, answer.question, case.server);
     let key = (server_and_node(case, &answer), cluster);
     let compare = "Compare cluster.id in meta.properties";
     let Some((node, cluster)) = node.zip(cluster) else {
-        let cause = say!("The client and controller {server} belong to different clusters", server);
+        let cause = say!(
+            "The client and controller {server} belong to different clusters",
+            server
+        );
         return report.find_once(key, place, None, cause, compare);
     };
-    let differ = say!("Node {node} and controller {server} belong to different clusters", node, server);
+    let differ = say!(
+        "Node {node} and controller {server} belong to different clusters",
+        node,
+        server
+    );
     match case.state.servers.get(case.server).cluster {
         Some((known, seen)) if known != cluster => {
             let remedy = say!("{compare}: the controller has {cluster}", compare, cluster = known);
             report.find_once((key, "other"), place, Some(seen), differ, remedy);
         }
         Some((_, seen)) => {
-            let cause =
-                say!("Controller {server} refuses cluster id {cluster}, which it accepted before", server, cluster);
+            let cause = say!(
+                "Controller {server} refuses cluster id {cluster}, which it accepted before",
+                server,
+                cluster
+            );
             report.find_once((key, "same"), place, Some(seen), cause, "Was its storage reformatted?");
         }
-        None => report.find_once(key, place, None, differ, say!("{compare}: the node has {cluster}", compare, cluster)),
+        None => report.find_once(
+            key,
+            place,
+            None,
+            differ,
+            say!("{compare}: the node has {cluster}", compare, cluster),
+        ),
     }
 }
 
 fn not_authorized(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else { return };
+    let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else {
+        return;
+    };
     let (place, user) = (answer.place, case.user);
     let key = (server_and_node(case, &answer), user.is_some());
     let lacks = "lacks ClusterAction on the cluster";
@@ -203,23 +293,36 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else { return };
+    let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else {
+        return;
+    };
     let (place, server, proof) = (answer.place, case.server, brokers_listener(case));
     let key = (server_and_node(case, &answer), proof.is_some());
     let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
     match (answer.question.node, proof) {
         (Some(node), Some(seen)) => {
-            let cause = say!("Node {node} is connected to a broker ({server}), not a controller", node, server);
+            let cause = say!(
+                "Node {node} is connected to a broker ({server}), not a controller",
+                node,
+                server
+            );
             report.find_once(key, place, Some(seen), cause, remedy);
         }
         (Some(node), None) => {
-            let cause =
-                say!("Node {node} is likely connected to a broker ({server}), not a controller", node, server).likely();
+            let cause = say!(
+                "Node {node} is likely connected to a broker ({server}), not a controller",
+                node,
+                server
+            )
+            .likely();
             report.find_once(key, place, None, cause, remedy);
         }
         (None, _) => {
-            let cause =
-                say!("The client is likely connected to a broker ({server}), not a controller", server).likely();
+            let cause = say!(
+                "The client is likely connected to a broker ({server}), not a controller",
+                server
+            )
+            .likely();
             report.find_once(key, place, None, cause, remedy);
         }
     }
@@ -232,7 +335,9 @@ fn brokers_listener(case: &RuleContext) -> Option<PduId> {
 }
 
 fn voter_set(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[INCONSISTENT_VOTER_SET]) else { return };
+    let Some(answer) = refused(case, &[INCONSISTENT_VOTER_SET]) else {
+        return;
+    };
     let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
     let remedy = "controller.quorum.voters must be the same on all nodes";
     match answer.question.node {
@@ -255,12 +360,24 @@ fn voter_set(case: &RuleContext, report: &mut Reporter) {
 const NO_DIRECTORY: [u8; 16] = [0; 16];
 
 fn voter_key(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else { return };
+    let Some(answer) = refused(case, &[INVALID_VOTER_KEY]) else {
+        return;
+    };
     report.meant_for(answer.question.voter.map(|(voter, _)| voter));
     let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
-    if let Some([one, other]) = case.state.servers.get(case.server).voters.filter(|[lowest, highest]| lowest != highest)
+    if let Some([one, other]) = case
+        .state
+        .servers
+        .get(case.server)
+        .voters
+        .filter(|[lowest, highest]| lowest != highest)
     {
-        let cause = say!("{server} is the address of several controllers: {one} and {other}", server, one, other);
+        let cause = say!(
+            "{server} is the address of several controllers: {one} and {other}",
+            server,
+            one,
+            other
+        );
         let remedy = "Is it a load balancer or a service? Give each its own address in controller.quorum.voters";
         return report.find_once(key, place, None, cause, remedy);
     }
@@ -279,17 +396,35 @@ fn voter_key(case: &RuleContext, report: &mut Reporter) {
         }
         Some((voter, Some(directory))) => {
             let directory = Argument::Uuid(directory);
-            let cause = say!("This node is not voter {voter} with directory id {directory}", voter, directory);
-            report.find_once(key, place, None, cause, say!("Was its storage reformatted? {describe}", describe));
+            let cause = say!(
+                "This node is not voter {voter} with directory id {directory}",
+                voter,
+                directory
+            );
+            report.find_once(
+                key,
+                place,
+                None,
+                cause,
+                say!("Was its storage reformatted? {describe}", describe),
+            );
         }
         _ => report.find_once(key, place, None, "The request was meant for another voter", describe),
     }
 }
 
 fn out_of_range(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[OFFSET_OUT_OF_RANGE, POSITION_OUT_OF_RANGE]) else { return };
-    let who = answer.question.node.map_or(say!("The node"), |node| say!("Node {node}", node));
-    let cause = say!("{who} wants to read what the leader does not have, and starts over", who);
+    let Some(answer) = refused(case, &[OFFSET_OUT_OF_RANGE, POSITION_OUT_OF_RANGE]) else {
+        return;
+    };
+    let who = answer
+        .question
+        .node
+        .map_or(say!("The node"), |node| say!("Node {node}", node));
+    let cause = say!(
+        "{who} wants to read what the leader does not have, and starts over",
+        who
+    );
     let remedy = "If this repeats, compare the logs of both";
     report.find_once(server_and_node(case, &answer), answer.place, None, cause, remedy);
 }
@@ -308,7 +443,9 @@ fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
 
 /// Whether a controller fails on a request before there has been any leader.
 fn is_before_leader(case: &RuleContext, answer: &FetchOutcome) -> bool {
-    let quorum = case.quorum_message.and_then(|(_, cluster)| case.state.quorums.get(cluster));
+    let quorum = case
+        .quorum_message
+        .and_then(|(_, cluster)| case.state.quorums.get(cluster));
     answer.code == UNKNOWN_SERVER_ERROR && quorum.is_none_or(|quorum| quorum.leader().is_none())
 }
 
@@ -317,9 +454,11 @@ fn is_before_leader(case: &RuleContext, answer: &FetchOutcome) -> bool {
 fn authorizer_not_ready(case: &RuleContext, report: &mut Reporter) {
     let answer = answer(case).filter(|answer| is_before_leader(case, answer));
     if let Some(answer) = answer {
-        let cause =
-            say!("Controller {server} likely cannot authorize requests before there is a leader", server = case.server)
-                .likely();
+        let cause = say!(
+            "Controller {server} likely cannot authorize requests before there is a leader",
+            server = case.server
+        )
+        .likely();
         let remedy =
             "Add the controllers to super.users on all of them: without SASL or mutual TLS, that is User:ANONYMOUS";
         of_quorum(case, report).find_once(case.server, answer.place, None, cause, remedy);
@@ -328,28 +467,53 @@ fn authorizer_not_ready(case: &RuleContext, report: &mut Reporter) {
 
 fn unknown_epoch(case: &RuleContext, report: &mut Reporter) {
     if let Some(answer) = refused(case, &[UNKNOWN_LEADER_EPOCH]) {
-        let cause = say!("{server} is still in an older epoch than the node that asks", server = case.server);
-        report.find_once(server_and_node(case, &answer), answer.place, None, cause, "That is normal for a moment");
+        let cause = say!(
+            "{server} is still in an older epoch than the node that asks",
+            server = case.server
+        );
+        report.find_once(
+            server_and_node(case, &answer),
+            answer.place,
+            None,
+            cause,
+            "That is normal for a moment",
+        );
     }
 }
 
 fn snapshot_gone(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[SNAPSHOT_NOT_FOUND]) else { return };
+    let Some(answer) = refused(case, &[SNAPSHOT_NOT_FOUND]) else {
+        return;
+    };
     let whose = answer.question.node.map(|node| say!(" that node {node} fetches", node));
     let cause = say!("The snapshot{whose} no longer exists", whose);
-    report.find_once(server_and_node(case, &answer), answer.place, None, cause, "The node will fetch a newer one");
+    report.find_once(
+        server_and_node(case, &answer),
+        answer.place,
+        None,
+        cause,
+        "The node will fetch a newer one",
+    );
 }
 
 fn shutting_down(case: &RuleContext, report: &mut Reporter) {
     if let Some(answer) = refused(case, &[BROKER_NOT_AVAILABLE]) {
         let cause = say!("Controller {server} is likely shutting down", server = case.server).likely();
-        report.find_once(case.server, answer.place, None, cause, "The node will look for the new leader");
+        report.find_once(
+            case.server,
+            answer.place,
+            None,
+            cause,
+            "The node will look for the new leader",
+        );
     }
 }
 
 /// Normal during an election, when all nodes look for the leader.
 fn not_leader(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[NOT_LEADER]) else { return };
+    let Some(answer) = refused(case, &[NOT_LEADER]) else {
+        return;
+    };
     let server = case.server;
     let who = match (answer.leader, answer.epoch) {
         (Some(leader), Some(_)) => say!(": node {leader} is", leader),
@@ -357,11 +521,19 @@ fn not_leader(case: &RuleContext, report: &mut Reporter) {
         (_, None) => say!(""),
     };
     let cause = say!("{server} is not the leader{who}", server, who);
-    report.find_once((case.server, answer.leader, answer.epoch.is_some()), answer.place, None, cause, "");
+    report.find_once(
+        (case.server, answer.leader, answer.epoch.is_some()),
+        answer.place,
+        None,
+        cause,
+        "",
+    );
 }
 
 fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
-    let Some(answer) = refused(case, &[FENCED_LEADER_EPOCH]) else { return };
+    let Some(answer) = refused(case, &[FENCED_LEADER_EPOCH]) else {
+        return;
+    };
     let then = match (answer.question.epoch.and(answer.epoch), answer.leader) {
         (Some(_), Some(leader)) => say!(": node {leader} is the new leader", leader),
         (Some(_), None) => say!(", and the next one has no leader yet"),
@@ -369,7 +541,10 @@ fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
     };
     let cause = say!("The epoch of the request is over{then}", then);
     report.find_once(
-        (case.server, answer.question.epoch.and(answer.epoch).map(|_| answer.leader)),
+        (
+            case.server,
+            answer.question.epoch.and(answer.epoch).map(|_| answer.leader),
+        ),
         answer.place,
         None,
         cause,
@@ -390,7 +565,10 @@ fn never_registers(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn has_registered(subject: &Subject, _: &Streak, state: &State) -> bool {
-    subject.who.id().is_none_or(|node| state.unidentified_log_reader(node).is_none())
+    subject
+        .who
+        .id()
+        .is_none_or(|node| state.unidentified_log_reader(node).is_none())
 }
 
 /// A broker gives up a minute after its start (`initial.broker.registration.timeout.ms`).

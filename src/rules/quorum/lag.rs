@@ -35,22 +35,43 @@ pub(crate) static LOADED: Rules = Rules::of(&FETCH_SNAPSHOT_RESPONSE).checks(SNA
 
 const FETCH_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("controller_id_twice", Error, Sequence, "Node has the id of a controller"),
+        Rule::new(
+            "controller_id_twice",
+            Error,
+            Sequence,
+            "Node has the id of a controller",
+        ),
         controller_id_twice,
     ),
-    Check::new(Rule::new("node_id_twice", Error, Sequence, "Node id is used by two processes"), node_id_twice),
     Check::new(
-        Rule::new("replica_stalled", Warn, Sequence, "Node is stuck in the metadata log").symptom().until(until::READS),
+        Rule::new("node_id_twice", Error, Sequence, "Node id is used by two processes"),
+        node_id_twice,
+    ),
+    Check::new(
+        Rule::new("replica_stalled", Warn, Sequence, "Node is stuck in the metadata log")
+            .symptom()
+            .until(until::READS),
         replica_stalled,
     ),
     Check::new(
-        Rule::new("fetch_gap", Warn, Sequence, "Node paused its fetches of the metadata log")
-            .symptom()
-            .until(until::READS),
+        Rule::new(
+            "fetch_gap",
+            Warn,
+            Sequence,
+            "Node paused its fetches of the metadata log",
+        )
+        .symptom()
+        .until(until::READS),
         fetch_gap,
     ),
     Check::new(
-        Rule::new("removed_voter_goes_on", Note, Sequence, "Removed voter is still running").tier(Tier::Note),
+        Rule::new(
+            "removed_voter_goes_on",
+            Note,
+            Sequence,
+            "Removed voter is still running",
+        )
+        .tier(Tier::Note),
         removed_voter_goes_on,
     ),
 ];
@@ -62,7 +83,12 @@ const LEADER_CHECKS: &[Check] = &[
         majority_silent,
     ),
     Check::new(
-        Rule::new("stops_at_leader", Error, Sequence, "Node stops when it learns who the leader is"),
+        Rule::new(
+            "stops_at_leader",
+            Error,
+            Sequence,
+            "Node stops when it learns who the leader is",
+        ),
         stops_at_leader,
     ),
 ];
@@ -82,7 +108,12 @@ const SNAPSHOT_CHECKS: &[Check] = &[Check::new(
 /// The node that sends a Fetch request: its id and offset, and what was known about it and its quorum.
 fn asking<'a>(case: &RuleContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Quorum)> {
     let quorum_case = QuorumContext::of(case)?;
-    let QuorumContent::FetchRequest { replica: Some(replica), offset, .. } = quorum_case.quorum_message.content else {
+    let QuorumContent::FetchRequest {
+        replica: Some(replica),
+        offset,
+        ..
+    } = quorum_case.quorum_message.content
+    else {
         return None;
     };
     Some((replica, offset, quorum_case.node(case, replica)?, quorum_case.quorum?))
@@ -90,17 +121,26 @@ fn asking<'a>(case: &RuleContext<'a>) -> Option<(i32, i64, &'a NodeState, &'a Qu
 
 /// Reported once per node.
 fn node_id_twice(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, _, node, _)) = asking(case) else { return };
-    let Some(rival) = log_fetch(case).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else { return };
+    let Some((replica, _, node, _)) = asking(case) else {
+        return;
+    };
+    let Some(rival) = log_fetch(case).and_then(|turn| node.fetches.newly_proven_duplicate(turn)) else {
+        return;
+    };
     let rivals = case.state.connection(rival.connection);
-    let other =
-        rivals.client.map_or(Endpoint::UNKNOWN, |side| Endpoint::host_only(rivals.endpoints[side as usize].host));
+    let other = rivals.client.map_or(Endpoint::UNKNOWN, |side| {
+        Endpoint::host_only(rivals.endpoints[side as usize].host)
+    });
     let clients = [other, Endpoint::host_only(case.client.host)];
     let remedy = "Both read the metadata log";
     match twins::pair(clients).or_else(|| registered(case, replica)) {
         Some([one, other]) => {
-            let cause =
-                say!("Two processes have node.id {replica}, change one: {one} and {other}", replica, one, other);
+            let cause = say!(
+                "Two processes have node.id {replica}, change one: {one} and {other}",
+                replica,
+                one,
+                other
+            );
             report.find(ByteRange::WHOLE_PDU, Some(rival.request), cause, remedy);
         }
         None => {
@@ -112,8 +152,15 @@ fn node_id_twice(case: &RuleContext, report: &mut Reporter) {
 
 /// Another process than the controller has its id. It asks that controller for the log.
 fn controller_id_twice(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let QuorumContent::FetchRequest { replica: Some(node), .. } = quorum_case.quorum_message.content else { return };
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let QuorumContent::FetchRequest {
+        replica: Some(node), ..
+    } = quorum_case.quorum_message.content
+    else {
+        return;
+    };
     let id = (quorum_case.cluster, node);
     if fetches_from_itself(case.facts, id, case.state)
         && is_duplicate_node(case.facts, quorum_case.quorum_message, id, case.state)
@@ -141,12 +188,31 @@ fn stops_at_leader(case: &RuleContext, report: &mut Reporter) {
     };
     let replica = case.session.replica;
     let leader = quorum_case.quorum_message.leader.and_then(|claim| claim.node);
-    let Some((node, leader)) = replica.zip(leader) else { return };
-    if quorum_case.node(case, node).and_then(|known| known.stopped_after_redirect_to) == Some(leader) {
-        let cause = say!("Node {node} stops each time it learns that node {leader} is the leader", node, leader);
-        let remedy =
-            say!("Is {leader} missing in its controller.quorum.voters? See the log of node {node}", leader, node);
-        report.find_once((quorum_case.cluster, node, leader), ByteRange::WHOLE_PDU, None, cause, remedy);
+    let Some((node, leader)) = replica.zip(leader) else {
+        return;
+    };
+    if quorum_case
+        .node(case, node)
+        .and_then(|known| known.stopped_after_redirect_to)
+        == Some(leader)
+    {
+        let cause = say!(
+            "Node {node} stops each time it learns that node {leader} is the leader",
+            node,
+            leader
+        );
+        let remedy = say!(
+            "Is {leader} missing in its controller.quorum.voters? See the log of node {node}",
+            leader,
+            node
+        );
+        report.find_once(
+            (quorum_case.cluster, node, leader),
+            ByteRange::WHOLE_PDU,
+            None,
+            cause,
+            remedy,
+        );
     }
 }
 
@@ -155,16 +221,31 @@ const MANY_BEGINNINGS: u32 = 3;
 
 /// Reported once per snapshot.
 fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let QuorumContent::SnapshotRequest { replica: Some(node), end, position: 0 } = quorum_case.quorum_message.content
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let QuorumContent::SnapshotRequest {
+        replica: Some(node),
+        end,
+        position: 0,
+    } = quorum_case.quorum_message.content
     else {
         return;
     };
-    let known = quorum_case.node(case, node).filter(|known| known.snapshot_starts + 1 == MANY_BEGINNINGS);
+    let known = quorum_case
+        .node(case, node)
+        .filter(|known| known.snapshot_starts + 1 == MANY_BEGINNINGS);
     // If TCP shows that large packets get lost, another rule says so.
-    let Some(known) = known.filter(|_| !carries_only_small(case, report)) else { return };
-    let Some((_, first, _)) = known.snapshot.filter(|(of, ..)| *of == end) else { return };
-    let cause = say!("Node {node} begins the metadata snapshot again and again: it never arrives in time", node);
+    let Some(known) = known.filter(|_| !carries_only_small(case, report)) else {
+        return;
+    };
+    let Some((_, first, _)) = known.snapshot.filter(|(of, ..)| *of == end) else {
+        return;
+    };
+    let cause = say!(
+        "Node {node} begins the metadata snapshot again and again: it never arrives in time",
+        node
+    );
     let remedy = "Check the speed of the network, or raise controller.quorum.request.timeout.ms";
     report.find(ByteRange::WHOLE_PDU, Some(first), cause, remedy);
 }
@@ -178,9 +259,15 @@ fn registered(case: &RuleContext, id: i32) -> Option<[Endpoint; 2]> {
 
 /// Reported once per offset. Without a leader, no node makes progress, and another rule reports that.
 fn replica_stalled(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, offset, node, quorum)) = asking(case) else { return };
-    let Some(stalled) = node.stalled_for(case.now) else { return };
-    let Some(reading) = node.progress.filter(|reading| reading.offset == offset) else { return };
+    let Some((replica, offset, node, quorum)) = asking(case) else {
+        return;
+    };
+    let Some(stalled) = node.stalled_for(case.now) else {
+        return;
+    };
+    let Some(reading) = node.progress.filter(|reading| reading.offset == offset) else {
+        return;
+    };
     // A node that fetches a snapshot does not get on in the log.
     if stalled >= LONG_FETCH_PAUSE && node.snapshot.is_none() && quorum.leaderless().is_none() {
         let since = reading.behind.map_or(reading.since, |(since, _)| since);
@@ -198,10 +285,16 @@ fn replica_stalled(case: &RuleContext, report: &mut Reporter) {
 /// Reported only if the previous request was answered and the connection is older. Otherwise, the node was restarted or
 /// disconnected.
 fn fetch_gap(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, _, node, quorum)) = asking(case) else { return };
+    let Some((replica, _, node, quorum)) = asking(case) else {
+        return;
+    };
     let is_known = case.session.replica == Some(replica);
-    let Some(reading) = node.progress.filter(|_| is_known) else { return };
-    let (Some(answered), Some(_)) = (reading.response_at, reading.growth(quorum)) else { return };
+    let Some(reading) = node.progress.filter(|_| is_known) else {
+        return;
+    };
+    let (Some(answered), Some(_)) = (reading.response_at, reading.growth(quorum)) else {
+        return;
+    };
     let silent = case.now - answered;
     if silent >= LONG_FETCH_PAUSE {
         let cause = say!("Node {replica} did not fetch while the metadata log grew", replica);
@@ -212,16 +305,29 @@ fn fetch_gap(case: &RuleContext, report: &mut Reporter) {
 
 /// Reported once, and not if the node is stopped soon after its removal.
 fn removed_voter_goes_on(case: &RuleContext, report: &mut Reporter) {
-    let Some((replica, _, node, _)) = asking(case) else { return };
+    let Some((replica, _, node, _)) = asking(case) else {
+        return;
+    };
     if let Some((removed, _)) = node.removed.filter(|_| node.is_running_after_removal(case.now)) {
-        let cause = say!("Node {replica} was removed from the voters but is still running, as an observer", replica);
-        report.find_once(removed, ByteRange::WHOLE_PDU, Some(removed), cause, "Stop it, or add it again");
+        let cause = say!(
+            "Node {replica} was removed from the voters but is still running, as an observer",
+            replica
+        );
+        report.find_once(
+            removed,
+            ByteRange::WHOLE_PDU,
+            Some(removed),
+            cause,
+            "Stop it, or add it again",
+        );
     }
 }
 
 /// Reported once, until one of the voters fetches again.
 fn majority_silent(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
 
     let silent = silent_voters(quorum_case.quorum_message, quorum_case.cluster, case.now, case.state);
     let Some((silent, last)) = silent else { return };
@@ -238,10 +344,16 @@ fn majority_silent(case: &RuleContext, report: &mut Reporter) {
 
 /// Reported once per snapshot.
 fn snapshot_slow(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let QuorumContent::SnapshotResponse { read, size } = quorum_case.quorum_message.content else { return };
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let QuorumContent::SnapshotResponse { read, size } = quorum_case.quorum_message.content else {
+        return;
+    };
     let Some(replica) = case.session.replica else { return };
-    let Some(node) = quorum_case.node(case, replica) else { return };
+    let Some(node) = quorum_case.node(case, replica) else {
+        return;
+    };
     let Some((_, since, began)) = node.snapshot else { return };
     let lasted = case.now - began;
     if lasted >= SLOW_SNAPSHOT && quorum_case.quorum_message.error == 0 && read < size {
@@ -264,7 +376,9 @@ fn has_snapshot(subject: &Subject, _: &Streak, state: &State) -> bool {
 
 /// A leader was elected since, or most voters have fetched again.
 fn has_majority(subject: &Subject, found: &Streak, state: &State) -> bool {
-    let Some((cluster, quorum)) = until::quorum(subject, state) else { return false };
+    let Some((cluster, quorum)) = until::quorum(subject, state) else {
+        return false;
+    };
     let (voters, leader) = (quorum.voters().0, quorum.leader());
     let has_fetched = |voter: &&i32| {
         state

@@ -20,19 +20,39 @@ use crate::state::raft::log_fetch;
 /// Rules for nodes that read the metadata log.
 pub(crate) static READS: Rules = Rules::of(&FETCH_REQUEST).only_if(is_of_quorum).checks(CHECKS);
 
-const CHECKS: &[Check] =
-    &[Check::new(Rule::new("old_node", Error, Sequence, "Node is too old for the metadata log"), old_node)];
+const CHECKS: &[Check] = &[Check::new(
+    Rule::new("old_node", Error, Sequence, "Node is too old for the metadata log"),
+    old_node,
+)];
 
 /// Only reported if the process is a new one: it ends each time that it reads the level. A broker goes on and is refused when it
 /// registers, which other rules explain.
 fn old_node(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let QuorumContent::FetchRequest { replica: Some(node), .. } = quorum_case.quorum_message.content else { return };
-    let is_restart = || quorum_case.node(case, node)?.fetches.is_restart(log_fetch(case)?).then_some(());
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let QuorumContent::FetchRequest {
+        replica: Some(node), ..
+    } = quorum_case.quorum_message.content
+    else {
+        return;
+    };
+    let is_restart = || {
+        quorum_case
+            .node(case, node)?
+            .fetches
+            .is_restart(log_fetch(case)?)
+            .then_some(())
+    };
     let Some(release) = case.session.release else { return };
     let feature = case.name(NameKind::Keyword, METADATA_VERSION);
-    let known = case.state.log(quorum_case.cluster).and_then(|log| log.feature_levels.get(&feature));
-    let Some(&(level, seen)) = known.filter(|_| is_restart().is_some()) else { return };
+    let known = case
+        .state
+        .log(quorum_case.cluster)
+        .and_then(|log| log.feature_levels.get(&feature));
+    let Some(&(level, seen)) = known.filter(|_| is_restart().is_some()) else {
+        return;
+    };
     let needed = values::metadata_version(level.into()).and_then(|name| Release::parse(name.as_bytes()));
     if needed.is_some_and(|needed| release < needed) {
         let level = Argument::Level(level.into());
@@ -45,6 +65,12 @@ fn old_node(case: &RuleContext, report: &mut Reporter) {
             level
         );
         let remedy = "It stops when it reads that in the metadata log: upgrade it";
-        report.find_once((quorum_case.cluster, node), ByteRange::WHOLE_PDU, Some(seen), cause, remedy);
+        report.find_once(
+            (quorum_case.cluster, node),
+            ByteRange::WHOLE_PDU,
+            Some(seen),
+            cause,
+            remedy,
+        );
     }
 }

@@ -23,22 +23,43 @@ pub(crate) static CHANGED: Rules = Rules::of_each(&[ADDED.id, REMOVED.id, UPDATE
 pub(crate) static REGISTERED: Rules = Rules::of(&CONTROLLER_REGISTRATION_RESPONSE).checks(CONTROLLER_CHECKS);
 
 const VOTER_CHECKS: &[Check] = &[
-    Check::new(Rule::new("duplicate_voter", Error, Response, "Voter is already in the voter set"), duplicate_voter)
-        .on_error(DUPLICATE_VOTER),
-    Check::new(Rule::new("voter_not_found", Error, Response, "Voter is not in the voter set"), voter_not_found)
-        .on_error(VOTER_NOT_FOUND),
     Check::new(
-        Rule::new("voter_change_unsupported", Error, Response, "Cluster does not support voter changes"),
+        Rule::new("duplicate_voter", Error, Response, "Voter is already in the voter set"),
+        duplicate_voter,
+    )
+    .on_error(DUPLICATE_VOTER),
+    Check::new(
+        Rule::new("voter_not_found", Error, Response, "Voter is not in the voter set"),
+        voter_not_found,
+    )
+    .on_error(VOTER_NOT_FOUND),
+    Check::new(
+        Rule::new(
+            "voter_change_unsupported",
+            Error,
+            Response,
+            "Cluster does not support voter changes",
+        ),
         unsupported,
     )
     .on_error(UNSUPPORTED_VERSION),
     Check::new(
-        Rule::new("voter_change_wrong_cluster", Error, Response, "Voter change was sent to another cluster"),
+        Rule::new(
+            "voter_change_wrong_cluster",
+            Error,
+            Response,
+            "Voter change was sent to another cluster",
+        ),
         wrong_cluster,
     )
     .on_error(INCONSISTENT_CLUSTER_ID),
     Check::new(
-        Rule::new("voter_change_not_authorized", Error, Response, "Client is not authorized to change the voters"),
+        Rule::new(
+            "voter_change_not_authorized",
+            Error,
+            Response,
+            "Client is not authorized to change the voters",
+        ),
         not_authorized,
     )
     .on_error(CLUSTER_AUTHORIZATION_FAILED),
@@ -47,10 +68,18 @@ const VOTER_CHECKS: &[Check] = &[
         otherwise_refused,
     )
     .on_other_errors(),
-    Check::new(Rule::new("voter_change_timed_out", Warn, Response, "Voter change timed out").symptom(), timed_out)
-        .on_error(REQUEST_TIMED_OUT),
     Check::new(
-        Rule::new("voter_change_elsewhere", Note, Response, "Voter change was sent to a node that is not the leader"),
+        Rule::new("voter_change_timed_out", Warn, Response, "Voter change timed out").symptom(),
+        timed_out,
+    )
+    .on_error(REQUEST_TIMED_OUT),
+    Check::new(
+        Rule::new(
+            "voter_change_elsewhere",
+            Note,
+            Response,
+            "Voter change was sent to a node that is not the leader",
+        ),
         elsewhere,
     )
     .on_error(NOT_LEADER),
@@ -58,7 +87,13 @@ const VOTER_CHECKS: &[Check] = &[
 
 const CONTROLLER_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("controller_not_registered", Error, Response, "Controller was not registered").repeats_error(),
+        Rule::new(
+            "controller_not_registered",
+            Error,
+            Response,
+            "Controller was not registered",
+        )
+        .repeats_error(),
         not_registered,
     )
     .on_other_errors(),
@@ -109,15 +144,30 @@ fn unsupported(case: &RuleContext, report: &mut Reporter) {
 
 fn timed_out(case: &RuleContext, report: &mut Reporter) {
     let remedy = "Is there a majority, and has the new voter caught up?";
-    find(case, report, "The voter change timed out, but it may still complete", remedy);
+    find(
+        case,
+        report,
+        "The voter change timed out, but it may still complete",
+        remedy,
+    );
 }
 
 fn elsewhere(case: &RuleContext, report: &mut Reporter) {
-    find(case, report, "This node is not the leader", "The client will look for the leader");
+    find(
+        case,
+        report,
+        "This node is not the leader",
+        "The client will look for the leader",
+    );
 }
 
 fn registers_elsewhere(case: &RuleContext, report: &mut Reporter) {
-    find(case, report, "This node is not the active controller", "The sender will try another one");
+    find(
+        case,
+        report,
+        "This node is not the active controller",
+        "The sender will try another one",
+    );
 }
 
 fn duplicate_voter(case: &RuleContext, report: &mut Reporter) {
@@ -128,11 +178,18 @@ fn duplicate_voter(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
-    let (place, remedy) = (case.error_place(), "Run kafka-metadata-quorum.sh describe --replication");
+    let (place, remedy) = (
+        case.error_place(),
+        "Run kafka-metadata-quorum.sh describe --replication",
+    );
     match asked(case).voter {
         Some((voter, Some(directory))) => {
             let directory = Argument::Uuid(directory);
-            let cause = say!("Voter {voter} with directory id {directory} is not in the voter set", voter, directory);
+            let cause = say!(
+                "Voter {voter} with directory id {directory} is not in the voter set",
+                voter,
+                directory
+            );
             report.find_once(key(case), place, None, cause, remedy);
         }
         _ => report.find_once(key(case), place, None, "The voter is not in the voter set", remedy),
@@ -142,12 +199,24 @@ fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
 fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
     let (place, remedy) = (case.error_place(), "Check which address the client uses");
     let sent = asked(case).cluster;
-    match sent.zip(case.state.servers.get(case.server).cluster).filter(|(sent, (known, _))| sent != known) {
+    match sent
+        .zip(case.state.servers.get(case.server).cluster)
+        .filter(|(sent, (known, _))| sent != known)
+    {
         Some((sent, (known, seen))) => {
-            let cause = say!("The client wants cluster {sent}, but the controller has {known}", sent, known);
+            let cause = say!(
+                "The client wants cluster {sent}, but the controller has {known}",
+                sent,
+                known
+            );
             report.find_once(key(case), place, Some(seen), cause, remedy);
         }
-        None => find(case, report, "The client wants another cluster than the controller's", remedy),
+        None => find(
+            case,
+            report,
+            "The client wants another cluster than the controller's",
+            remedy,
+        ),
     }
 }
 
@@ -171,19 +240,40 @@ fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
     match (voter(case), said(case)) {
         (Some(voter), Some(said)) => {
             let said = case.name(NameKind::ServerMessage, said);
-            let cause = say!("The change of voter {voter} was refused with {error}: {said}", voter, error, said);
+            let cause = say!(
+                "The change of voter {voter} was refused with {error}: {said}",
+                voter,
+                error,
+                said
+            );
             report.find_once((key(case), code), place, None, cause, "");
         }
         _ => {
             let cause = say!("The voter change was refused with {error}", error);
-            report.find_once((key(case), code), place, None, cause, "See the leader's log for the reason");
+            report.find_once(
+                (key(case), code),
+                place,
+                None,
+                cause,
+                "See the leader's log for the reason",
+            );
         }
     }
 }
 
 fn not_registered(case: &RuleContext, report: &mut Reporter) {
-    let Some((code, place)) = case.error.filter(|(code, _)| *code != REQUEST_TIMED_OUT) else { return };
-    let who = asked(case).node.map_or(say!("The controller"), |node| say!("Controller {node}", node));
+    let Some((code, place)) = case.error.filter(|(code, _)| *code != REQUEST_TIMED_OUT) else {
+        return;
+    };
+    let who = asked(case)
+        .node
+        .map_or(say!("The controller"), |node| say!("Controller {node}", node));
     let cause = say!("{who} was not registered: {error}", who, error = Argument::Error(code));
-    report.find_once((key(case), code), place, None, cause, "Check the active controller's log");
+    report.find_once(
+        (key(case), code),
+        place,
+        None,
+        cause,
+        "Check the active controller's log",
+    );
 }

@@ -26,14 +26,25 @@ pub(crate) static UPDATED: Rules = Rules::of(&UPDATE_RAFT_VOTER_RESPONSE).checks
 /// Rules for registrations of controllers.
 pub(crate) static REGISTERS: Rules = Rules::of(&CONTROLLER_REGISTRATION_REQUEST).checks(REGISTRATION_CHECKS);
 
-const ADD_CHECKS: &[Check] = &[Check::new(Rule::new("voter_added", Note, Response, "Voter was added"), added)];
+const ADD_CHECKS: &[Check] = &[Check::new(
+    Rule::new("voter_added", Note, Response, "Voter was added"),
+    added,
+)];
 
-const REMOVE_CHECKS: &[Check] = &[Check::new(Rule::new("voter_removed", Note, Response, "Voter was removed"), removed)];
+const REMOVE_CHECKS: &[Check] = &[Check::new(
+    Rule::new("voter_removed", Note, Response, "Voter was removed"),
+    removed,
+)];
 
-const UPDATE_CHECKS: &[Check] = &[Check::new(Rule::new("voter_updated", Chat, Response, "Voter was updated"), updated)];
+const UPDATE_CHECKS: &[Check] = &[Check::new(
+    Rule::new("voter_updated", Chat, Response, "Voter was updated"),
+    updated,
+)];
 
 const REGISTRATION_CHECKS: &[Check] = &[Check::new(
-    Rule::new("controller_unregistered", Warn, Sequence, "Controller cannot register").symptom().until(Until::Succeeds),
+    Rule::new("controller_unregistered", Warn, Sequence, "Controller cannot register")
+        .symptom()
+        .until(Until::Succeeds),
     controller_unregistered,
 )];
 
@@ -48,14 +59,24 @@ fn changed(case: &RuleContext, change: VoterChange) -> Option<i32> {
 
 fn added(case: &RuleContext, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Add) {
-        report.find(ByteRange::WHOLE_PDU, case.request, say!("Controller {voter} was added to the voters", voter), "");
+        report.find(
+            ByteRange::WHOLE_PDU,
+            case.request,
+            say!("Controller {voter} was added to the voters", voter),
+            "",
+        );
     }
 }
 
 fn removed(case: &RuleContext, report: &mut Reporter) {
     if let Some(voter) = changed(case, VoterChange::Remove) {
         let cause = say!("Controller {voter} was removed from the voters", voter);
-        report.find(ByteRange::WHOLE_PDU, case.request, cause, "Stop it, unless it should stay as an observer");
+        report.find(
+            ByteRange::WHOLE_PDU,
+            case.request,
+            cause,
+            "Stop it, unless it should stay as an observer",
+        );
     }
 }
 
@@ -68,8 +89,12 @@ fn updated(case: &RuleContext, report: &mut Reporter) {
 
 /// Reported once, after enough failed attempts.
 fn controller_unregistered(case: &RuleContext, report: &mut Reporter) {
-    let Some(quorum_case) = QuorumContext::of(case) else { return };
-    let QuorumContent::RegistrationRequest { controller } = quorum_case.quorum_message.content else { return };
+    let Some(quorum_case) = QuorumContext::of(case) else {
+        return;
+    };
+    let QuorumContent::RegistrationRequest { controller } = quorum_case.quorum_message.content else {
+        return;
+    };
     let Some((first, tries, error)) = quorum_case.node(case, controller).and_then(|node| node.registering) else {
         return;
     };
@@ -77,11 +102,24 @@ fn controller_unregistered(case: &RuleContext, report: &mut Reporter) {
         match error.map(Argument::Error) {
             Some(error) => {
                 let cause = say!("Controller {controller} cannot register", controller);
-                report.find(ByteRange::WHOLE_PDU, Some(first), cause, say!("The last response was {error}", error));
+                report.find(
+                    ByteRange::WHOLE_PDU,
+                    Some(first),
+                    cause,
+                    say!("The last response was {error}", error),
+                );
             }
             None => {
-                let cause = say!("Controller {controller} cannot register, because it gets no response", controller);
-                report.find(ByteRange::WHOLE_PDU, Some(first), cause, "Does the quorum have a leader?");
+                let cause = say!(
+                    "Controller {controller} cannot register, because it gets no response",
+                    controller
+                );
+                report.find(
+                    ByteRange::WHOLE_PDU,
+                    Some(first),
+                    cause,
+                    "Does the quorum have a leader?",
+                );
             }
         }
     }

@@ -14,8 +14,11 @@ use crate::schema::error_codes::code;
 use crate::schema::messages::*;
 
 /// Finds requests that lack an ACL.
-pub(crate) const DENIED: Check =
-    Check::new(Rule::new("access_denied", Error, Response, "Client lacks a right"), access_denied).explains(CODES);
+pub(crate) const DENIED: Check = Check::new(
+    Rule::new("access_denied", Error, Response, "Client lacks a right"),
+    access_denied,
+)
+.explains(CODES);
 
 const CODES: &[i64] = &[TOPIC, GROUP, CLUSTER, TRANSACTION];
 const TOPIC: i64 = code("TOPIC_AUTHORIZATION_FAILED");
@@ -51,11 +54,25 @@ fn access_denied(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     for refusal in case.errors.with_code(CODES) {
-        let key =
-            (refusal.code, case.kind.key, refusal.group, refusal.resource.and(refusal.name), implied(case, refusal));
-        if report.of_user(case.user).about(refusal.topic.map(TopicPartition::topic)).is_new(key) {
+        let key = (
+            refusal.code,
+            case.kind.key,
+            refusal.group,
+            refusal.resource.and(refusal.name),
+            implied(case, refusal),
+        );
+        if report
+            .of_user(case.user)
+            .about(refusal.topic.map(TopicPartition::topic))
+            .is_new(key)
+        {
             let (missing, remedy) = missing(case, refusal);
-            report.say(refusal.place, None, say!("{who} {missing}", who = user_or_client(case), missing), remedy);
+            report.say(
+                refusal.place,
+                None,
+                say!("{who} {missing}", who = user_or_client(case), missing),
+                remedy,
+            );
         }
     }
 }
@@ -80,7 +97,10 @@ fn missing(case: &RuleContext, refusal: &ResponseError) -> (Sentence, &'static s
     };
     match refusal.code {
         TOPIC => {
-            let right = RIGHTS.iter().find(|(of, _)| *of == key).map_or("DESCRIBE", |(_, right)| right);
+            let right = RIGHTS
+                .iter()
+                .find(|(of, _)| *of == key)
+                .map_or("DESCRIBE", |(_, right)| right);
             let resource = || Some(case.name(NameKind::Topic, refusal.resource.and(refusal.name)?));
             (lacks(right, "topic", refusal.topic.or_else(resource)), ADD)
         }
@@ -92,7 +112,10 @@ fn missing(case: &RuleContext, refusal: &ResponseError) -> (Sentence, &'static s
         _ if key == INIT_PRODUCER_ID_REQUEST.key => (lacks("WRITE", "topic", implied), IDEMPOTENT),
         _ => {
             let api = schema::api(key).map_or("these", |api| api.name);
-            (say!("is not allowed to send {api} requests", api), "It needs a right on the cluster: add an ACL")
+            (
+                say!("is not allowed to send {api} requests", api),
+                "It needs a right on the cluster: add an ACL",
+            )
         }
     }
 }

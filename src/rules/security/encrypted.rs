@@ -23,33 +23,78 @@ use crate::rules::stages::{SEVERAL, goes_on};
 use crate::state::encrypted::first_label;
 
 /// Finds logins that are refused.
-pub(crate) static LOGIN: EventCheck = EventCheck { rules: &[&LOGIN_REFUSED], look: login };
+pub(crate) static LOGIN: EventCheck = EventCheck {
+    rules: &[&LOGIN_REFUSED],
+    look: login,
+};
 /// Finds listeners that require a login.
-pub(crate) static NO_LOGIN: EventCheck = EventCheck { rules: &[&SASL_REQUIRED], look: no_login };
+pub(crate) static NO_LOGIN: EventCheck = EventCheck {
+    rules: &[&SASL_REQUIRED],
+    look: no_login,
+};
 /// Finds brokers that do not answer.
-pub(crate) static HANGING: EventCheck = EventCheck { rules: &[&BROKER_HANGS], look: hangs };
+pub(crate) static HANGING: EventCheck = EventCheck {
+    rules: &[&BROKER_HANGS],
+    look: hangs,
+};
 /// Finds idle connections that are dropped.
-pub(crate) static DROPPED: EventCheck = EventCheck { rules: &[&IDLE_DROPPED], look: dropped };
+pub(crate) static DROPPED: EventCheck = EventCheck {
+    rules: &[&IDLE_DROPPED],
+    look: dropped,
+};
 /// Finds requests on idle connections that do not arrive, while no other connection works.
-pub(crate) static LOST: EventCheck = EventCheck { rules: &[&REQUEST_LOST], look: lost };
+pub(crate) static LOST: EventCheck = EventCheck {
+    rules: &[&REQUEST_LOST],
+    look: lost,
+};
 /// Finds addresses that clients do not reach after a broker has answered them.
-pub(crate) static ADDRESS: EventCheck = EventCheck { rules: &[&ADVERTISED_ADDRESS, &BROKER_DOWN], look: address };
+pub(crate) static ADDRESS: EventCheck = EventCheck {
+    rules: &[&ADVERTISED_ADDRESS, &BROKER_DOWN],
+    look: address,
+};
 /// Finds names that they cannot resolve then.
-pub(crate) static NAME: EventCheck = EventCheck { rules: &[&ADVERTISED_NAME], look: name };
+pub(crate) static NAME: EventCheck = EventCheck {
+    rules: &[&ADVERTISED_NAME],
+    look: name,
+};
 
-static LOGIN_REFUSED: Rule =
-    Rule::new("tls_login_refused", Warn, Sequence, "Server likely refuses an encrypted login").fails("refused");
-static SASL_REQUIRED: Rule =
-    Rule::new("tls_sasl_required", Warn, Sequence, "Encrypted listener likely requires SASL").fails("closed");
-static BROKER_HANGS: Rule =
-    Rule::new("tls_broker_hangs", Warn, Sequence, "Broker does not answer on encrypted connections").fails("no answer");
-static IDLE_DROPPED: Rule =
-    Rule::new("tls_idle_dropped", Warn, Sequence, "Idle encrypted connections are likely dropped").fails("closed");
+static LOGIN_REFUSED: Rule = Rule::new(
+    "tls_login_refused",
+    Warn,
+    Sequence,
+    "Server likely refuses an encrypted login",
+)
+.fails("refused");
+static SASL_REQUIRED: Rule = Rule::new(
+    "tls_sasl_required",
+    Warn,
+    Sequence,
+    "Encrypted listener likely requires SASL",
+)
+.fails("closed");
+static BROKER_HANGS: Rule = Rule::new(
+    "tls_broker_hangs",
+    Warn,
+    Sequence,
+    "Broker does not answer on encrypted connections",
+)
+.fails("no answer");
+static IDLE_DROPPED: Rule = Rule::new(
+    "tls_idle_dropped",
+    Warn,
+    Sequence,
+    "Idle encrypted connections are likely dropped",
+)
+.fails("closed");
 // When a new connection works, the rule above tells more. So this one is not among the earlier troubles.
-static REQUEST_LOST: Rule =
-    Rule::new("tls_request_lost", Warn, Sequence, "Request on an idle encrypted connection does not reach the broker")
-        .tier(Tier::ProblemIf(|_, _, _| true))
-        .fails("no answer");
+static REQUEST_LOST: Rule = Rule::new(
+    "tls_request_lost",
+    Warn,
+    Sequence,
+    "Request on an idle encrypted connection does not reach the broker",
+)
+.tier(Tier::ProblemIf(|_, _, _| true))
+.fails("no answer");
 static ADVERTISED_ADDRESS: Rule = Rule::new(
     "tls_advertised_address",
     Warn,
@@ -58,12 +103,20 @@ static ADVERTISED_ADDRESS: Rule = Rule::new(
 )
 .until(OVER_IPV4)
 .fails("not reached");
-static BROKER_DOWN: Rule =
-    Rule::new("tls_broker_down", Warn, Sequence, "Clients of TLS cannot reach a broker any more")
-        .until(OVER_IPV4)
-        .fails("not reached");
-static ADVERTISED_NAME: Rule =
-    Rule::new("tls_advertised_name", Warn, Sequence, "Clients of TLS cannot resolve a name that is likely advertised");
+static BROKER_DOWN: Rule = Rule::new(
+    "tls_broker_down",
+    Warn,
+    Sequence,
+    "Clients of TLS cannot reach a broker any more",
+)
+.until(OVER_IPV4)
+.fails("not reached");
+static ADVERTISED_NAME: Rule = Rule::new(
+    "tls_advertised_name",
+    Warn,
+    Sequence,
+    "Clients of TLS cannot resolve a name that is likely advertised",
+);
 
 /// The most requests up to the end of a login: ApiVersions in two versions, SaslHandshake, and two steps of SCRAM.
 pub(crate) const LOGIN_REQUESTS: u32 = 5;
@@ -95,7 +148,12 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     // A login has several steps. Only a client that begins with its mechanism can be refused at the first one.
     (exchange.responses > 1 || (is_held_back && reply.length <= MAX_SHORT_RECORD)).then_some(())?;
     let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
-    let cause = say!("{server} likely refuses the SASL login of {client}", server, client = case.client).likely();
+    let cause = say!(
+        "{server} likely refuses the SASL login of {client}",
+        server,
+        client = case.client
+    )
+    .likely();
     let remedy = "It ends the encrypted connection after its first answers. Check user and password (`sasl.jaas.config`), \
                   `sasl.mechanism`, and the log of the broker";
     (is_held_back || streak.count >= SEVERAL).then(|| report.raise(&LOGIN_REFUSED, cause, remedy))
@@ -106,8 +164,14 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// Some clients ask for the versions twice, because the broker does not know their first request.
     const GREETINGS: u32 = 2;
     let (exchange, server, ended_at) = ended_by_server(case)?;
-    let ticket_at = exchange.last_response.filter(|_| exchange.may_be_ticket()).map(|ticket| ticket.started_at);
-    let asked_at = exchange.pending_request.map(|request| request.started_at).or(ticket_at)?;
+    let ticket_at = exchange
+        .last_response
+        .filter(|_| exchange.may_be_ticket())
+        .map(|ticket| ticket.started_at);
+    let asked_at = exchange
+        .pending_request
+        .map(|request| request.started_at)
+        .or(ticket_at)?;
     (exchange.responses <= GREETINGS && ended_at - asked_at <= LOSS_TIMEOUT).then_some(())?;
     let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
     let is_again = streak.count >= SEVERAL && case.known_server().accepted_frame > streak.first.frame;
@@ -119,11 +183,17 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
 
 fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
     const LONG: TimeDelta = TimeDelta::from_millis(7500);
-    let is_repeated = case.connection.is_some_and(|connection| connection.retransmitted_at.is_some());
+    let is_repeated = case
+        .connection
+        .is_some_and(|connection| connection.retransmitted_at.is_some());
     (!case.known_server().is_kafka && !is_repeated).then_some(())?;
     let (server, waited) = silent_at_start(case).or_else(|| Some((silent_at_work(case)?, LONG)))?;
     let streak = report.count((), &[Goal::Served(case.server)], goes_on(case));
-    let cause = say!("{server} likely hangs: it receives requests but does not answer", server).likely();
+    let cause = say!(
+        "{server} likely hangs: it receives requests but does not answer",
+        server
+    )
+    .likely();
     let remedy = "Check its process, its load, its disks and its log. If it is a load balancer, check its targets";
     let lasts = waited >= LONG || (streak.count >= SEVERAL && streak.lasts() >= LONG);
     lasts.then(|| report.raise(&BROKER_HANGS, cause, remedy))
@@ -154,32 +224,58 @@ fn silent_at_work(case: &EventContext) -> Option<Endpoint> {
     /// A program that was stopped takes longer to come back.
     const RECONNECTS: TimeDelta = TimeDelta::from_millis(1200);
     if *case.event == NetworkEvent::Tls(TlsEvent::RequestRetried) {
-        return unread(case).filter(|(exchange, _)| exchange.has_short_record).map(|(_, server)| server);
+        return unread(case)
+            .filter(|(exchange, _)| exchange.has_short_record)
+            .map(|(_, server)| server);
     }
     let (_, known) = (case.after(TcpEvent::Accepted)?, &case.state.encrypted);
     let given_up_at = *known.abandoned_at.get(&(case.client.host, case.server))?;
-    known.servers.get(&case.server).copied().filter(|_| case.at.time - given_up_at <= RECONNECTS)
+    known
+        .servers
+        .get(&case.server)
+        .copied()
+        .filter(|_| case.at.time - given_up_at <= RECONNECTS)
 }
 
 /// If a new connection works, something in between has forgotten the old one. But a server that was down has done so itself.
 fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (_, server) = unread(case).filter(|_| *case.event == NetworkEvent::Tls(TlsEvent::Established))?;
-    let (old, since) = case.state.encrypted.lost_requests.get(&(case.client.host, case.server))?;
-    let is_answered = case.state.connection(*old).undecrypted().is_some_and(|old| old.pending_request.is_none());
+    let (old, since) = case
+        .state
+        .encrypted
+        .lost_requests
+        .get(&(case.client.host, case.server))?;
+    let is_answered = case
+        .state
+        .connection(*old)
+        .undecrypted()
+        .is_some_and(|old| old.pending_request.is_none());
     (!is_answered && case.known_server().unreachable_frame < since.frame).then_some(())?;
     report.count((), &[], |_| true);
-    let cause = say!("Idle connections to {server} are likely dropped by something in between", server).likely();
+    let cause = say!(
+        "Idle connections to {server} are likely dropped by something in between",
+        server
+    )
+    .likely();
     report.raise(&IDLE_DROPPED, cause, KEEP);
     Some(())
 }
 
 fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (_, (exchange, server)) = (case.after(TcpEvent::DataRetransmitted)?, unread(case)?);
-    let (old, _) = case.state.encrypted.lost_requests.get(&(case.client.host, case.server))?;
+    let (old, _) = case
+        .state
+        .encrypted
+        .lost_requests
+        .get(&(case.client.host, case.server))?;
     let is_it = std::ptr::eq(case.state.connection(*old), case.connection?);
     (is_it && case.at.time - exchange.pending_request?.started_at >= HANGS).then_some(())?;
     report.count((), &[Goal::Served(case.server)], goes_on(case));
-    let cause = say!("An idle connection to {server} was likely dropped, or the broker is cut off", server).likely();
+    let cause = say!(
+        "An idle connection to {server} was likely dropped, or the broker is cut off",
+        server
+    )
+    .likely();
     report.raise(&REQUEST_LOST, cause, KEEP);
     Some(())
 }
@@ -189,8 +285,10 @@ fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A client tries an address within this time after it has learned it.
     const SOON: TimeDelta = TimeDelta::from_secs(5);
     let (is_refused, state, server) = (client_fails(case)?, case.state, case.server);
-    let contact =
-        state.encrypted.contact_of(case.client.host, &state.names).filter(|_| !case.known_server().is_kafka)?;
+    let contact = state
+        .encrypted
+        .contact_of(case.client.host, &state.names)
+        .filter(|_| !case.known_server().is_kafka)?;
     let is_alike = server.port == contact.server.port;
     let is_brokers = state.ports.is_server_port(server.port)
         || state.ports.is_tls_only_port(server.port)
@@ -215,7 +313,11 @@ fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
     } else if is_alike {
         let server = state.encrypted.servers.get(&server).copied().unwrap_or(server);
         let cause = say!("{server} {fails} clients: this broker is likely down", server, fails).likely();
-        report.raise(&BROKER_DOWN, cause, "If it is running, check its advertised.listeners, and firewalls in between");
+        report.raise(
+            &BROKER_DOWN,
+            cause,
+            "If it is running, check its advertised.listeners, and firewalls in between",
+        );
     }
     Some(())
 }
@@ -224,8 +326,13 @@ fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
 fn name(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A resolver has tried all its search domains within this time.
     const AGAIN: TimeDelta = TimeDelta::from_secs(2);
-    let NetworkEvent::UnknownHost { name, since } = *case.event else { return None };
-    let (contact, bytes) = (case.state.encrypted.contacts.get(&case.client.host)?, case.state.names.bytes(name));
+    let NetworkEvent::UnknownHost { name, since } = *case.event else {
+        return None;
+    };
+    let (contact, bytes) = (
+        case.state.encrypted.contacts.get(&case.client.host)?,
+        case.state.names.bytes(name),
+    );
     let label = String::from_utf8_lossy(first_label(&bytes));
     let is_brokers = label.contains("kafka") || label.contains("broker");
     ((is_brokers || !contact.has_moved_on) && case.at.time - since >= AGAIN).then_some(())?;

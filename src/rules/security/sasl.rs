@@ -38,12 +38,24 @@ pub(crate) static ASKED: Rules = Rules::of_each(&[
 
 const MECHANISM_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("sasl_mechanism", Error, Response, "SASL mechanism is not enabled on the server").fails("refused"),
+        Rule::new(
+            "sasl_mechanism",
+            Error,
+            Response,
+            "SASL mechanism is not enabled on the server",
+        )
+        .fails("refused"),
         mechanism_refused,
     )
     .on_error(UNSUPPORTED_SASL_MECHANISM),
     Check::new(
-        Rule::new("sasl_not_used", Error, Response, "Client logs in to a listener without SASL").fails("refused"),
+        Rule::new(
+            "sasl_not_used",
+            Error,
+            Response,
+            "Client logs in to a listener without SASL",
+        )
+        .fails("refused"),
         listener_without_sasl,
     )
     .on_error(ILLEGAL_SASL_STATE),
@@ -56,12 +68,23 @@ const LOGIN_CHECKS: &[Check] = &[Check::new(
 .on_error(SASL_AUTHENTICATION_FAILED)];
 
 const TOKEN_CHECKS: &[Check] = &[Check::new(
-    Rule::new("sasl_token_expired", Warn, Request, "Login with a token that has expired").until(Until::Succeeds),
+    Rule::new(
+        "sasl_token_expired",
+        Warn,
+        Request,
+        "Login with a token that has expired",
+    )
+    .until(Until::Succeeds),
     token_expired,
 )];
 
 const SESSION_CHECKS: &[Check] = &[Check::new(
-    Rule::new("sasl_expired", Warn, Request, "Request after the end of the SASL session"),
+    Rule::new(
+        "sasl_expired",
+        Warn,
+        Request,
+        "Request after the end of the SASL session",
+    ),
     session_expired,
 )];
 
@@ -83,13 +106,26 @@ fn mechanism_refused(case: &RuleContext, report: &mut Reporter) {
     let compare = "Compare sasl.enabled.mechanisms and `sasl.mechanism`";
     match (asked, enabled) {
         (Some(asked), Some(only)) => {
-            find(say!("SASL mechanism {asked} is not enabled on the server, only {only}", asked, only), compare);
+            find(
+                say!(
+                    "SASL mechanism {asked} is not enabled on the server, only {only}",
+                    asked,
+                    only
+                ),
+                compare,
+            );
         }
         (None, Some(only)) => {
-            find(say!("The SASL mechanism is not enabled on the server, only {only}", only), compare);
+            find(
+                say!("The SASL mechanism is not enabled on the server, only {only}", only),
+                compare,
+            );
         }
         (Some(asked), None) => find(
-            say!("SASL mechanism {asked} is not enabled on the server, and no other is", asked),
+            say!(
+                "SASL mechanism {asked} is not enabled on the server, and no other is",
+                asked
+            ),
             "Check sasl.enabled.mechanisms there",
         ),
         (None, None) => find(say!("The SASL mechanism is not enabled on the server"), compare),
@@ -106,8 +142,11 @@ fn listener_without_sasl(case: &RuleContext, report: &mut Reporter) {
 /// The enabled mechanisms of the server, as one text.
 fn enabled(case: &RuleContext) -> Option<Name> {
     let mut all = Vec::new();
-    for mechanism in
-        case.message.values(SHAKEN.ord("Mechanisms")).take(MOST_MECHANISMS).filter_map(|found| found.text())
+    for mechanism in case
+        .message
+        .values(SHAKEN.ord("Mechanisms"))
+        .take(MOST_MECHANISMS)
+        .filter_map(|found| found.text())
     {
         if !all.is_empty() {
             all.extend_from_slice(b", ");
@@ -119,20 +158,32 @@ fn enabled(case: &RuleContext) -> Option<Name> {
 
 /// Whether somebody logs in to a controller with a password that only the metadata log has.
 fn needs_log(case: &RuleContext) -> bool {
-    let is_scram = case.session.mechanism.is_some_and(|name| case.state.names.bytes(name).starts_with(b"SCRAM"));
+    let is_scram = case
+        .session
+        .mechanism
+        .is_some_and(|name| case.state.names.bytes(name).starts_with(b"SCRAM"));
     // Brokers offer Produce, controllers do not.
-    is_scram && case.session.api_versions.is_some_and(|offer| !offer.supports(PRODUCE_REQUEST.key))
+    is_scram
+        && case
+            .session
+            .api_versions
+            .is_some_and(|offer| !offer.supports(PRODUCE_REQUEST.key))
 }
 
 /// Whether a quorum has stopped working. Its nodes fetch twice a second.
 fn is_quorum_silent(case: &RuleContext) -> bool {
     const SILENT: TimeDelta = TimeDelta::from_secs(2);
-    case.state.last_quorum_response_at.is_some_and(|heard_at| case.now - heard_at >= SILENT)
+    case.state
+        .last_quorum_response_at
+        .is_some_and(|heard_at| case.now - heard_at >= SILENT)
 }
 
 fn login_refused(case: &RuleContext, report: &mut Reporter) {
     report.of_user(case.user);
-    let said = case.message.text(AUTHENTICATED.ord("ErrorMessage")).filter(|said| !said.is_empty());
+    let said = case
+        .message
+        .text(AUTHENTICATED.ord("ErrorMessage"))
+        .filter(|said| !said.is_empty());
 
     let user = case.session.user;
     let (key, place) = ((case.server, user, said), case.error_place());
@@ -143,9 +194,18 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
         let (cause, remedy) = repeated_nonce(case);
         return report.find_once((key, "nonce"), place, None, cause, remedy);
     }
-    if needs_log(case) && case.state.quorums.clusters().all(|(_, quorum)| quorum.leader().is_none()) {
+    if needs_log(case)
+        && case
+            .state
+            .quorums
+            .clusters()
+            .all(|(_, quorum)| quorum.leader().is_none())
+    {
         let who = user.map_or(say!("The controller"), |user| say!("SASL user {user}", user));
-        let cause = say!("{who} was refused: SCRAM passwords are in the metadata log, and there is no leader yet", who);
+        let cause = say!(
+            "{who} was refused: SCRAM passwords are in the metadata log, and there is no leader yet",
+            who
+        );
         let remedy =
             "Use PLAIN or mutual TLS between controllers, or kafka-storage.sh format --add-scram on each of them";
         return report.find_once(key, place, None, cause, remedy);
@@ -173,7 +233,10 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
 
 /// Kafka refuses such a login from 3.8.1 on, with the same words as for a wrong password. Older releases accept it.
 fn repeated_nonce(case: &RuleContext) -> (Sentence, &'static str) {
-    let who = case.session.user.map_or(say!("The SASL login"), |user| say!("SASL user {user}", user));
+    let who = case
+        .session
+        .user
+        .map_or(say!("The SASL login"), |user| say!("SASL user {user}", user));
     match case.session.api_versions.is_some_and(|offer| offer.is_kafka_4) {
         true => (
             say!("{who} was refused because its librdkafka repeats the SCRAM nonce", who),
@@ -187,7 +250,9 @@ fn repeated_nonce(case: &RuleContext) -> (Sentence, &'static str) {
 }
 
 fn token_expired(case: &RuleContext, report: &mut Reporter) {
-    let MessageContent::Sasl(step) = case.content else { return };
+    let MessageContent::Sasl(step) = case.content else {
+        return;
+    };
     if let Some((late, place)) = step.expired_for(case.now) {
         report_expired(late, place, case, report);
     }
@@ -204,7 +269,11 @@ fn report_expired(late: TimeDelta, place: ByteRange, case: &RuleContext, report:
         case.server,
         place,
         None,
-        say!("The OAUTHBEARER token had expired {late} {unit} before this login", late = Argument::Measure(late), unit),
+        say!(
+            "The OAUTHBEARER token had expired {late} {unit} before this login",
+            late = Argument::Measure(late),
+            unit
+        ),
         "Check the clock of the client, and whether it gets a new token in time",
     );
 }
@@ -212,20 +281,30 @@ fn report_expired(late: TimeDelta, place: ByteRange, case: &RuleContext, report:
 /// A server checks the expiry time when it receives a request. Only a new login keeps the connection alive.
 fn session_expired(case: &RuleContext, report: &mut Reporter) {
     let session = case.session;
-    let Some((_, seen)) = session.expires.filter(|(ends_at, _)| case.now > *ends_at) else { return };
+    let Some((_, seen)) = session.expires.filter(|(ends_at, _)| case.now > *ends_at) else {
+        return;
+    };
     let whose = session.user.map(|user| say!(" of {user}", user));
     report.find_once(
         (case.server, session.user),
         ByteRange::WHOLE_PDU,
         Some(seen),
-        say!("The SASL session{whose} is over: the server closes the connection", whose),
+        say!(
+            "The SASL session{whose} is over: the server closes the connection",
+            whose
+        ),
         "The client must log in again in time (KIP-368)",
     );
 }
 
 /// What may be wrong with the credentials. Only some mechanisms have a password.
 fn what_to_check(case: &RuleContext, has_logged_in: bool) -> &'static str {
-    match case.session.mechanism.map(|name| case.state.names.bytes(name)).as_deref() {
+    match case
+        .session
+        .mechanism
+        .map(|name| case.state.names.bytes(name))
+        .as_deref()
+    {
         Some(b"OAUTHBEARER") => {
             "Compare audience, issuer, scope and signing key of the token with sasl.oauthbearer.* of the server."
         }

@@ -20,30 +20,60 @@ use crate::rules::stages::first_sign;
 const IN_A_ROW: u32 = 3;
 
 /// Finds handshakes that fail.
-pub(crate) static FAILS: EventCheck = EventCheck { rules: &[&HANDSHAKE_FAILED, &HANDSHAKE_FAILED_AGAIN], look: fails };
+pub(crate) static FAILS: EventCheck = EventCheck {
+    rules: &[&HANDSHAKE_FAILED, &HANDSHAKE_FAILED_AGAIN],
+    look: fails,
+};
 /// Finds connections that nobody can read. That is no problem, but it explains why there are no messages.
-pub(crate) static HIDES: EventCheck = EventCheck { rules: &[&UNREADABLE], look: hides };
+pub(crate) static HIDES: EventCheck = EventCheck {
+    rules: &[&UNREADABLE],
+    look: hides,
+};
 
 static HANDSHAKE_FAILED: Rule = first_sign("tls_handshake_failed", "TLS handshake failed").fails("TLS failed");
 static HANDSHAKE_FAILED_AGAIN: Rule =
     Rule::new("tls_handshake_failed_again", Warn, Sequence, "TLS handshakes fail").fails("TLS failed");
-static UNREADABLE: Rule =
-    Rule::new("tls_unreadable", Note, Undecoded, "Encrypted connections cannot be read without their secrets");
+static UNREADABLE: Rule = Rule::new(
+    "tls_unreadable",
+    Note,
+    Undecoded,
+    "Encrypted connections cannot be read without their secrets",
+);
 
 fn fails(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let NetworkEvent::Tls(TlsEvent::Failed(failure)) = case.event else { return None };
+    let NetworkEvent::Tls(TlsEvent::Failed(failure)) = case.event else {
+        return None;
+    };
     let streak = report.count(failure.cause, &[Goal::Encrypts(case.server)], |_| true);
     let (cause, remedy) = explain(failure, case);
-    report.raise(if streak.count >= IN_A_ROW { &HANDSHAKE_FAILED_AGAIN } else { &HANDSHAKE_FAILED }, cause, remedy);
+    report.raise(
+        if streak.count >= IN_A_ROW {
+            &HANDSHAKE_FAILED_AGAIN
+        } else {
+            &HANDSHAKE_FAILED
+        },
+        cause,
+        remedy,
+    );
     Some(())
 }
 
 fn hides(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) = case.event else { return None };
+    let NetworkEvent::Tls(TlsEvent::Undecrypted { has_start }) = case.event else {
+        return None;
+    };
     // It does not matter whose they are.
-    report.of(Who::Client(ClientKey { host: case.server.host, id: None })).count((), &[], |_| true);
-    let lacks =
-        if *has_start { "the secrets to read this one are missing" } else { "the capture lacks the start of this one" };
+    report
+        .of(Who::Client(ClientKey {
+            host: case.server.host,
+            id: None,
+        }))
+        .count((), &[], |_| true);
+    let lacks = if *has_start {
+        "the secrets to read this one are missing"
+    } else {
+        "the capture lacks the start of this one"
+    };
     let server = case.state.server_by_sni(case.server, case.connection?.undecrypted()?);
     let cause = say!("{server} encrypts its connections (TLS), and {lacks}", server, lacks);
     report.raise(&UNREADABLE, cause, "To decrypt TLS, see docs/tls.md");
@@ -65,15 +95,27 @@ fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
             ),
         },
         TlsFailureCause::NoClientCertificate => (
-            say!("{client} sends no certificate, but {server} requires one", client, server),
+            say!(
+                "{client} sends no certificate, but {server} requires one",
+                client,
+                server
+            ),
             "Its keystore has none, or none whose authority (CA) is in the truststore of this server",
         ),
         TlsFailureCause::NoCommonVersionOrCipher if failure.alert == Some(alert::PROTOCOL_VERSION) => (
-            say!("{client} and {server} have no common TLS version", client = Argument::Party(client), server),
+            say!(
+                "{client} and {server} have no common TLS version",
+                client = Argument::Party(client),
+                server
+            ),
             "Compare ssl.enabled.protocols of both sides",
         ),
         TlsFailureCause::NoCommonVersionOrCipher => (
-            say!("{client} and {server} have no common TLS cipher", client = Argument::Party(client), server),
+            say!(
+                "{client} and {server} have no common TLS cipher",
+                client = Argument::Party(client),
+                server
+            ),
             "Compare ssl.cipher.suites of both sides, and check that the keystore of the server has a key",
         ),
     };
@@ -85,17 +127,27 @@ fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, S
     let name = |host: &str| case.state.names.intern(NameKind::Host, host.as_bytes());
     let refuses = say!("{client} refuses the certificate of {server}", client, server);
     let is_other = |certificate: &&Certificate| {
-        !certificate.names.is_empty() && failure.host.as_deref().is_some_and(|host| !certificate.matches_host(host))
+        !certificate.names.is_empty()
+            && failure
+                .host
+                .as_deref()
+                .is_some_and(|host| !certificate.matches_host(host))
     };
-    match (failure.alert, failure.host.as_deref().map(name), failure.certificate.as_ref().filter(is_other)) {
+    match (
+        failure.alert,
+        failure.host.as_deref().map(name),
+        failure.certificate.as_ref().filter(is_other),
+    ) {
         (Some(alert::UNKNOWN_CA), ..) => (
             say!("{refuses}: unknown authority (CA)", refuses),
             "Add its CA to ssl.truststore.location of the clients".into(),
         ),
         (_, Some(host), Some(Certificate { names, .. })) => {
             let more = if names.len() > 2 { " ..." } else { "" };
-            let (first, second) =
-                (name(&names[0]), names.get(1).map(|second| say!(", {second}", second = name(second))));
+            let (first, second) = (
+                name(&names[0]),
+                names.get(1).map(|second| say!(", {second}", second = name(second))),
+            );
             let cause = say!(
                 "The certificate of {server} is not for {host}, only for {first}{second}{more}",
                 server,
@@ -106,10 +158,17 @@ fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, S
             );
             (cause, "Clients must use a name that is in the certificate".into())
         }
-        (_, Some(host), None) => {
-            (refuses.symptom(), say!("Check that it is for {host}, its dates, and the truststore of the client", host))
-        }
-        (_, None, _) => (refuses.symptom(), "Check its host names, its dates, and the truststore of the client".into()),
+        (_, Some(host), None) => (
+            refuses.symptom(),
+            say!(
+                "Check that it is for {host}, its dates, and the truststore of the client",
+                host
+            ),
+        ),
+        (_, None, _) => (
+            refuses.symptom(),
+            "Check its host names, its dates, and the truststore of the client".into(),
+        ),
     }
 }
 
@@ -118,11 +177,22 @@ fn out_of_date(failure: &TlsFailure, owner: Endpoint, case: &EventContext) -> Op
     let valid = &failure.certificate.as_ref()?.validity;
     let [start, end] = [valid.start, valid.end].map(Timestamp::from_secs);
     if case.at.time > end {
-        let cause = say!("The certificate of {owner} expired on {day}", owner, day = Argument::Day(end));
+        let cause = say!(
+            "The certificate of {owner} expired on {day}",
+            owner,
+            day = Argument::Day(end)
+        );
         return Some((cause, "Renew it in the keystore there (ssl.keystore.location)".into()));
     }
     (case.at.time < start).then(|| {
-        let cause = say!("The certificate of {owner} is only valid from {day} on", owner, day = Argument::Day(start));
-        (cause, "Is the clock wrong there, or where the certificate was made?".into())
+        let cause = say!(
+            "The certificate of {owner} is only valid from {day} on",
+            owner,
+            day = Argument::Day(start)
+        );
+        (
+            cause,
+            "Is the clock wrong there, or where the certificate was made?".into(),
+        )
     })
 }

@@ -31,8 +31,11 @@ pub(super) struct Backlog {
 
 /// The largest backlog that grows of each consumer.
 pub(super) fn growing(state: &State) -> HashMap<ClientKey, Backlog> {
-    let mut all: Vec<Backlog> =
-        state.consumed.iter().filter_map(|(key, reading)| Backlog::of(key, reading, state)).collect();
+    let mut all: Vec<Backlog> = state
+        .consumed
+        .iter()
+        .filter_map(|(key, reading)| Backlog::of(key, reading, state))
+        .collect();
     all.sort_by_key(|backlog| backlog.pace.last.lag);
     all.into_iter().map(|backlog| (backlog.client, backlog)).collect()
 }
@@ -43,16 +46,32 @@ impl Backlog {
         reading: &ConsumedPartition,
         state: &State,
     ) -> Option<Backlog> {
-        let (last, group) = (reading.last?.response, reading.group.or_else(|| state.clients.get(client)?.group()));
+        let (last, group) = (
+            reading.last?.response,
+            reading.group.or_else(|| state.clients.get(client)?.group()),
+        );
         let progress = group.and_then(|group| state.groups.get(&group)?.partitions.get(&target));
         let own = reading
             .backlog_trend
             .as_deref()
             .filter(|(pace, times)| *times >= SEVERAL && pace.last.time - pace.best.time >= NOTABLE);
         // Another member may have taken the partition over.
-        let of_group = progress.and_then(|it| it.fetch_trend).filter(|pace| pace.last.time == last.time);
-        if let Some(pace) = of_group.into_iter().chain(own.map(|(pace, _)| *pace)).find(LagTrend::is_growing) {
-            return Some(Backlog { client, target, is_fetched: false, group, pace, seen: Occurrences::once(last) });
+        let of_group = progress
+            .and_then(|it| it.fetch_trend)
+            .filter(|pace| pace.last.time == last.time);
+        if let Some(pace) = of_group
+            .into_iter()
+            .chain(own.map(|(pace, _)| *pace))
+            .find(LagTrend::is_growing)
+        {
+            return Some(Backlog {
+                client,
+                target,
+                is_fetched: false,
+                group,
+                pace,
+                seen: Occurrences::once(last),
+            });
         }
         let ((pace, seen), (by, _)) = (**progress?.commit_trend.as_ref()?, progress?.committed?.by?);
         let grows =
@@ -69,8 +88,15 @@ impl Backlog {
 
     /// A finding that begins with the symptom.
     pub(super) fn conclude(&self, why: Sentence, remedy: impl Into<Sentence>) -> Conclusion {
-        let Backlog { client, target, pace: LagTrend { best, last, .. }, .. } = *self;
-        let who = self.group.map_or_else(|| consumer(client), |group| say!("Group {group}", group));
+        let Backlog {
+            client,
+            target,
+            pace: LagTrend { best, last, .. },
+            ..
+        } = *self;
+        let who = self
+            .group
+            .map_or_else(|| consumer(client), |group| say!("Group {group}", group));
         let (from, to) = (Argument::Measure(best.lag), Argument::Measure(last.lag));
         let cause = say!(
             "{who} falls behind in {target}: its lag has grown from {from} to {to} records. {why}",

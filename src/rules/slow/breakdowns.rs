@@ -38,7 +38,11 @@ impl std::ops::Deref for AssessedBreakdown<'_> {
 
 /// The accounts of clients that are long enough. A quota has a rule of its own, and explains all the rest.
 pub(super) fn of_clients(state: &State) -> impl Iterator<Item = AssessedBreakdown<'_>> {
-    let all = state.latency.breakdowns.iter().map(|(key, account)| AssessedBreakdown { key, account });
+    let all = state
+        .latency
+        .breakdowns
+        .iter()
+        .map(|(key, account)| AssessedBreakdown { key, account });
     all.filter(|it| {
         it.key.role != ConnectionRole::Cluster
             && it.phases.captured() >= SHORTEST

@@ -18,26 +18,40 @@ use crate::state::State;
 use crate::state::latency::breakdown::{ConnectionRole, FetchCounters, Phase};
 
 /// Finds requests that wait until a Fetch request on their connection has waited for records.
-pub(crate) static BEHIND_FETCH: EndCheck =
-    EndCheck { rule: cause("behind_long_poll", "Requests wait behind a Fetch request"), look: behind_fetch };
+pub(crate) static BEHIND_FETCH: EndCheck = EndCheck {
+    rule: cause("behind_long_poll", "Requests wait behind a Fetch request"),
+    look: behind_fetch,
+};
 /// Finds consumers that make the broker hold records back.
 pub(crate) static MIN_BYTES: EndCheck = EndCheck {
-    rule: cause("fetch_waits_for_bytes", "Broker holds records back until there are enough"),
+    rule: cause(
+        "fetch_waits_for_bytes",
+        "Broker holds records back until there are enough",
+    ),
     look: min_bytes,
 };
 /// Finds consumers that are behind and fetch little at a time.
-pub(crate) static SMALL: EndCheck =
-    EndCheck { rule: cause("fetches_too_small", "Consumer fetches little although it is behind"), look: small };
+pub(crate) static SMALL: EndCheck = EndCheck {
+    rule: cause("fetches_too_small", "Consumer fetches little although it is behind"),
+    look: small,
+};
 /// Finds partitions that get more records than their consumer can handle, while others get few.
-pub(crate) static HOT_PARTITION: EndCheck =
-    EndCheck { rule: cause("hot_partition", "One partition gets most records"), look: hot_partition };
+pub(crate) static HOT_PARTITION: EndCheck = EndCheck {
+    rule: cause("hot_partition", "One partition gets most records"),
+    look: hot_partition,
+};
 /// Finds consumers that take most of the time themselves.
-pub(crate) static SLOW_CONSUMER: EndCheck =
-    EndCheck { rule: cause("consumer_slow", "Consumer takes most of the time itself"), look: slow_consumer };
+pub(crate) static SLOW_CONSUMER: EndCheck = EndCheck {
+    rule: cause("consumer_slow", "Consumer takes most of the time itself"),
+    look: slow_consumer,
+};
 
 fn behind_fetch(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let ((seen, queue), client) = (*it.behind_fetch.as_deref().filter(|(seen, _)| seen.count >= 5)?, it.key.client);
+        let ((seen, queue), client) = (
+            *it.behind_fetch.as_deref().filter(|(seen, _)| seen.count >= 5)?,
+            it.key.client,
+        );
         let queue = Argument::Time(queue / seen.count.into());
         let cause = say!(
             "Other requests of {client} wait for {queue} behind its Fetch requests, because they share a connection",
@@ -45,8 +59,13 @@ fn behind_fetch(state: &State, _: &Journal) -> Vec<Conclusion> {
             queue
         );
         Some(
-            Conclusion::of(Who::Client(client), seen, cause, "If they should be faster, lower `fetch.max.wait.ms`")
-                .problem_if(false),
+            Conclusion::of(
+                Who::Client(client),
+                seen,
+                cause,
+                "If they should be faster, lower `fetch.max.wait.ms`",
+            )
+            .problem_if(false),
         )
     };
     of_clients(state).filter_map(conclude).collect()
@@ -62,25 +81,40 @@ fn min_bytes(state: &State, _: &Journal) -> Vec<Conclusion> {
             wait,
             bytes
         );
-        it.conclude(cause, "If they should come sooner, lower `fetch.min.bytes` or `fetch.max.wait.ms`")
-            .problem_if(false)
+        it.conclude(
+            cause,
+            "If they should come sooner, lower `fetch.min.bytes` or `fetch.max.wait.ms`",
+        )
+        .problem_if(false)
     };
-    of_clients(state).filter(|it| it.fetches.held_back >= SEVERAL).map(conclude).collect()
+    of_clients(state)
+        .filter(|it| it.fetches.held_back >= SEVERAL)
+        .map(conclude)
+        .collect()
 }
 
 fn small(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let FetchCounters { with_backlog: behind, bytes, limits: (of_partition, of_all), .. } = it.fetches;
+        let FetchCounters {
+            with_backlog: behind,
+            bytes,
+            limits: (of_partition, of_all),
+            ..
+        } = it.fetches;
         let (limit, setting) = if (1..=of_all).contains(&of_partition) {
             (of_partition, "`max.partition.fetch.bytes`")
         } else {
             (of_all, "`fetch.max.bytes`")
         };
-        let bytes = bytes.checked_div(behind.into()).filter(|bytes| limit <= 64 << 10 && bytes * 2 >= limit.into())?;
+        let bytes = bytes
+            .checked_div(behind.into())
+            .filter(|bytes| limit <= 64 << 10 && bytes * 2 >= limit.into())?;
         (behind >= 20.max(it.load.requests / 5 * 4) && it.phases.percent(&[Phase::Network, Phase::Broker]) >= 50)
             .then_some(())?;
-        let (bytes, each) =
-            (Argument::Size(bytes as i64), Argument::Time(it.phases.captured() / it.load.requests.into()));
+        let (bytes, each) = (
+            Argument::Size(bytes as i64),
+            Argument::Time(it.phases.captured() / it.load.requests.into()),
+        );
         let cause = say!(
             "{who} is behind, but fetches only {bytes} at a time, once in {each}",
             who = consumer(it.key.client),
@@ -92,7 +126,9 @@ fn small(state: &State, _: &Journal) -> Vec<Conclusion> {
                 .problem_if(it.phases.captured() >= STEADY),
         )
     };
-    unhindered(ConnectionRole::Consumer, state).filter_map(conclude).collect()
+    unhindered(ConnectionRole::Consumer, state)
+        .filter_map(conclude)
+        .collect()
 }
 
 /// The accounts in which a consumer takes most of the time itself, the busiest one of each.
@@ -103,8 +139,10 @@ fn self_made(state: &State) -> Vec<AssessedBreakdown<'_>> {
             && is_steady
             && !state.latency.patterns.get(&it.key.client).is_some_and(commits_each)
     };
-    let (mut all, mut known): (Vec<AssessedBreakdown>, HashSet<ClientKey>) =
-        (unhindered(ConnectionRole::Consumer, state).filter(is_slow).collect(), HashSet::default());
+    let (mut all, mut known): (Vec<AssessedBreakdown>, HashSet<ClientKey>) = (
+        unhindered(ConnectionRole::Consumer, state).filter(is_slow).collect(),
+        HashSet::default(),
+    );
     all.sort_by_key(|it| std::cmp::Reverse(it.phases[Phase::Client]));
     all.retain(|it| known.insert(it.key.client));
     all
@@ -117,10 +155,16 @@ fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
         .iter()
         .filter_map(|((_, target), it)| Some((target, it.last?.end_offset.saturating_sub(it.first_end_offset))));
     let mut added: HashMap<TopicPartition, i64> = HashMap::default();
-    for (target, records) in
-        read.chain(state.produced.iter().map(|((_, target), it)| (target, it.last.0.saturating_sub(it.first_offset))))
-    {
-        added.entry(target).and_modify(|known| *known = records.max(*known)).or_insert(records.max(0));
+    for (target, records) in read.chain(
+        state
+            .produced
+            .iter()
+            .map(|((_, target), it)| (target, it.last.0.saturating_sub(it.first_offset))),
+    ) {
+        added
+            .entry(target)
+            .and_modify(|known| *known = records.max(*known))
+            .or_insert(records.max(0));
     }
     let mut topics: HashMap<Name, (i64, usize)> = HashMap::default();
     for (target, records) in &added {
@@ -142,8 +186,9 @@ fn hot_partition(state: &State, _: &Journal) -> Vec<Conclusion> {
     }
     let (hot, slow): (_, HashSet<ClientKey>) = (hot(state), self_made(state).iter().map(|it| it.key.client).collect());
     let conclude = |backlog: &Backlog| {
-        let (share, partitions) =
-            *hot.get(&backlog.target).filter(|_| backlog.is_fetched || slow.contains(&backlog.client))?;
+        let (share, partitions) = *hot
+            .get(&backlog.target)
+            .filter(|_| backlog.is_fetched || slow.contains(&backlog.client))?;
         let why = say!(
             "This one of {partitions} partitions gets {share} % of the records",
             partitions,
@@ -175,7 +220,11 @@ fn slow_consumer(state: &State, _: &Journal) -> Vec<Conclusion> {
                 "librdkafka does that when its queue is full: lower fetch.queue.backoff.ms. Else look at what the application does",
             ),
             false => (
-                say!("{who} takes {share} % of the time itself, between its fetches", who = consumer(client), share),
+                say!(
+                    "{who} takes {share} % of the time itself, between its fetches",
+                    who = consumer(client),
+                    share
+                ),
                 faster(has_several(client)),
             ),
         };

@@ -12,16 +12,28 @@ use crate::state::State;
 use crate::state::latency::breakdown::{ConnectionRole, Phase};
 
 /// Finds connections that wait for retransmissions.
-pub(crate) static LOSS: EndCheck = EndCheck { rule: cause("packet_loss", "Network loses packets"), look: loss };
+pub(crate) static LOSS: EndCheck = EndCheck {
+    rule: cause("packet_loss", "Network loses packets"),
+    look: loss,
+};
 /// Finds clients that leave their socket full.
-pub(crate) static UNREAD: EndCheck =
-    EndCheck { rule: cause("socket_unread", "Client does not read its socket"), look: unread };
+pub(crate) static UNREAD: EndCheck = EndCheck {
+    rule: cause("socket_unread", "Client does not read its socket"),
+    look: unread,
+};
 /// Finds transfers that a window or a buffer limits.
-pub(crate) static WINDOW: EndCheck =
-    EndCheck { rule: cause("window_limits", "Socket buffer is too small for the round trip"), look: window };
+pub(crate) static WINDOW: EndCheck = EndCheck {
+    rule: cause("window_limits", "Socket buffer is too small for the round trip"),
+    look: window,
+};
 /// Finds clients whose small requests wait for acknowledgments.
-pub(crate) static NAGLE: EndCheck =
-    EndCheck { rule: cause("nagle_delays", "Small requests wait for the acknowledgment of earlier ones"), look: nagle };
+pub(crate) static NAGLE: EndCheck = EndCheck {
+    rule: cause(
+        "nagle_delays",
+        "Small requests wait for the acknowledgment of earlier ones",
+    ),
+    look: nagle,
+};
 
 /// With a shorter round trip, neither a buffer nor Nagle's algorithm costs much.
 const FAR: TimeDelta = TimeDelta::from_millis(5);
@@ -52,9 +64,13 @@ fn loss(state: &State, _: &Journal) -> Vec<Conclusion> {
             ),
             false => "Look for drops on the way, and at both hosts (ip -s link). No setting of Kafka helps".into(),
         };
-        it.conclude(cause, remedy).problem_if(it.phases[Phase::Retransmission] * 2 >= TimeDelta::from_secs(1))
+        it.conclude(cause, remedy)
+            .problem_if(it.phases[Phase::Retransmission] * 2 >= TimeDelta::from_secs(1))
     };
-    of_clients(state).filter(AssessedBreakdown::loses_packets).map(conclude).collect()
+    of_clients(state)
+        .filter(AssessedBreakdown::loses_packets)
+        .map(conclude)
+        .collect()
 }
 
 fn unread(state: &State, _: &Journal) -> Vec<Conclusion> {
@@ -71,12 +87,17 @@ fn unread(state: &State, _: &Journal) -> Vec<Conclusion> {
         )
         .problem_if(it.phases[Phase::ClientZeroWindow] >= TimeDelta::from_secs(2))
     };
-    of_clients(state).filter(AssessedBreakdown::is_unread).map(conclude).collect()
+    of_clients(state)
+        .filter(AssessedBreakdown::is_unread)
+        .map(conclude)
+        .collect()
 }
 
 fn window(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let round_trip = it.round_trip.filter(|time| *time >= FAR && it.phases.percent(&[Phase::Transfer]) >= 50)?;
+        let round_trip = it
+            .round_trip
+            .filter(|time| *time >= FAR && it.phases.percent(&[Phase::Transfer]) >= 50)?;
         // The first segments of a response come at once. A producer sends the next request while the last one is on its way.
         let (traffic, starts, does) = if it.key.role == ConnectionRole::Consumer {
             (it.received, it.load.requests, "gets")
@@ -87,8 +108,10 @@ fn window(state: &State, _: &Journal) -> Vec<Conclusion> {
             / (traffic.transfer_time.as_secs_f64() / round_trip.as_secs_f64() + f64::from(starts)).max(1.0))
             as i64;
         let (why, remedy) = limit(&traffic, bytes, it.key.role)?;
-        let (who, speed) =
-            (the_client(it.key.client), Argument::Size((bytes as f64 / round_trip.as_secs_f64()) as i64));
+        let (who, speed) = (
+            the_client(it.key.client),
+            Argument::Size((bytes as f64 / round_trip.as_secs_f64()) as i64),
+        );
         let (bytes, round_trip) = (Argument::Size(bytes), Argument::Time(round_trip));
         let cause = say!(
             "{who} {does} only {bytes} per round trip of {round_trip}, {speed} a second: {why}",
@@ -121,7 +144,10 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
             "Turn on net.ipv4.tcp_window_scaling at both hosts. A firewall on the way may remove the option".into(),
         ),
         WindowScale::Shift(bits) if bytes * 10 >= (window << bits.min(14)) * 7 => (
-            say!("the receive window of {window} is full", window = Argument::Size(window << bits.min(14))),
+            say!(
+                "the receive window of {window} is full",
+                window = Argument::Size(window << bits.min(14))
+            ),
             say!("Raise {receive}, and net.core.rmem_max on the same host", receive),
         ),
         WindowScale::Unknown if has_pauses => (
@@ -143,7 +169,12 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
 fn nagle(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
         let (
-            SegmentStats { small_segments: small, small_before_ack: early, small_right_after_ack: prompt, .. },
+            SegmentStats {
+                small_segments: small,
+                small_before_ack: early,
+                small_right_after_ack: prompt,
+                ..
+            },
             round_trip,
         ) = (it.sent, it.round_trip.filter(|time| *time >= FAR)?);
         (it.load.coalesced >= 10 && small >= it.sent.segments / 4 && early <= small / 50 && prompt >= small / 10 * 3)
@@ -161,5 +192,7 @@ fn nagle(state: &State, _: &Journal) -> Vec<Conclusion> {
         };
         Some(it.conclude(cause, remedy).problem_if(false))
     };
-    unhindered(ConnectionRole::Producer, state).filter_map(conclude).collect()
+    unhindered(ConnectionRole::Producer, state)
+        .filter_map(conclude)
+        .collect()
 }

@@ -13,22 +13,30 @@ use crate::state::latency::patterns::{ClientPatterns, ProducePattern};
 use crate::state::occurrences::Occurrences;
 
 /// Finds producers that send a record only when the one before is written.
-pub(crate) static EACH_RECORD: EndCheck =
-    EndCheck { rule: cause("waits_for_each_record", "Producer waits for each record"), look: each_record };
+pub(crate) static EACH_RECORD: EndCheck = EndCheck {
+    rule: cause("waits_for_each_record", "Producer waits for each record"),
+    look: each_record,
+};
 /// Finds producers with a transaction for each record.
 pub(crate) static EACH_TRANSACTION: EndCheck = EndCheck {
     rule: cause("transaction_per_record", "Producer has a transaction for each record"),
     look: each_transaction,
 };
 /// Finds producers that hold records back for long.
-pub(crate) static LINGERS: EndCheck =
-    EndCheck { rule: cause("records_linger", "Producer holds records back before it sends them"), look: lingers };
+pub(crate) static LINGERS: EndCheck = EndCheck {
+    rule: cause("records_linger", "Producer holds records back before it sends them"),
+    look: lingers,
+};
 /// Finds consumers that commit each record.
-pub(crate) static EACH_COMMIT: EndCheck =
-    EndCheck { rule: cause("commits_each_record", "Consumer commits after each record"), look: each_commit };
+pub(crate) static EACH_COMMIT: EndCheck = EndCheck {
+    rule: cause("commits_each_record", "Consumer commits after each record"),
+    look: each_commit,
+};
 /// Finds clients that ask for metadata all the time.
-pub(crate) static LOOKUPS: EndCheck =
-    EndCheck { rule: cause("metadata_storm", "Client asks for metadata many times a second"), look: lookups };
+pub(crate) static LOOKUPS: EndCheck = EndCheck {
+    rule: cause("metadata_storm", "Client asks for metadata many times a second"),
+    look: lookups,
+};
 
 /// What is done so often is a habit.
 const OFTEN: u32 = 20;
@@ -36,7 +44,11 @@ const OFTEN: u32 = 20;
 const NOTICEABLE: TimeDelta = TimeDelta::from_millis(10);
 
 fn senders(state: &State) -> impl Iterator<Item = (ClientKey, &ProducePattern)> {
-    let all = state.latency.patterns.iter().filter_map(|(client, habits)| Some((client, habits.produce.as_deref()?)));
+    let all = state
+        .latency
+        .patterns
+        .iter()
+        .filter_map(|(client, habits)| Some((client, habits.produce.as_deref()?)));
     all.filter(|(_, sends)| sends.responses.duration() >= SHORTEST)
 }
 
@@ -99,8 +111,13 @@ fn each_transaction(state: &State, _: &Journal) -> Vec<Conclusion> {
             who = the_client(client),
             records
         );
-        Conclusion::of(Who::Client(client), it.responses, cause, "Write many records in one transaction")
-            .problem_if(fill(it.busy, &it.responses))
+        Conclusion::of(
+            Who::Client(client),
+            it.responses,
+            cause,
+            "Write many records in one transaction",
+        )
+        .problem_if(fill(it.busy, &it.responses))
     };
     senders(state).filter(is_found).map(conclude).collect()
 }
@@ -156,8 +173,12 @@ fn each_commit(state: &State, _: &Journal) -> Vec<Conclusion> {
             records,
             each
         );
-        let conclusion =
-            Conclusion::of(Who::Client(client), it.responses, cause, "Commit once for each poll, or every few seconds");
+        let conclusion = Conclusion::of(
+            Who::Client(client),
+            it.responses,
+            cause,
+            "Commit once for each poll, or every few seconds",
+        );
         Some(conclusion.problem_if(it.responses.duration() >= STEADY && it.with_backlog >= it.responses.count / 4 * 3))
     };
     state.latency.patterns.iter().filter_map(conclude).collect()
@@ -170,8 +191,10 @@ fn lookups(state: &State, _: &Journal) -> Vec<Conclusion> {
             && seen.duration() >= SHORTEST
             && seen.duration() <= TimeDelta::from_millis(200) * seen.count.into())
         .then_some(())?;
-        let (requests, share) =
-            (rate(seen.count.into(), seen.duration()), Argument::Measure(busy.percent_of(seen.duration())));
+        let (requests, share) = (
+            rate(seen.count.into(), seen.duration()),
+            Argument::Measure(busy.percent_of(seen.duration())),
+        );
         let cause = say!(
             "{who} asks for metadata {requests} times a second, which takes {share} % of its time",
             who = the_client(client),

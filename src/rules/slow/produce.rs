@@ -12,14 +12,20 @@ use crate::state::State;
 use crate::state::latency::breakdown::{ConnectionRole, NOTICEABLE_DELAY, Phase, SlowRequests};
 
 /// Finds followers for which writes wait.
-pub(crate) static FOLLOWER: EndCheck =
-    EndCheck { rule: cause("follower_slow", "Writes wait for one follower"), look: follower };
+pub(crate) static FOLLOWER: EndCheck = EndCheck {
+    rule: cause("follower_slow", "Writes wait for one follower"),
+    look: follower,
+};
 /// Finds producers that send more requests than the broker finishes.
-pub(crate) static QUEUE: EndCheck =
-    EndCheck { rule: cause("requests_queue_up", "Produce requests wait behind each other"), look: queue };
+pub(crate) static QUEUE: EndCheck = EndCheck {
+    rule: cause("requests_queue_up", "Produce requests wait behind each other"),
+    look: queue,
+};
 /// Finds brokers that take long for each write.
-pub(crate) static BROKER: EndCheck =
-    EndCheck { rule: cause("writes_slow", "Broker takes long for each write"), look: broker };
+pub(crate) static BROKER: EndCheck = EndCheck {
+    rule: cause("writes_slow", "Broker takes long for each write"),
+    look: broker,
+};
 
 /// Why writes are slow.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,7 +66,10 @@ fn timed(state: &State) -> impl Iterator<Item = (AssessedBreakdown<'_>, TimeDelt
 fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
     let mut fastest: HashMap<ClientKey, TimeDelta> = HashMap::default();
     for (it, service) in timed(state) {
-        fastest.entry(it.key.client).and_modify(|known| *known = service.min(*known)).or_insert(service);
+        fastest
+            .entry(it.key.client)
+            .and_modify(|known| *known = service.min(*known))
+            .or_insert(service);
     }
     timed(state).filter_map(move |(it, service)| {
         let (load, serving, queue) = (it.load, it.phases.sum(&Phase::SERVING), it.load.mean(it.load.queue)?);
@@ -74,16 +83,25 @@ fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
             _ if is_full && elsewhere.is_none() && queue >= service * 10 => SlowCause::Queue,
             _ => SlowCause::Broker,
         };
-        let is_past =
-            it.slow_calls().is_some_and(|(slow, is_over)| is_over && slow.phases.sum(&Phase::SERVING) * 2 >= serving);
+        let is_past = it
+            .slow_calls()
+            .is_some_and(|(slow, is_over)| is_over && slow.phases.sum(&Phase::SERVING) * 2 >= serving);
         let is_slow = usual >= NOTICEABLE_DELAY || is_full || elsewhere.is_some();
-        (is_slow && !is_past).then_some(Slow { of: it, why, queue, service, elsewhere })
+        (is_slow && !is_past).then_some(Slow {
+            of: it,
+            why,
+            queue,
+            service,
+            elsewhere,
+        })
     })
 }
 
 fn follower(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: Slow| {
-        let SlowCause::Follower(follower, time) = it.why else { return None };
+        let SlowCause::Follower(follower, time) = it.why else {
+            return None;
+        };
         let (client, time, service) = (it.of.key.client, Argument::Time(time), Argument::Time(it.service));
         let cause = say!(
             "Writes of {client} wait for follower {follower} (acks=all): it takes {time} of the {service} that each one needs",
@@ -103,8 +121,11 @@ fn follower(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn queue(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: Slow| {
-        let (client, load, (queue, requests)) =
-            (it.of.key.client, it.of.load, (Argument::Time(it.queue), rate(1, it.service)));
+        let (client, load, (queue, requests)) = (
+            it.of.key.client,
+            it.of.load,
+            (Argument::Time(it.queue), rate(1, it.service)),
+        );
         let records =
             Some((load.records as f64 / f64::from(load.requests)).round() as i64).filter(|records| *records > 0);
         let each = records.map(|records| match records {
@@ -123,18 +144,28 @@ fn queue(state: &State, _: &Journal) -> Vec<Conclusion> {
             service = Argument::Time(it.service),
             server = it.of.key.server
         );
-        it.of.conclude(cause, remedy).problem_if(it.holds_up() && it.queue * 2 >= SlowRequests::THRESHOLD)
+        it.of
+            .conclude(cause, remedy)
+            .problem_if(it.holds_up() && it.queue * 2 >= SlowRequests::THRESHOLD)
     };
-    slow(state).filter(|it| it.why == SlowCause::Queue).map(conclude).collect()
+    slow(state)
+        .filter(|it| it.why == SlowCause::Queue)
+        .map(conclude)
+        .collect()
 }
 
 fn broker(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: Slow| {
         let (client, server, service) = (it.of.key.client, it.of.key.server, Argument::Time(it.service));
-        let compared =
-            it.elsewhere.map(|other| say!(", and another broker only {other}", other = Argument::Time(other)));
-        let queued = (it.queue >= NOTICEABLE_DELAY)
-            .then(|| say!(". Each also waits for {queue} behind those before it", queue = Argument::Time(it.queue)));
+        let compared = it
+            .elsewhere
+            .map(|other| say!(", and another broker only {other}", other = Argument::Time(other)));
+        let queued = (it.queue >= NOTICEABLE_DELAY).then(|| {
+            say!(
+                ". Each also waits for {queue} behind those before it",
+                queue = Argument::Time(it.queue)
+            )
+        });
         let fewer = (queued.is_some() && compared.is_none())
             .then(|| say!(". Fewer, larger requests help, too: raise `linger.ms`"));
         let cause = say!(
@@ -148,5 +179,8 @@ fn broker(state: &State, _: &Journal) -> Vec<Conclusion> {
         let remedy = say!("{look}{fewer}", look = it.of.where_to_look(state), fewer);
         it.of.conclude(cause.symptom(), remedy).problem_if(it.holds_up())
     };
-    slow(state).filter(|it| it.why == SlowCause::Broker).map(conclude).collect()
+    slow(state)
+        .filter(|it| it.why == SlowCause::Broker)
+        .map(conclude)
+        .collect()
 }

@@ -18,12 +18,17 @@ use crate::state::latency::breakdown::{ConnectionRole, Phase, PhaseTimes};
 
 /// Finds consumers whose lag grows.
 pub(crate) static BACKLOG: EndCheck = EndCheck {
-    rule: symptom("backlog_grows", "Consumer handles records more slowly than others write"),
+    rule: symptom(
+        "backlog_grows",
+        "Consumer handles records more slowly than others write",
+    ),
     look: backlog,
 };
 /// Finds calls that take seconds.
-pub(crate) static SLOW_CALLS: EndCheck =
-    EndCheck { rule: symptom("calls_slow", "Calls take seconds"), look: slow_calls };
+pub(crate) static SLOW_CALLS: EndCheck = EndCheck {
+    rule: symptom("calls_slow", "Calls take seconds"),
+    look: slow_calls,
+};
 
 const fn symptom(name: &'static str, summary: &'static str) -> Rule {
     Rule::new(name, Warn, Sequence, summary).symptom().depth(Depth::Client)
@@ -33,9 +38,10 @@ const fn symptom(name: &'static str, summary: &'static str) -> Rule {
 fn owner(shares: &PhaseTimes, of: &AssessedBreakdown, state: &State) -> (Sentence, &'static str) {
     let (owner, server) = (shares.largest(), of.key.server);
     let (place, remedy) = match owner {
-        Phase::Client | Phase::ClientZeroWindow => {
-            (say!("in the client itself"), "Look at its CPU, its GC pauses, and what its threads wait for")
-        }
+        Phase::Client | Phase::ClientZeroWindow => (
+            say!("in the client itself"),
+            "Look at its CPU, its GC pauses, and what its threads wait for",
+        ),
         Phase::Network => (
             say!("on the way to {server} and back", server),
             "Move it closer to the brokers, or let it send and fetch more at a time",
@@ -44,19 +50,28 @@ fn owner(shares: &PhaseTimes, of: &AssessedBreakdown, state: &State) -> (Sentenc
             say!("in the transfer of large messages"),
             "The link may be full, or one side slow to read or write. Compress the records, and compare with a capture at the other end",
         ),
-        Phase::Retransmission => {
-            (say!("in the wait for retransmissions"), "Look for drops on the way, and at both hosts (ip -s link)")
-        }
+        Phase::Retransmission => (
+            say!("in the wait for retransmissions"),
+            "Look for drops on the way, and at both hosts (ip -s link)",
+        ),
         Phase::Queue => (
             say!("behind earlier requests on the connection"),
             "Send fewer, larger requests. The table time shows what the earlier ones wait for",
         ),
-        Phase::SlowFollower => {
-            (say!("in the wait for a follower"), "Check the load of the followers, and their links to the leader")
-        }
+        Phase::SlowFollower => (
+            say!("in the wait for a follower"),
+            "Check the load of the followers, and their links to the leader",
+        ),
         _ => (say!("at {server}", server), of.where_to_look(state)),
     };
-    (say!("{share} % of the time is spent {place}", share = Argument::Measure(shares.percent(&[owner])), place), remedy)
+    (
+        say!(
+            "{share} % of the time is spent {place}",
+            share = Argument::Measure(shares.percent(&[owner])),
+            place
+        ),
+        remedy,
+    )
 }
 
 fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
@@ -64,20 +79,30 @@ fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
     if backlogs.is_empty() {
         return Vec::new();
     }
-    let mut all: Vec<AssessedBreakdown> =
-        of_clients(state).filter(|it| it.key.role == ConnectionRole::Consumer).collect();
+    let mut all: Vec<AssessedBreakdown> = of_clients(state)
+        .filter(|it| it.key.role == ConnectionRole::Consumer)
+        .collect();
     all.sort_by_key(|it| it.fetches.with_backlog);
-    let (busiest, has_several): (HashMap<ClientKey, AssessedBreakdown>, _) =
-        (all.into_iter().map(|it| (it.key.client, it)).collect(), with_several(state));
+    let (busiest, has_several): (HashMap<ClientKey, AssessedBreakdown>, _) = (
+        all.into_iter().map(|it| (it.key.client, it)).collect(),
+        with_several(state),
+    );
     let conclude = |backlog: &Backlog| {
         let faster = faster(has_several(backlog.client));
         let (why, remedy) = match busiest.get(&backlog.client) {
-            _ if backlog.is_fetched => {
-                (say!("{who} gets them in time, so its application is slow", who = consumer(backlog.client)), faster)
-            }
+            _ if backlog.is_fetched => (
+                say!(
+                    "{who} gets them in time, so its application is slow",
+                    who = consumer(backlog.client)
+                ),
+                faster,
+            ),
             Some(it) if it.phases.largest() == Phase::Client => (owner(&it.phases, it, state).0, faster),
             Some(it) => owner(&it.phases, it, state),
-            None => (say!("The capture does not show where the time goes"), "Capture for longer, and without gaps"),
+            None => (
+                say!("The capture does not show where the time goes"),
+                "Capture for longer, and without gaps",
+            ),
         };
         backlog.conclude(why, remedy)
     };
@@ -87,7 +112,10 @@ fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
 fn slow_calls(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
         let ((slow, is_over), client) = (it.slow_calls()?, it.key.client);
-        let (each, (longest, api)) = (Argument::Time(slow.phases.total() / slow.responses.count.into()), slow.longest);
+        let (each, (longest, api)) = (
+            Argument::Time(slow.phases.total() / slow.responses.count.into()),
+            slow.longest,
+        );
         let (why, remedy) = owner(&slow.phases, &it, state);
         let cause = say!(
             "Calls of {client} take {each}, and {api} up to {longest}. {why}",

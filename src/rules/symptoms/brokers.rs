@@ -23,9 +23,14 @@ pub(crate) static CANNOT_REGISTER: EndCheck = EndCheck {
 };
 /// Finds brokers whose last attempt is open.
 pub(crate) static NOT_ACCEPTED: EndCheck = EndCheck {
-    rule: Rule::new("not_accepted_yet", Note, Sequence, "Capture ends before a broker is accepted")
-        .tier(Tier::Note)
-        .symptom(),
+    rule: Rule::new(
+        "not_accepted_yet",
+        Note,
+        Sequence,
+        "Capture ends before a broker is accepted",
+    )
+    .tier(Tier::Note)
+    .symptom(),
     look: not_accepted,
 };
 /// Finds brokers whose heartbeats have stopped.
@@ -41,9 +46,17 @@ pub(crate) static SHUT_DOWN: EndCheck = EndCheck {
 
 /// The brokers that have asked to register and have no decision, each with its last attempt and whether it is stuck.
 fn registering(state: &State) -> impl Iterator<Item = (Name, i32, RegistrationAttempt, bool)> {
-    let asking = state.brokers.iter().filter(|((cluster, id), _)| state.processes.is_registering(*cluster, *id));
+    let asking = state
+        .brokers
+        .iter()
+        .filter(|((cluster, id), _)| state.processes.is_registering(*cluster, *id));
     asking.filter_map(|((cluster, id), broker)| {
-        Some((cluster, id, broker.last_attempt?, state.retrying_since(cluster, id).is_some()))
+        Some((
+            cluster,
+            id,
+            broker.last_attempt?,
+            state.retrying_since(cluster, id).is_some(),
+        ))
     })
 }
 
@@ -58,10 +71,14 @@ fn cannot_register(state: &State, journal: &Journal) -> Vec<Conclusion> {
             None => retry,
         };
         let (cause, remedy) = match finding.and_then(|finding| journal.explanation(finding)) {
-            Some(said) => {
-                (say!("Broker {id} cannot register. {why}", id, why = said.cause.clone()), said.remedy.clone())
-            }
-            None => (say!("Broker {id} cannot register", id), say!("See its log, and that of the controllers")),
+            Some(said) => (
+                say!("Broker {id} cannot register. {why}", id, why = said.cause.clone()),
+                said.remedy.clone(),
+            ),
+            None => (
+                say!("Broker {id} cannot register", id),
+                say!("See its log, and that of the controllers"),
+            ),
         };
         Conclusion::at(
             Who::Broker(cluster, id),
@@ -71,7 +88,10 @@ fn cannot_register(state: &State, journal: &Journal) -> Vec<Conclusion> {
             state,
         )
     };
-    registering(state).filter(|(.., is_stuck)| *is_stuck).filter_map(conclude).collect()
+    registering(state)
+        .filter(|(.., is_stuck)| *is_stuck)
+        .filter_map(conclude)
+        .collect()
 }
 
 fn not_accepted(state: &State, _: &Journal) -> Vec<Conclusion> {
@@ -80,9 +100,18 @@ fn not_accepted(state: &State, _: &Journal) -> Vec<Conclusion> {
             say!("The capture does not show that broker {id} was accepted", id),
             say!("Capture for longer, or on the machine of the broker"),
         );
-        Conclusion::at(Who::Broker(cluster, id), [last.first, last.request], u32::from(last.retries) + 1, words, state)
+        Conclusion::at(
+            Who::Broker(cluster, id),
+            [last.first, last.request],
+            u32::from(last.retries) + 1,
+            words,
+            state,
+        )
     };
-    registering(state).filter(|(.., is_stuck)| !is_stuck).filter_map(conclude).collect()
+    registering(state)
+        .filter(|(.., is_stuck)| !is_stuck)
+        .filter_map(conclude)
+        .collect()
 }
 
 /// The newest process of each broker that has sent heartbeats: who it is, what is known of it, and its state.
@@ -99,12 +128,17 @@ fn beating(state: &State) -> impl Iterator<Item = (Who, &Broker, ProcessStatus)>
 
 fn silent(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(who, broker, standing): (Who, &Broker, ProcessStatus)| {
-        let (ProcessStatus::SessionEnded(heartbeat, end), None) = (standing, broker.shutting_down) else { return None };
+        let (ProcessStatus::SessionEnded(heartbeat, end), None) = (standing, broker.shutting_down) else {
+            return None;
+        };
         let id = who.id()?;
         let cause = match end {
             SessionEnd::FencedInLog(_) => say!("Broker {id} sends no heartbeats, so the controller has fenced it", id),
             SessionEnd::TimedOut(_) => {
-                say!("Broker {id} has sent no heartbeat for longer than the session timeout", id)
+                say!(
+                    "Broker {id} has sent no heartbeat for longer than the session timeout",
+                    id
+                )
             }
         };
         let remedy = say!("Does it hang, has it crashed, or is it cut off from the controllers? See its log");

@@ -20,33 +20,58 @@ use crate::schema::{Direction, RESPONSE_IDS};
 use crate::state::State;
 
 /// They come after all others.
-pub(crate) static REFUSED: Rules = Rules::of_each(&RESPONSE_IDS).on_errors().only_if(is_of_clients).checks(CHECKS);
+pub(crate) static REFUSED: Rules = Rules::of_each(&RESPONSE_IDS)
+    .on_errors()
+    .only_if(is_of_clients)
+    .checks(CHECKS);
 
 const CHECKS: &[Check] = &[
-    Check::new(Rule::new("call_refused", Warn, Response, "Request was refused").repeats_error(), refused),
+    Check::new(
+        Rule::new("call_refused", Warn, Response, "Request was refused").repeats_error(),
+        refused,
+    ),
     Check::new(RETRIED, retried).later(&KEEPS_FAILING),
     Check::new(OFTEN_FAILS, often_fails),
     Check::new(
-        Rule::new("answer_expected", Note, Response, "Request gets an error that clients reckon with")
-            .repeats_error()
-            .until(Until::Succeeds)
-            .tier(Tier::ProblemIf(does_nothing_else)),
+        Rule::new(
+            "answer_expected",
+            Note,
+            Response,
+            "Request gets an error that clients reckon with",
+        )
+        .repeats_error()
+        .until(Until::Succeeds)
+        .tier(Tier::ProblemIf(does_nothing_else)),
         expected,
     ),
 ];
 
-const RETRIED: Rule = Rule::new("call_retried", Note, Response, "Request was refused with an error that may pass")
-    .repeats_error()
-    .until(Until::Succeeds)
-    .tier(Tier::ProblemIf(has_given_up));
-const KEEPS_FAILING: Rule =
-    Rule::new("call_keeps_failing", Warn, Response, "Request is refused again and again").repeats_error();
+const RETRIED: Rule = Rule::new(
+    "call_retried",
+    Note,
+    Response,
+    "Request was refused with an error that may pass",
+)
+.repeats_error()
+.until(Until::Succeeds)
+.tier(Tier::ProblemIf(has_given_up));
+const KEEPS_FAILING: Rule = Rule::new(
+    "call_keeps_failing",
+    Warn,
+    Response,
+    "Request is refused again and again",
+)
+.repeats_error();
 
-const OFTEN_FAILS: Rule =
-    Rule::new("call_often_fails", Warn, Response, "Request is often refused, and succeeds in between")
-        .repeats_error()
-        .depth(Depth::Partition)
-        .until(Until::Shown(|_, streak, state| state.now - streak.last.time > NOTABLE));
+const OFTEN_FAILS: Rule = Rule::new(
+    "call_often_fails",
+    Warn,
+    Response,
+    "Request is often refused, and succeeds in between",
+)
+.repeats_error()
+.depth(Depth::Partition)
+.until(Until::Shown(|_, streak, state| state.now - streak.last.time > NOTABLE));
 
 /// The errors of a cluster in which partitions move and transactions follow each other. The next attempt may go to a broker that the
 /// capture does not have.
@@ -71,8 +96,11 @@ const PASSING: [i64; 14] = [
 const MOST: usize = 1000;
 
 /// The errors in a response to a member that are about a topic. All others are about the member, even if each partition has them.
-const OF_TOPICS: [i64; 3] =
-    [code("UNKNOWN_TOPIC_OR_PARTITION"), code("UNKNOWN_TOPIC_ID"), code("OFFSET_METADATA_TOO_LARGE")];
+const OF_TOPICS: [i64; 3] = [
+    code("UNKNOWN_TOPIC_OR_PARTITION"),
+    code("UNKNOWN_TOPIC_ID"),
+    code("OFFSET_METADATA_TOO_LARGE"),
+];
 
 /// Calls `found` for each error that nothing explains, and about which clients do this.
 fn each(
@@ -87,31 +115,58 @@ fn each(
         .errors
         .iter()
         .filter(|it| client_reaction(case.kind.key, it.code) == meant)
-        .take(if meant == ClientReaction::Retriable { MOST } else { usize::MAX })
+        .take(if meant == ClientReaction::Retriable {
+            MOST
+        } else {
+            usize::MAX
+        })
     {
         let is_of_member = case.request_info.group_request().is_some() && !OF_TOPICS.contains(&refusal.code);
         if report.is_explained(refusal.code) || (is_of_member && of_member.replace(refusal.code) == Some(refusal.code))
         {
             continue;
         }
-        let refusal = if is_of_member { ResponseError { topic: None, name: None, ..*refusal } } else { *refusal };
+        let refusal = if is_of_member {
+            ResponseError {
+                topic: None,
+                name: None,
+                ..*refusal
+            }
+        } else {
+            *refusal
+        };
         found(&refusal, report.about(refusal.target()));
     }
 }
 
 fn refused(case: &RuleContext, report: &mut Reporter) {
-    each(case, report, ClientReaction::Fatal, |refusal, report| tell_once(case, refusal, report));
+    each(case, report, ClientReaction::Fatal, |refusal, report| {
+        tell_once(case, refusal, report)
+    });
 }
 
 fn expected(case: &RuleContext, report: &mut Reporter) {
-    each(case, report, ClientReaction::Expected, |refusal, report| tell_once(case, refusal, report));
+    each(case, report, ClientReaction::Expected, |refusal, report| {
+        tell_once(case, refusal, report)
+    });
 }
 
 fn tell_once(case: &RuleContext, refusal: &ResponseError, report: &mut Reporter) {
     let key = case.kind.key;
     // The broker that forwards a request gets the same answer as the administrator.
-    if report.is_new((case.server, key, refusal.code, refusal.name, error_message(key, refusal))) {
-        report.say(refusal.place, None, cause(case, refusal, say!("cannot")), remedy(refusal, false));
+    if report.is_new((
+        case.server,
+        key,
+        refusal.code,
+        refusal.name,
+        error_message(key, refusal),
+    )) {
+        report.say(
+            refusal.place,
+            None,
+            cause(case, refusal, say!("cannot")),
+            remedy(refusal, false),
+        );
     }
 }
 
@@ -124,8 +179,14 @@ fn retried(case: &RuleContext, report: &mut Reporter) {
         let is_timeout = refusal.code == const { code("REQUEST_TIMED_OUT") };
         if has_lasted(&streak) || (is_timeout && streak.lasts() >= LASTING) {
             let tries = say!("has tried for {lasting} to", lasting = LASTING);
-            report.raise_at(&KEEPS_FAILING, refusal.place, || (cause(case, refusal, tries), remedy(refusal, false)));
-        } else if !case.client.id.is_some_and(|id| is_node_client_id(&case.state.names.bytes(id))) {
+            report.raise_at(&KEEPS_FAILING, refusal.place, || {
+                (cause(case, refusal, tries), remedy(refusal, false))
+            });
+        } else if !case
+            .client
+            .id
+            .is_some_and(|id| is_node_client_id(&case.state.names.bytes(id)))
+        {
             // Brokers get such answers whenever a partition moves, and nobody complains.
             let words = || (cause(case, refusal, say!("cannot")), remedy(refusal, true));
             report.raise_at(&RETRIED, refusal.place, words);
@@ -161,7 +222,13 @@ fn known(refusal: &ResponseError) -> &'static ErrorCode {
 fn cause(case: &RuleContext, refusal: &ResponseError, fails: Sentence) -> Sentence {
     let words = error_message(case.kind.key, refusal);
     let why = words.map_or(Argument::Term(known(refusal).meaning), |words| said(case, words).into());
-    say!("{who} {fails} {wish}: {why}", who = user_or_client(case), fails, wish = wish(case, refusal), why)
+    say!(
+        "{who} {fails} {wish}: {why}",
+        who = user_or_client(case),
+        fails,
+        wish = wish(case, refusal),
+        why
+    )
 }
 
 /// Kafka's name of the error, by which people search, and where to look.
@@ -183,7 +250,9 @@ fn has_given_up(subject: &Subject, streak: &Streak, state: &State) -> bool {
     let has_left = connections.peek().is_some()
         && connections.all(|it| {
             it.closed_by() == Some(Direction::Request)
-                && it.activity.is_none_or(|work| work.last_request_at - streak.last.time <= AT_ONCE)
+                && it
+                    .activity
+                    .is_none_or(|work| work.last_request_at - streak.last.time <= AT_ONCE)
         });
     streak.count >= 3 && streak.lasts() >= A_WHILE && has_left
 }
@@ -191,7 +260,9 @@ fn has_given_up(subject: &Subject, streak: &Streak, state: &State) -> bool {
 /// The client gets the same answer for a long time, and neither it nor anybody else gets to work.
 fn does_nothing_else(subject: &Subject, streak: &Streak, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
-    let goes_on =
-        state.connections_of(client).filter_map(|it| it.activity).any(|work| work.last_request_at > streak.last.time);
+    let goes_on = state
+        .connections_of(client)
+        .filter_map(|it| it.activity)
+        .any(|work| work.last_request_at > streak.last.time);
     has_lasted(streak) && !goes_on && state.clients.last_traffic_at.is_none_or(|at| at < streak.first.time)
 }

@@ -27,9 +27,14 @@ use crate::state::occurrences::Occurrences;
 
 /// Finds members that have partitions and do not fetch them.
 pub(crate) static IDLE: EndCheck = EndCheck {
-    rule: Rule::new("member_idle", Warn, Sequence, "Consumer sends heartbeats but does not fetch")
-        .symptom()
-        .depth(Depth::Client),
+    rule: Rule::new(
+        "member_idle",
+        Warn,
+        Sequence,
+        "Consumer sends heartbeats but does not fetch",
+    )
+    .symptom()
+    .depth(Depth::Client),
     look: |state, _| idle(state, true),
 };
 /// Finds those of which that is not sure yet.
@@ -38,8 +43,10 @@ pub(crate) static PAUSES: EndCheck = EndCheck {
     look: |state, _| idle(state, false),
 };
 /// Finds members without partitions.
-pub(crate) static SPARE: EndCheck =
-    EndCheck { rule: note("member_without_partition", "Consumer has no partition"), look: spare };
+pub(crate) static SPARE: EndCheck = EndCheck {
+    rule: note("member_without_partition", "Consumer has no partition"),
+    look: spare,
+};
 /// Finds rebalances that do not end.
 pub(crate) static REBALANCE_HANGS: EndCheck = EndCheck {
     rule: Rule::new("rebalance_hangs", Warn, Sequence, "Group does not finish its rebalance")
@@ -49,7 +56,9 @@ pub(crate) static REBALANCE_HANGS: EndCheck = EndCheck {
 };
 /// Finds groups that rebalance until the end.
 pub(crate) static RESTLESS: EndCheck = EndCheck {
-    rule: Rule::new("group_restless", Warn, Sequence, "Group rebalances again and again").symptom().depth(Depth::Group),
+    rule: Rule::new("group_restless", Warn, Sequence, "Group rebalances again and again")
+        .symptom()
+        .depth(Depth::Group),
     look: |state, _| restless(state, true),
 };
 /// Finds those that get on all the same.
@@ -66,7 +75,9 @@ pub(crate) static DESERTED: EndCheck = EndCheck {
 };
 
 const fn note(name: &'static str, summary: &'static str) -> Rule {
-    Rule::new(name, Note, Sequence, summary).tier(Tier::Note).depth(Depth::Client)
+    Rule::new(name, Note, Sequence, summary)
+        .tier(Tier::Note)
+        .depth(Depth::Client)
 }
 
 /// The members of all groups that are not being rebalanced.
@@ -77,8 +88,12 @@ fn members(state: &State) -> impl Iterator<Item = (Name, &GroupMember)> {
 
 /// Whether the capture would have the Fetch requests of a client. That of one broker lacks those that go to others.
 fn would_show_fetches(key: ClientKey, client: &Client, member: &GroupMember, state: &State) -> bool {
-    let since_assigned = client.fetches.filter(|it| member.assigned.is_none_or(|(_, seen)| seen.pdu < it.last.pdu));
-    let has_stayed = since_assigned.and_then(|it| it.connection).is_some_and(|on| !state.connection(on).is_closed());
+    let since_assigned = client
+        .fetches
+        .filter(|it| member.assigned.is_none_or(|(_, seen)| seen.pdu < it.last.pdu));
+    let has_stayed = since_assigned
+        .and_then(|it| it.connection)
+        .is_some_and(|on| !state.connection(on).is_closed());
     let mut servers = state.connections_of(key).filter_map(|connection| connection.server());
     let has_several = servers.next().is_some_and(|first| servers.any(|other| other != first));
     has_stayed || has_several || client.brokers.as_ref().is_some_and(|brokers| brokers.count == 1)
@@ -87,22 +102,36 @@ fn would_show_fetches(key: ClientKey, client: &Client, member: &GroupMember, sta
 /// The time in which a member has neither fetched nor committed more, and whether that is too long for sure.
 fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences, bool)> {
     let (key, client) = (member.client, state.clients.get(member.client)?);
-    let signs = [client.fetches.map(|it| it.last), member.assigned.map(|(_, seen)| seen), member.last_advance];
-    let pause = Occurrences::spanning(signs.into_iter().flatten().max_by_key(|seen| seen.pdu)?, member.last_request);
+    let signs = [
+        client.fetches.map(|it| it.last),
+        member.assigned.map(|(_, seen)| seen),
+        member.last_advance,
+    ];
+    let pause = Occurrences::spanning(
+        signs.into_iter().flatten().max_by_key(|seen| seen.pdu)?,
+        member.last_request,
+    );
     // Some consumers take long for each batch.
     let is_unusual =
         pause.duration() >= NOTABLE && client.fetches.is_none_or(|it| pause.duration() >= it.longest_pause * 2);
-    let has_partitions = member
-        .assigned
-        .map_or(member.last_advance.is_some() || client.group().is_some() && client.fetches.is_some(), |(count, _)| {
-            count > 0
-        });
+    let has_partitions = member.assigned.map_or(
+        member.last_advance.is_some() || client.group().is_some() && client.fetches.is_some(),
+        |(count, _)| count > 0,
+    );
     let waits = || {
         state.connections_of(key).any(|it| {
-            !it.is_closed() && it.exchanges.next_expected().is_some_and(|call| call.api.0 == FETCH_REQUEST.key)
+            !it.is_closed()
+                && it
+                    .exchanges
+                    .next_expected()
+                    .is_some_and(|call| call.api.0 == FETCH_REQUEST.key)
         })
     };
-    let is_seen_whole = || state.connections_of(key).all(|it| it.is_closed() || !it.gaps.may_hide_response());
+    let is_seen_whole = || {
+        state
+            .connections_of(key)
+            .all(|it| it.is_closed() || !it.gaps.may_hide_response())
+    };
     (is_unusual && has_partitions && is_seen_whole() && !waits()).then_some(())?;
     let is_seen = would_show_fetches(key, client, member, state);
     (is_seen || state.clients.last_traffic_at.is_none()).then_some((pause, is_seen && pause.duration() >= LASTING))
@@ -111,7 +140,10 @@ fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences, bool)> {
 fn idle(state: &State, is_sure: bool) -> Vec<Conclusion> {
     let conclude = |(group, member): (Name, &GroupMember)| {
         let (pause, _) = pause(member, state).filter(|(_, is_too_long)| *is_too_long == is_sure)?;
-        let (who, seconds) = (consumer(member.client), Argument::Measure(pause.duration().as_secs_f64() as i64));
+        let (who, seconds) = (
+            consumer(member.client),
+            Argument::Measure(pause.duration().as_secs_f64() as i64),
+        );
         let cause = say!(
             "{who} sends heartbeats to group {group}, but the capture has no Fetch of it for the last {seconds} s",
             who,
@@ -149,7 +181,11 @@ fn rebalance_hangs(state: &State, _: &Journal) -> Vec<Conclusion> {
                 && !it.gaps.may_hide_response()
                 && it.exchanges.next_expected().is_some_and(Exchange::waits_for_group)
         });
-        let lasts = if waits { state.now - seen.first.time } else { seen.duration() };
+        let lasts = if waits {
+            state.now - seen.first.time
+        } else {
+            seen.duration()
+        };
         let seconds = Argument::Measure(lasts.as_secs_f64() as i64);
         let cause = say!(
             "Group {group} has not finished its rebalance in {seconds} s, so {client} gets no partitions",
@@ -175,12 +211,16 @@ fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
     /// Each consumer that is restarted makes at least two rebalances.
     const SOME: u32 = 5;
     let conclude = |(name, group): (Name, &ConsumerGroup)| {
-        let (seen, client) =
-            group.rebalances.filter(|(seen, _)| seen.duration() >= LASTING && seen.is_ongoing(state.now))?;
+        let (seen, client) = group
+            .rebalances
+            .filter(|(seen, _)| seen.duration() >= LASTING && seen.is_ongoing(state.now))?;
         let gets_on = group.lag() == Some(0) || group.advanced_at.is_some_and(|at| state.now - at < LASTING);
         // In a rolling restart, each member comes back once.
         let comes_back = || {
-            group.last_joined.and_then(|it| state.clients.get(it)?.membership).is_some_and(|it| it.join_count > SEVERAL)
+            group
+                .last_joined
+                .and_then(|it| state.clients.get(it)?.membership)
+                .is_some_and(|it| it.join_count > SEVERAL)
         };
         let cause = say!(
             "Group {group} does not become stable: it distributes its partitions anew again and again",
@@ -211,7 +251,12 @@ fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
                 .get(target)
                 .is_some_and(|(at, host)| *at - last.last_request.time >= LASTING && *host != last.client.host)
         };
-        let target = group.partitions.iter().map(|(target, _)| target).find(is_written).filter(|_| has_ended)?;
+        let target = group
+            .partitions
+            .iter()
+            .map(|(target, _)| target)
+            .find(is_written)
+            .filter(|_| has_ended)?;
         let cause = say!(
             "Group {group} has no consumer any more: {client} has ended without leaving, while records are written to {target}",
             group = name,

@@ -30,8 +30,10 @@ pub(crate) static STANDS: EndCheck = EndCheck {
     look: stands,
 };
 /// Finds groups that have committed regularly, and no longer do.
-pub(crate) static STOPS: EndCheck =
-    EndCheck { rule: of_partition("commits_stop", "Group gets records but commits nothing any more"), look: stops };
+pub(crate) static STOPS: EndCheck = EndCheck {
+    rule: of_partition("commits_stop", "Group gets records but commits nothing any more"),
+    look: stops,
+};
 /// Finds groups whose consumers start at the same offset again and again.
 pub(crate) static RESTARTS: EndCheck = EndCheck {
     rule: of_partition("group_restarts", "Consumers start at the same offset again and again"),
@@ -39,8 +41,9 @@ pub(crate) static RESTARTS: EndCheck = EndCheck {
 };
 /// Finds groups whose committed offset goes back.
 pub(crate) static GOES_BACK: EndCheck = EndCheck {
-    rule: of_partition("offset_goes_back", "Group commits a lower offset than before")
-        .tier(Tier::ProblemIf(|_, streak, state| streak.count >= SEVERAL && state.now - streak.last.time < LASTING)),
+    rule: of_partition("offset_goes_back", "Group commits a lower offset than before").tier(Tier::ProblemIf(
+        |_, streak, state| streak.count >= SEVERAL && state.now - streak.last.time < LASTING,
+    )),
     look: goes_back,
 };
 /// Finds consumers that fetch the same records again and again.
@@ -51,31 +54,49 @@ pub(crate) static REWINDS: EndCheck = EndCheck {
 };
 
 const fn of_partition(name: &'static str, summary: &'static str) -> Rule {
-    Rule::new(name, Warn, Sequence, summary).symptom().depth(Depth::Partition)
+    Rule::new(name, Warn, Sequence, summary)
+        .symptom()
+        .depth(Depth::Partition)
 }
 
 /// The partitions of all groups.
 fn partitions(state: &State) -> impl Iterator<Item = (Name, TopicPartition, &GroupProgress)> {
-    state
-        .groups
-        .iter()
-        .flat_map(|(name, group)| group.partitions.iter().map(move |(target, progress)| (name, target, progress)))
+    state.groups.iter().flat_map(|(name, group)| {
+        group
+            .partitions
+            .iter()
+            .map(move |(target, progress)| (name, target, progress))
+    })
 }
 
 /// `offset 3 of orders-0`.
 fn place(target: TopicPartition, offset: i64) -> Sentence {
-    say!("offset {offset} of {target}", offset = Argument::Measure(offset), target)
+    say!(
+        "offset {offset} of {target}",
+        offset = Argument::Measure(offset),
+        target
+    )
 }
 
 /// `Group billing is stuck at offset 3 of orders-0, while 64 records wait`.
 fn stuck(group: Name, target: TopicPartition, offset: i64, reading: Option<&ConsumedPartition>) -> Sentence {
-    let end = reading.and_then(|reading| reading.last).map_or(offset, |last| last.end_offset);
+    let end = reading
+        .and_then(|reading| reading.last)
+        .map_or(offset, |last| last.end_offset);
     let wait = match end.saturating_sub(offset) {
         ..=0 => None,
         1 => Some(say!(", while a record waits")),
-        records => Some(say!(", while {records} records wait", records = Argument::Measure(records))),
+        records => Some(say!(
+            ", while {records} records wait",
+            records = Argument::Measure(records)
+        )),
     };
-    say!("Group {group} is stuck at {place}{wait}", group, place = place(target, offset), wait)
+    say!(
+        "Group {group} is stuck at {place}{wait}",
+        group,
+        place = place(target, offset),
+        wait
+    )
 }
 
 /// Who has written which record. Only the first one of each client in each partition is known.
@@ -95,7 +116,11 @@ impl<'a> Writers<'a> {
     ) -> (Sentence, Sentence) {
         /// A consumer that commits after each `poll()` stands up to `max.poll.records` before the record on which it fails.
         const POLL: i64 = 500;
-        let flaw = self.0.consumed.get(&(client, target)).and_then(ConsumedPartition::defect);
+        let flaw = self
+            .0
+            .consumed
+            .get(&(client, target))
+            .and_then(ConsumedPartition::defect);
         let knows_codecs = matches!(self.0.library_of(client), Library::Java | Library::Librdkafka);
         match flaw.filter(|(odd, _)| (0..POLL).contains(&odd.saturating_sub(offset))) {
             Some((odd, RecordDefect::Corrupt)) => (
@@ -117,10 +142,17 @@ impl<'a> Writers<'a> {
     /// `, which shop has written,`
     fn writer(&self, target: TopicPartition, offset: i64) -> Option<Sentence> {
         let all = || {
-            self.0.produced.iter().map(|((client, target), writing)| ((target, writing.first_offset), client)).collect()
+            self.0
+                .produced
+                .iter()
+                .map(|((client, target), writing)| ((target, writing.first_offset), client))
+                .collect()
         };
         let writer = self.1.get_or_init(all).get(&(target, offset))?;
-        Some(say!(", which {writer} has written,", writer = writer.id.unwrap_or(writer.host)))
+        Some(say!(
+            ", which {writer} has written,",
+            writer = writer.id.unwrap_or(writer.host)
+        ))
     }
 }
 
@@ -128,7 +160,9 @@ fn stands(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
         let (committed, seen) = (progress.committed?, **progress.stalled_commits.as_ref()?);
-        let (client, _) = committed.by.filter(|_| seen.count >= SEVERAL && seen.duration() >= NOTABLE)?;
+        let (client, _) = committed
+            .by
+            .filter(|_| seen.count >= SEVERAL && seen.duration() >= NOTABLE)?;
         let reading = state.consumed.get(&(client, target));
         let stuck = stuck(group, target, committed.offset, reading);
         let symptom = say!("{stuck}: {client} commits this offset again and again", stuck, client);
@@ -142,14 +176,18 @@ fn stands(state: &State, _: &Journal) -> Vec<Conclusion> {
 fn stops(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
-        let ((seen, client), offset, (advances, longest)) =
-            (**progress.uncommitted_backlog.as_ref()?, progress.committed?.offset, progress.advances);
+        let ((seen, client), offset, (advances, longest)) = (
+            **progress.uncommitted_backlog.as_ref()?,
+            progress.committed?.offset,
+            progress.advances,
+        );
         // Others may commit once a minute, so it takes two commits to know their pace.
         let is_regular = advances > u32::from(state.library_of(client) != Library::Librdkafka);
         // The capture would not have the commits if the coordinator had moved.
         let is_heard = || {
             state.groups.get(&group).is_some_and(|it| {
-                it.live_members(state.now).any(|member| seen.last.time - member.last_request.time < NOTABLE)
+                it.live_members(state.now)
+                    .any(|member| seen.last.time - member.last_request.time < NOTABLE)
             })
         };
         (is_regular && seen.duration() >= LASTING.max(longest * 3) && is_heard()).then_some(())?;
@@ -160,8 +198,13 @@ fn stops(state: &State, _: &Journal) -> Vec<Conclusion> {
             offset,
         );
         Some(
-            Conclusion::of(Who::Client(client), Occurrences::spanning(seen.first, seen.last), cause, remedy)
-                .about(target),
+            Conclusion::of(
+                Who::Client(client),
+                Occurrences::spanning(seen.first, seen.last),
+                cause,
+                remedy,
+            )
+            .about(target),
         )
     };
     partitions(state).filter_map(conclude).collect()
@@ -176,10 +219,19 @@ fn goes_on(seen: &Occurrences, client: ClientKey, state: &State) -> bool {
 fn restarts(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
-        let (RepeatedOffset { offset, occurrences: seen }, client) = **progress.restarts.as_ref()?;
+        let (
+            RepeatedOffset {
+                offset,
+                occurrences: seen,
+            },
+            client,
+        ) = **progress.restarts.as_ref()?;
         let reading = Some(state.consumed.get(&(client, target))).filter(|_| goes_on(&seen, client, state))?;
         let stuck = stuck(group, target, offset, reading);
-        let symptom = say!("{stuck}: its consumers start there again and again, and commit nothing beyond it", stuck);
+        let symptom = say!(
+            "{stuck}: its consumers start there again and again, and commit nothing beyond it",
+            stuck
+        );
         let (cause, remedy) = writers.explain(symptom, (client, target), offset);
         Some(Conclusion::of(Who::Client(client), seen, cause, remedy).about(target))
     };
@@ -203,7 +255,10 @@ fn goes_back(state: &State, _: &Journal) -> Vec<Conclusion> {
 fn rewinds(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |((client, target), reading): ((ClientKey, TopicPartition), &ConsumedPartition)| {
-        let RepeatedOffset { offset, occurrences: seen } = **reading.rewinds.as_ref()?;
+        let RepeatedOffset {
+            offset,
+            occurrences: seen,
+        } = **reading.rewinds.as_ref()?;
         (seen.duration() >= NOTABLE && goes_on(&seen, client, state)).then_some(())?;
         let symptom = say!(
             "{who} is stuck at {place}: it fetches these records again and again",

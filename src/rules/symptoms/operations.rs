@@ -54,8 +54,16 @@ const OTHERS: [(i16, &str, &str); 27] = [
     (DELETE_SHARE_GROUP_OFFSETS_REQUEST.key, "delete offsets of", "topic"),
     (DELETE_GROUPS_REQUEST.key, "delete", "group"),
     (ALTER_CONFIGS_REQUEST.key, "change the configuration of", "resource"),
-    (INCREMENTAL_ALTER_CONFIGS_REQUEST.key, "change the configuration of", "resource"),
-    (ALTER_USER_SCRAM_CREDENTIALS_REQUEST.key, "change the SCRAM password of", "user"),
+    (
+        INCREMENTAL_ALTER_CONFIGS_REQUEST.key,
+        "change the configuration of",
+        "resource",
+    ),
+    (
+        ALTER_USER_SCRAM_CREDENTIALS_REQUEST.key,
+        "change the SCRAM password of",
+        "user",
+    ),
     (ALTER_CLIENT_QUOTAS_REQUEST.key, "change quotas", ""),
     (CREATE_ACLS_REQUEST.key, "add an ACL", ""),
     (DELETE_ACLS_REQUEST.key, "delete an ACL", ""),
@@ -76,10 +84,13 @@ pub(super) fn wish(case: &RuleContext, refusal: &ResponseError) -> Sentence {
         None => say!("topic {target}", target),
     });
     let group = || refusal.group.map(|group| case.name(NameKind::Group, group));
-    let aim = case.group_or_transaction().or_else(group).map(|name| match name.kind() {
-        NameKind::Group => say!("group {group}", group = name),
-        _ => say!("transactional.id {id}", id = name),
-    });
+    let aim = case
+        .group_or_transaction()
+        .or_else(group)
+        .map(|name| match name.kind() {
+            NameKind::Group => say!("group {group}", group = name),
+            _ => say!("transactional.id {id}", id = name),
+        });
     if let Some((does, what)) = verb(&USES).zip(target.clone()).or_else(|| verb(&AIMS).zip(aim.clone())) {
         return say!("{does} {what}", does, what);
     }
@@ -87,7 +98,11 @@ pub(super) fn wish(case: &RuleContext, refusal: &ResponseError) -> Sentence {
         Some(&(_, does, kind)) => say!("{does}{what}", does, what = object(case, refusal, kind)),
         None => {
             let api = api_name(key);
-            say!("complete {api} requests{about}", api, about = target.or(aim).map(|what| say!(" for {what}", what)))
+            say!(
+                "complete {api} requests{about}",
+                api,
+                about = target.or(aim).map(|what| say!(" for {what}", what))
+            )
         }
     }
 }
@@ -105,7 +120,11 @@ fn object(case: &RuleContext, refusal: &ResponseError, kind: &'static str) -> Op
         "CLIENT_METRICS" => ("client metrics", NameKind::Id),
         _ => ("resource", NameKind::Id),
     };
-    let name = refusal.name.filter(|name| !name.is_empty()).map(|name| case.name(of_name, name)).or(refusal.topic);
+    let name = refusal
+        .name
+        .filter(|name| !name.is_empty())
+        .map(|name| case.name(of_name, name))
+        .or(refusal.topic);
     Some(match name.filter(|name| !case.state.names.equals(*name, b"")) {
         Some(name) => say!(" {kind} {name}", kind, name),
         // The default config of all brokers has an empty name.

@@ -16,14 +16,25 @@ use crate::state::replicas::{IsrSource, OutOfSyncReplica};
 
 /// Finds replicas that have left the ISR and have not returned.
 pub(crate) static OUT_OF_SYNC: EndCheck = EndCheck {
-    rule: Rule::new("replica_out_of_sync", Warn, Sequence, "Broker has dropped out of the in-sync replicas").symptom(),
+    rule: Rule::new(
+        "replica_out_of_sync",
+        Warn,
+        Sequence,
+        "Broker has dropped out of the in-sync replicas",
+    )
+    .symptom(),
     look: |state, _| absent(state, true),
 };
 /// Finds those that may be on their way.
 pub(crate) static NOT_IN_SYNC: EndCheck = EndCheck {
-    rule: Rule::new("replica_not_in_sync", Note, Sequence, "Broker was last seen outside the in-sync replicas")
-        .symptom()
-        .tier(Tier::Note),
+    rule: Rule::new(
+        "replica_not_in_sync",
+        Note,
+        Sequence,
+        "Broker was last seen outside the in-sync replicas",
+    )
+    .symptom()
+    .tier(Tier::Note),
     look: |state, _| absent(state, false),
 };
 
@@ -90,7 +101,12 @@ fn absent(state: &State, are_dropped: bool) -> Vec<Conclusion> {
                 "It may be catching up. See kafka-topics.sh --describe --under-replicated-partitions",
             ),
         };
-        Conclusion::of(Who::Broker(state.unknown_cluster(), id), absence.occurrences, cause, remedy)
+        Conclusion::of(
+            Who::Broker(state.unknown_cluster(), id),
+            absence.occurrences,
+            cause,
+            remedy,
+        )
     };
     brokers.into_iter().map(conclude).collect()
 }

@@ -19,7 +19,13 @@ use crate::state::connection::{Connection, PendingRequest};
 
 /// Finds requests that were sent long ago, on a connection that is still open.
 pub(crate) static NEVER_ANSWERED: EndCheck = EndCheck {
-    rule: Rule::new("never_answered", Warn, Sequence, "Request waits for its answer until the end").symptom(),
+    rule: Rule::new(
+        "never_answered",
+        Warn,
+        Sequence,
+        "Request waits for its answer until the end",
+    )
+    .symptom(),
     look: unexplained,
 };
 
@@ -29,7 +35,9 @@ const PATIENCE: TimeDelta = TimeDelta::from_secs(35);
 /// If another rule has found why a host gets no answers from a server, there is nothing to add.
 fn unexplained(state: &State, journal: &Journal) -> Vec<Conclusion> {
     let explained = journal.problems().into_iter().filter_map(|(_, trouble)| {
-        let (rule, Who::Client(client)) = (trouble.explanation()?.rule, trouble.subject.who) else { return None };
+        let (rule, Who::Client(client)) = (trouble.explanation()?.rule, trouble.subject.who) else {
+            return None;
+        };
         let is_open = rule.outcome.is_some() && matches!(rule.tier, Tier::Problem) && !trouble.is_resolved(state);
         is_open.then_some((client.host, trouble.subject.server))
     });
@@ -37,7 +45,9 @@ fn unexplained(state: &State, journal: &Journal) -> Vec<Conclusion> {
     let others = state.connections().filter(|Connection { endpoints: [a, b], .. }| {
         !explained.contains(&(a.host, *b)) && !explained.contains(&(b.host, *a))
     });
-    others.filter_map(|connection| never_answered(connection, state)).collect()
+    others
+        .filter_map(|connection| never_answered(connection, state))
+        .collect()
 }
 
 /// The call on a connection that is a trouble if it waits long enough.
@@ -61,13 +71,25 @@ fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> 
     let call = owed(connection)?;
     let (waited, wait) = (state.now - call.sent_at, connection.max_wait_of(call.api.0));
     let side = connection.client?;
-    let (client, server) = (connection.client_key(side, call.request), connection.endpoints[side.other() as usize]);
+    let (client, server) = (
+        connection.client_key(side, call.request),
+        connection.endpoints[side.other() as usize],
+    );
     // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
     let is_poll = wait > TimeDelta::ZERO && !is_repeated(call, connection);
-    let last_heard = || state.connections_of(client).filter_map(|other| Some(other.activity?.last_request_at)).max();
+    let last_heard = || {
+        state
+            .connections_of(client)
+            .filter_map(|other| Some(other.activity?.last_request_at))
+            .max()
+    };
     let until = if is_poll { last_heard()? } else { state.now };
     (until - call.sent_at >= PATIENCE + wait).then_some(())?;
-    let mut others = state.clients.get(client).into_iter().flat_map(|client| state.activity_of(client));
+    let mut others = state
+        .clients
+        .get(client)
+        .into_iter()
+        .flat_map(|client| state.activity_of(client));
     // The client has given the connection up without a word, and does the same on a new one.
     if others.any(|(other, work)| {
         other.endpoints.contains(&server)
@@ -77,7 +99,10 @@ fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> 
     }) {
         return None;
     }
-    let (api, seconds) = (schema::api(call.api.0)?.name, Argument::Measure(waited.as_secs_f64() as i64));
+    let (api, seconds) = (
+        schema::api(call.api.0)?.name,
+        Argument::Measure(waited.as_secs_f64() as i64),
+    );
     let cause = say!(
         "{server} has not answered a {api} request of client {client} for {seconds} s",
         server,

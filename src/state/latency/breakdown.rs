@@ -109,7 +109,10 @@ impl PhaseTimes {
 
     /// The [busy](Owner::BUSY) owner with the most time.
     pub(crate) fn largest(&self) -> Phase {
-        Phase::BUSY.into_iter().max_by_key(|owner| self[*owner]).unwrap_or(Phase::Broker)
+        Phase::BUSY
+            .into_iter()
+            .max_by_key(|owner| self[*owner])
+            .unwrap_or(Phase::Broker)
     }
 }
 

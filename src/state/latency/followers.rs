@@ -52,6 +52,10 @@ impl FollowerAcks {
         let mut all = recent.filter(|it| it.partition == partition && it.offsets.contains(&offset));
         let last = all.next()?;
         let before = all.find(|it| it.follower != last.follower)?;
-        Some(SlowestFollower { follower: last.follower, from: before.time, to: last.time })
+        Some(SlowestFollower {
+            follower: last.follower,
+            from: before.time,
+            to: last.time,
+        })
     }
 }

@@ -51,7 +51,15 @@ impl Timings {
     const UNKNOWN: u32 = u32::MAX;
 
     /// Adds the newest response. Times of more than an hour are unknown.
-    pub(crate) fn add(&mut self, response: PduId, Timing { sending, long_poll: asked, queue_and_service }: Timing) {
+    pub(crate) fn add(
+        &mut self,
+        response: PduId,
+        Timing {
+            sending,
+            long_poll: asked,
+            queue_and_service,
+        }: Timing,
+    ) {
         let (queue, service) = queue_and_service.unwrap_or((TimeDelta::MAX, TimeDelta::MAX));
         self.all.push((
             response,
@@ -65,6 +73,10 @@ impl Timings {
         let (_, times) = self.all.get(place).filter(|(of, _)| *of == response)?;
         let [sending, asked, queue, service] =
             times.map(|micros| (micros != Timings::UNKNOWN).then_some(TimeDelta(i64::from(micros) * 1000)));
-        Some(Timing { sending: sending?, long_poll: asked?, queue_and_service: queue.zip(service) })
+        Some(Timing {
+            sending: sending?,
+            long_poll: asked?,
+            queue_and_service: queue.zip(service),
+        })
     }
 }

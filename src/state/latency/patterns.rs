@@ -17,7 +17,10 @@ pub(crate) struct TimeSum {
 impl TimeSum {
     /// Adds a call.
     pub(crate) fn add(&mut self, time: TimeDelta) {
-        *self = TimeSum { count: self.count.saturating_add(1), time: self.time + time };
+        *self = TimeSum {
+            count: self.count.saturating_add(1),
+            time: self.time + time,
+        };
     }
 
     /// The mean time.
@@ -79,7 +82,10 @@ impl SendCadence {
             |now: TimeDelta, before: TimeDelta| (now - before).max(before - now).min(TimeDelta::from_millis(5));
         let period = self.last.map_or(pause, |(before, ..)| began - before);
         if let Some((_, last_pause, last_period)) = self.last.replace((began, pause, period)) {
-            self.changes = (self.changes.0 + change(pause, last_pause), self.changes.1 + change(period, last_period));
+            self.changes = (
+                self.changes.0 + change(pause, last_pause),
+                self.changes.1 + change(period, last_period),
+            );
         }
     }
 
@@ -116,7 +122,14 @@ impl ClientPatterns {
     /// Counts a Produce request with its response.
     pub(crate) fn record_produce(
         &mut self,
-        ProduceSample { began, delay, is_delay_sure, records, age, round_trip }: ProduceSample,
+        ProduceSample {
+            began,
+            delay,
+            is_delay_sure,
+            records,
+            age,
+            round_trip,
+        }: ProduceSample,
         seen: PduRef,
     ) {
         /// Clients linger for 5 ms by default.
@@ -154,8 +167,9 @@ impl ClientPatterns {
     /// Counts a commit that has kept its connection busy for this time.
     pub(crate) fn record_commit(&mut self, step: CommitProgress, busy: TimeDelta, seen: PduRef) {
         let before = self.commits.as_deref().copied();
-        let (single, while_waiting, time) =
-            before.map_or((0, 0, TimeDelta::ZERO), |it| (it.single_record, it.with_backlog, it.busy + busy));
+        let (single, while_waiting, time) = before.map_or((0, 0, TimeDelta::ZERO), |it| {
+            (it.single_record, it.with_backlog, it.busy + busy)
+        });
         let now = CommitPattern {
             responses: Occurrences::after(before.map(|it| it.responses), seen),
             single_record: single.saturating_add((step.records == 1).into()),

@@ -154,16 +154,30 @@ impl LatencyTracker {
 
     /// Books the time up to the end of an exchange.
     pub(crate) fn account_exchange(&mut self, exchange: &ExchangeTimes) -> ExchangeLatency {
-        let ExchangeTimes { client, request: (first, last), response, .. } = *exchange;
+        let ExchangeTimes {
+            client,
+            request: (first, last),
+            response,
+            ..
+        } = *exchange;
         let (answered, end) = response.map_or((last, last), |(first, end)| (first.max(last), end));
-        let (previous, arrived) =
-            (self.accounted_until.unwrap_or(first), (last + self.delay(client.other())).min(answered));
+        let (previous, arrived) = (
+            self.accounted_until.unwrap_or(first),
+            (last + self.delay(client.other())).min(answered),
+        );
         let (start, left) = (arrived.max(previous).min(answered), first - self.delay(client));
-        let (asked, is_seen) =
-            (exchange.may_wait.min(answered - start), !std::mem::take(&mut self.wire.has_missing_bytes));
+        let (asked, is_seen) = (
+            exchange.may_wait.min(answered - start),
+            !std::mem::take(&mut self.wire.has_missing_bytes),
+        );
         let seen = |owner| if is_seen { owner } else { Phase::NotCaptured };
         self.wire.flush_zero_windows(end);
-        let mut ledger = PhaseCursor { at: previous, stalls: &self.wire.stalls, client, shares: PhaseTimes::default() };
+        let mut ledger = PhaseCursor {
+            at: previous,
+            stalls: &self.wire.stalls,
+            client,
+            shares: PhaseTimes::default(),
+        };
         ledger.book(Phase::Throttle, (previous + self.throttle).min(answered));
         ledger.book(seen(exchange.before), left);
         let before = std::mem::take(&mut ledger.shares);
@@ -179,13 +193,19 @@ impl LatencyTracker {
         ledger.book(seen(exchange.serving), answered);
         let service = (answered - start - (ledger.shares[Phase::Retransmission] - lost_before)).max(asked);
         ledger.book(seen(Phase::Transfer), end);
-        let (during, queue_and_service) =
-            (ledger.shares, response.filter(|_| is_seen).map(|_| (start - arrived, service)));
+        let (during, queue_and_service) = (
+            ledger.shares,
+            response.filter(|_| is_seen).map(|_| (start - arrived, service)),
+        );
         self.advance(end);
         ExchangeLatency {
             before,
             during,
-            timing: Timing { sending: last - first, long_poll: asked, queue_and_service },
+            timing: Timing {
+                sending: last - first,
+                long_poll: asked,
+                queue_and_service,
+            },
         }
     }
 
@@ -229,8 +249,13 @@ mod tests {
                 may_wait,
                 serving,
             });
-            [booking.before, booking.during].iter().for_each(|more| shares.add(more));
-            booking.timing.queue_and_service.map(|(queue, service)| (queue.rounded_millis(), service.rounded_millis()))
+            [booking.before, booking.during]
+                .iter()
+                .for_each(|more| shares.add(more));
+            booking
+                .timing
+                .queue_and_service
+                .map(|(queue, service)| (queue.rounded_millis(), service.rounded_millis()))
         };
         let timings = all.iter().filter_map(book).collect();
         (shares, timings)
@@ -243,7 +268,10 @@ mod tests {
             booked([60, 0], &[[30, 30, 40, 40], [110, 110, 120, 120]]),
         );
         assert_eq!((&at_client.1, &at_broker.1), (&vec![(0, 10); 2], &vec![(0, 10); 2]));
-        assert_eq!([at_client.0[Phase::Idle], at_broker.0[Phase::Idle]], [TimeDelta::from_millis(10); 2]);
+        assert_eq!(
+            [at_client.0[Phase::Idle], at_broker.0[Phase::Idle]],
+            [TimeDelta::from_millis(10); 2]
+        );
     }
 
     #[test]

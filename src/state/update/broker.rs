@@ -23,19 +23,37 @@ const DUPLICATE_BROKER_REGISTRATION: i64 = code("DUPLICATE_BROKER_REGISTRATION")
 pub(crate) fn on_registration_request(facts: &Facts, registration: Option<&Registration>, state: &mut State) {
     if let Some(registration) = registration {
         state.connection_mut(facts.connection).session.cluster = Some(registration.cluster);
-        attempt(facts, registration, state.brokers.entry((registration.cluster, registration.broker)));
+        attempt(
+            facts,
+            registration,
+            state.brokers.entry((registration.cluster, registration.broker)),
+        );
     }
     let id = || facts.message.int(schema::broker_id_ord(facts.kind)?)?.try_into().ok();
-    let Some(id) = registration.map(|registration| registration.broker).or_else(id) else { return };
-    let cluster = state.cluster_of(facts.connection).and_then(|cluster| state.known_cluster_id(cluster));
+    let Some(id) = registration.map(|registration| registration.broker).or_else(id) else {
+        return;
+    };
+    let cluster = state
+        .cluster_of(facts.connection)
+        .and_then(|cluster| state.known_cluster_id(cluster));
     let listener = registration.map_or(Endpoint::UNKNOWN, |registration| registration.origin.listener);
     let incarnation = registration.map(|registration| registration.incarnation);
-    let process = state.processes.record_registration((cluster, id), incarnation, listener, facts.id);
-    state.changes.record(facts.id, process.map(Change::RegistrationRequested));
+    let process = state
+        .processes
+        .record_registration((cluster, id), incarnation, listener, facts.id);
+    state
+        .changes
+        .record(facts.id, process.map(Change::RegistrationRequested));
     identify(facts, id, process, state);
 }
 
-fn attempt(facts: &Facts, Registration { incarnation, origin, .. }: &Registration, broker: &mut Broker) {
+fn attempt(
+    facts: &Facts,
+    Registration {
+        incarnation, origin, ..
+    }: &Registration,
+    broker: &mut Broker,
+) {
     let same = broker.last_attempt.filter(|last| last.incarnation == *incarnation);
     if same.is_none() {
         broker.previous_incarnation = broker.last_attempt.or(broker.previous_incarnation);
@@ -65,21 +83,33 @@ fn identify(facts: &Facts, id: i32, process: Option<ProcessId>, state: &mut Stat
 
 /// A controller answers a registration.
 pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
-    let Some(request) = facts.request.filter(|request| state.pdus.named_broker(*request).is_some()) else { return };
-    let epoch = facts.message.int(const { BROKER_REGISTRATION_RESPONSE.ord("BrokerEpoch") });
+    let Some(request) = facts
+        .request
+        .filter(|request| state.pdus.named_broker(*request).is_some())
+    else {
+        return;
+    };
+    let epoch = facts
+        .message
+        .int(const { BROKER_REGISTRATION_RESPONSE.ord("BrokerEpoch") });
     let epoch = epoch.filter(|_| facts.error_code() == Some(NONE));
     if let Some(Requester::Broker(process)) = state.connection(facts.connection).requesters.at(request) {
         let (answer, change) = match facts.error_code() {
             Some(NONE) => (Ok(epoch.unwrap_or(-1)), Some(Change::RegistrationAccepted(process))),
             error => {
                 let error = error.unwrap_or(NONE);
-                (Err(error), is_final_error(error).then_some(Change::RegistrationRejected { process, error }))
+                (
+                    Err(error),
+                    is_final_error(error).then_some(Change::RegistrationRejected { process, error }),
+                )
             }
         };
         state.processes.record_registration_result(process, answer, facts.id);
         state.changes.record(facts.id, change);
     }
-    let RequestInfo::Registration(asked) = facts.request_info else { return };
+    let RequestInfo::Registration(asked) = facts.request_info else {
+        return;
+    };
     state.controllers.entry(asked.cluster).record_response(
         facts.server,
         facts.id,
@@ -91,15 +121,33 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
         (last.error, last.is_accepted) = (facts.error_code(), epoch.is_some());
     }
     if let Some(epoch) = epoch {
-        let Registration { incarnation, origin, .. } = **asked;
-        accept(asked, AcceptedRegistration { request, response: facts.id, incarnation, epoch, origin }, state);
+        let Registration {
+            incarnation, origin, ..
+        } = **asked;
+        accept(
+            asked,
+            AcceptedRegistration {
+                request,
+                response: facts.id,
+                incarnation,
+                epoch,
+                origin,
+            },
+            state,
+        );
     }
 }
 
 fn accept(asked: &Registration, accepted: AcceptedRegistration, state: &mut State) {
-    let (broker, owner) = (state.brokers.entry((asked.cluster, asked.broker)), (asked.broker, accepted.request));
+    let (broker, owner) = (
+        state.brokers.entry((asked.cluster, asked.broker)),
+        (asked.broker, accepted.request),
+    );
     // A running process that only updates its registration stays what it is.
-    if broker.accepted.is_none_or(|before| before.incarnation != asked.incarnation) {
+    if broker
+        .accepted
+        .is_none_or(|before| before.incarnation != asked.incarnation)
+    {
         broker.status = BrokerStatus::Fenced;
     }
     (broker.accepted, broker.fenced, broker.shutting_down) = (Some(accepted), None, None);
@@ -107,43 +155,76 @@ fn accept(asked: &Registration, accepted: AcceptedRegistration, state: &mut Stat
     let before = std::mem::replace(&mut broker.directories, asked.directories.clone());
     state.last_registration = Some((asked.cluster, asked.broker, accepted.request));
     let cluster = state.clusters.entry(asked.cluster);
-    for given_up in before.iter().filter(|id| !asked.directories.contains(id)).map(|id| u128::from_be_bytes(*id)) {
-        if cluster.directories.get(&given_up).is_some_and(|(of, _)| *of == asked.broker) {
+    for given_up in before
+        .iter()
+        .filter(|id| !asked.directories.contains(id))
+        .map(|id| u128::from_be_bytes(*id))
+    {
+        if cluster
+            .directories
+            .get(&given_up)
+            .is_some_and(|(of, _)| *of == asked.broker)
+        {
             cluster.directories.remove(&given_up);
         }
     }
     cluster.with_rack = asked.has_rack.then_some(owner).or(cluster.with_rack);
-    asked.directories.iter().for_each(|id| *cluster.directories.entry(u128::from_be_bytes(*id)) = owner);
+    asked
+        .directories
+        .iter()
+        .for_each(|id| *cluster.directories.entry(u128::from_be_bytes(*id)) = owner);
 }
 
 /// Learns the session timeout: another process is refused until the session of the previous one has timed out.
 fn learn_timeout(facts: &Facts, asked: &Registration, state: &mut State) {
-    let Some(broker) = state.broker(asked.cluster, asked.broker) else { return };
-    let is_other = broker.accepted.is_some_and(|accepted| accepted.incarnation != asked.incarnation);
-    let Some(pulse) = broker.heartbeat.map(|heartbeat| heartbeat.history).filter(|_| is_other) else { return };
-    let asked_at =
-        broker.last_attempt.filter(|last| Some(last.request) == facts.request).map_or(facts.now, |last| last.time);
+    let Some(broker) = state.broker(asked.cluster, asked.broker) else {
+        return;
+    };
+    let is_other = broker
+        .accepted
+        .is_some_and(|accepted| accepted.incarnation != asked.incarnation);
+    let Some(pulse) = broker.heartbeat.map(|heartbeat| heartbeat.history).filter(|_| is_other) else {
+        return;
+    };
+    let asked_at = broker
+        .last_attempt
+        .filter(|last| Some(last.request) == facts.request)
+        .map_or(facts.now, |last| last.time);
     let Some(lived) = pulse.silence(asked_at) else { return };
     match facts.error_code() {
         Some(DUPLICATE_BROKER_REGISTRATION) => {
             state.update_timeout_bounds(asked.cluster, |timeout| timeout.record_survived(lived))
         }
-        Some(NONE) => state
-            .update_timeout_bounds(asked.cluster, |timeout| timeout.record_expired_within(facts.now - pulse.last.time)),
+        Some(NONE) => state.update_timeout_bounds(asked.cluster, |timeout| {
+            timeout.record_expired_within(facts.now - pulse.last.time)
+        }),
         _ => {}
     }
 }
 
 /// A broker sends a heartbeat.
 pub(crate) fn on_heartbeat_request(facts: &Facts, beat: &HeartbeatRequest, state: &mut State) {
-    let HeartbeatRequest { cluster, broker: id, epoch, offset, wants_fence, wants_shutdown } = *beat;
+    let HeartbeatRequest {
+        cluster,
+        broker: id,
+        epoch,
+        offset,
+        wants_fence,
+        wants_shutdown,
+    } = *beat;
     let mut before = None;
     if state.cluster_of(facts.connection).is_none() {
         before = state.status_in_placeholder_cluster(id, epoch);
         let known = state
             .placeholder_clusters
-            .get_or_insert_with(id, || PlaceholderClusters { newest: cluster, is_only: true });
-        *known = PlaceholderClusters { newest: cluster, is_only: known.is_only && known.newest == cluster };
+            .get_or_insert_with(id, || PlaceholderClusters {
+                newest: cluster,
+                is_only: true,
+            });
+        *known = PlaceholderClusters {
+            newest: cluster,
+            is_only: known.is_only && known.newest == cluster,
+        };
     }
     let mut timeout = state.timeout_bounds(cluster);
     let broker = state.brokers.entry((cluster, id));
@@ -151,10 +232,23 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, beat: &HeartbeatRequest, state
     if let Some(before) = before.filter(|_| broker.heartbeat.is_none()) {
         broker.status = before;
     }
-    let beat = Heartbeat { time: facts.now, epoch, offset, is_leaving: wants_fence || wants_shutdown };
-    let mut pulse = broker.heartbeat.map_or(HeartbeatHistory::new(beat), |known| known.history);
+    let beat = Heartbeat {
+        time: facts.now,
+        epoch,
+        offset,
+        is_leaving: wants_fence || wants_shutdown,
+    };
+    let mut pulse = broker
+        .heartbeat
+        .map_or(HeartbeatHistory::new(beat), |known| known.history);
     pulse.record_heartbeat(beat, &mut timeout);
-    (broker.heartbeat, broker.client) = (Some(LastHeartbeat { request: facts.id, history: pulse }), Some(facts.client));
+    (broker.heartbeat, broker.client) = (
+        Some(LastHeartbeat {
+            request: facts.id,
+            history: pulse,
+        }),
+        Some(facts.client),
+    );
     broker.offline_directories = offline_directories(&facts.message).map(|(id, _)| id).collect();
     if wants_shutdown {
         broker.fenced = None;
@@ -165,17 +259,25 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, beat: &HeartbeatRequest, state
     } else {
         None
     };
-    for change in is_unregistered.then_some(BrokerChange::FirstHeartbeat { epoch }).into_iter().chain(asks) {
+    for change in is_unregistered
+        .then_some(BrokerChange::FirstHeartbeat { epoch })
+        .into_iter()
+        .chain(asks)
+    {
         state.changes.record(facts.id, Some(Change::Broker(id, change)));
     }
     *state.timeouts.entry(cluster) = timeout;
-    let process = state.processes.record_heartbeat(state.known_cluster_id(cluster), id, epoch, facts.id);
+    let process = state
+        .processes
+        .record_heartbeat(state.known_cluster_id(cluster), id, epoch, facts.id);
     identify(facts, id, process, state);
 }
 
 /// A controller says whether a broker is fenced, and whether it may shut down.
 pub(crate) fn on_heartbeat_response(facts: &Facts, answer: &HeartbeatResponse, state: &mut State) {
-    let RequestInfo::Heartbeat(beat) = facts.request_info else { return };
+    let RequestInfo::Heartbeat(beat) = facts.request_info else {
+        return;
+    };
     state.controllers.entry(beat.cluster).record_response(
         facts.server,
         facts.id,
@@ -197,13 +299,26 @@ pub(crate) fn on_heartbeat_response(facts: &Facts, answer: &HeartbeatResponse, s
         Some(true) => BrokerStatus::CatchingUp,
         _ => BrokerStatus::Running,
     };
-    let begins = FencedPeriod { response: facts.id, began: facts.now, epoch: beat.epoch, offset: beat.offset };
-    let fenced = broker.fenced.filter(|fenced| fenced.epoch == beat.epoch).unwrap_or(begins);
+    let begins = FencedPeriod {
+        response: facts.id,
+        began: facts.now,
+        epoch: beat.epoch,
+        offset: beat.offset,
+    };
+    let fenced = broker
+        .fenced
+        .filter(|fenced| fenced.epoch == beat.epoch)
+        .unwrap_or(begins);
     broker.fenced = (is_fenced == Some(true) && !beat.wants_shutdown).then_some(fenced);
     match standing {
         BrokerStatus::Running => broker.running_at = Some(facts.now),
         BrokerStatus::Gone => (broker.shutting_down, broker.shutdown_granted) = (None, Some((beat.epoch, facts.id))),
         _ => {}
     }
-    state.changes.record(facts.id, broker.set_status(standing).map(|change| Change::Broker(beat.broker, change)));
+    state.changes.record(
+        facts.id,
+        broker
+            .set_status(standing)
+            .map(|change| Change::Broker(beat.broker, change)),
+    );
 }

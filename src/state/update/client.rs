@@ -38,12 +38,18 @@ pub(crate) fn on_lookup_request(facts: &Facts, state: &mut State) -> RequestInfo
 pub(crate) fn record_topic_ids(facts: &Facts, state: &mut State) {
     for (name, id) in metadata::topics(facts.kind.id, &facts.message) {
         if let Some(id) = id {
-            state.names.record_topic_name(id, state.names.intern(NameKind::Topic, name), facts.id);
+            state
+                .names
+                .record_topic_name(id, state.names.intern(NameKind::Topic, name), facts.id);
         }
     }
     if facts.kind.id == CREATE_TOPICS_RESPONSE.id && !state.failing_topics.is_empty() {
-        let created = facts.errors.successful_targets(facts.kind, &facts.message, &state.names);
-        created.iter().for_each(|target| _ = state.failing_topics.remove(&(target.topic, UNKNOWN_TOPIC)));
+        let created = facts
+            .errors
+            .successful_targets(facts.kind, &facts.message, &state.names);
+        created
+            .iter()
+            .for_each(|target| _ = state.failing_topics.remove(&(target.topic, UNKNOWN_TOPIC)));
     }
 }
 
@@ -55,14 +61,21 @@ pub(crate) fn on_metadata_response(facts: &Facts, state: &mut State) {
         learn_replicas(facts, state);
     }
 
-    let failing =
-        || facts.errors.with_code(PERSISTENT_ERRORS).filter_map(|refusal| Some((refusal.topic?, refusal.code)));
+    let failing = || {
+        facts
+            .errors
+            .with_code(PERSISTENT_ERRORS)
+            .filter_map(|refusal| Some((refusal.topic?, refusal.code)))
+    };
     failing().for_each(|key| _ = state.failing_topics.get_or_insert_with(key, || (facts.now, facts.id)));
     if !state.failing_topics.is_empty() {
         let failing: HashSet<(Name, i64)> = failing().collect();
         for (name, _) in metadata::topics(facts.kind.id, &facts.message) {
             let topic = state.names.intern(NameKind::Topic, name);
-            let keys = PERSISTENT_ERRORS.iter().map(|error| (topic, *error)).filter(|key| !failing.contains(key));
+            let keys = PERSISTENT_ERRORS
+                .iter()
+                .map(|error| (topic, *error))
+                .filter(|key| !failing.contains(key));
             keys.for_each(|key| _ = state.failing_topics.remove(&key));
         }
     }
@@ -76,11 +89,21 @@ fn learn_addresses(facts: &Facts, state: &mut State) {
         state.advertised.record(id, host, port, &state.names);
     }
     let search = &mut state.clients.all.entry(facts.client).bootstrap;
-    *search = Some(match search.filter(|search| search.is_ongoing(facts.now) && facts.errors.is_empty()) {
-        Some(known) if facts.now - known.last_at < AT_ONCE => known,
-        Some(known) => BootstrapAttempts { last_at: facts.now, count: known.count.saturating_add(1), ..known },
-        None => BootstrapAttempts { began: facts.now, last_at: facts.now, count: 1 },
-    });
+    *search = Some(
+        match search.filter(|search| search.is_ongoing(facts.now) && facts.errors.is_empty()) {
+            Some(known) if facts.now - known.last_at < AT_ONCE => known,
+            Some(known) => BootstrapAttempts {
+                last_at: facts.now,
+                count: known.count.saturating_add(1),
+                ..known
+            },
+            None => BootstrapAttempts {
+                began: facts.now,
+                last_at: facts.now,
+                count: 1,
+            },
+        },
+    );
 }
 
 fn learn_cluster(facts: &Facts, state: &mut State) {
@@ -95,18 +118,28 @@ fn learn_cluster(facts: &Facts, state: &mut State) {
 
 fn learn_replicas(facts: &Facts, state: &mut State) {
     let running = OnceCell::<HashSet<i32>>::new();
-    let is_down =
-        |id| !running.get_or_init(|| metadata::brokers(&facts.message).map(|(id, ..)| id).collect()).contains(&id);
+    let is_down = |id| {
+        !running
+            .get_or_init(|| metadata::brokers(&facts.message).map(|(id, ..)| id).collect())
+            .contains(&id)
+    };
     for (topic, news) in IsrUpdate::from_metadata(&facts.message) {
-        if let Some(known) = state.replicas.apply(&news, IsrSource::Metadata, facts.pdu_ref(), is_down) {
-            known.topic.get_or_insert_with(|| state.names.intern(NameKind::Topic, topic));
+        if let Some(known) = state
+            .replicas
+            .apply(&news, IsrSource::Metadata, facts.pdu_ref(), is_down)
+        {
+            known
+                .topic
+                .get_or_insert_with(|| state.names.intern(NameKind::Topic, topic));
         }
     }
 }
 
 /// A client is told who its coordinator is, or that there is none.
 pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
-    let RequestInfo::Lookup(name) = facts.request_info else { return };
+    let RequestInfo::Lookup(name) = facts.request_info else {
+        return;
+    };
     learn_addresses(facts, state);
     let (is_found, client) = (facts.errors.errors.is_empty(), state.clients.all.entry(facts.client));
     // Without a coordinator it has a reason to ask for the brokers again.
@@ -123,19 +156,34 @@ pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
         (client.is_ready_to_work, client.transaction_end) = (true, facts.id);
     }
     if let Some(transaction) = client.transactional_id.filter(|_| is_served) {
-        let again = state.clients.producers.get(&transaction).is_some_and(|before| before.client == facts.client);
+        let again = state
+            .clients
+            .producers
+            .get(&transaction)
+            .is_some_and(|before| before.client == facts.client);
         state.clients.producers.insert(
             transaction,
-            TransactionalProducer { client: facts.client, response: facts.id, is_repeated: again },
+            TransactionalProducer {
+                client: facts.client,
+                response: facts.id,
+                is_repeated: again,
+            },
         );
     }
 }
 
 /// A controller answers a request that a broker has forwarded. The time counts from the first refusal.
 pub(crate) fn on_envelope_response(facts: &Facts, state: &mut State) {
-    let refused = facts.request.filter(|_| facts.error_code() == Some(const { code("NOT_CONTROLLER") }));
+    let refused = facts
+        .request
+        .filter(|_| facts.error_code() == Some(const { code("NOT_CONTROLLER") }));
     state.clients.has_rejected_forwards |= refused.is_some();
     let known = &mut state.clients.all.entry(facts.client).rejected_forward;
-    *known =
-        refused.map(|request| known.unwrap_or(RejectedForward { request, server: facts.server, began: facts.now }));
+    *known = refused.map(|request| {
+        known.unwrap_or(RejectedForward {
+            request,
+            server: facts.server,
+            began: facts.now,
+        })
+    });
 }

@@ -15,7 +15,10 @@ use crate::state::group::{Assignment, GroupMember, record_state};
 
 /// A member asks its group. Returns what has to be kept of the request.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
-    let (group, id) = (state.names.intern(NameKind::Group, request.group), MemberId::of(request.member_id));
+    let (group, id) = (
+        state.names.intern(NameKind::Group, request.group),
+        MemberId::of(request.member_id),
+    );
     let has_assignors = facts.kind.id == JOIN_GROUP_REQUEST.id;
     let known = state.groups.get(&group).and_then(|known| known.members.get(&id?));
     let asked = PendingGroupRequest {
@@ -50,9 +53,13 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
         // A member may have joined before the capture began. A consumer without members only commits offsets.
         MemberAction::Stay => {
             let known = state.groups.entry(group);
-            id.into_iter().for_each(|id| _ = known.record_member(id, member(&asked, facts)));
+            id.into_iter()
+                .for_each(|id| _ = known.record_member(id, member(&asked, facts)));
             if let Some(partitions) = request.assigned_partitions(&state.names).filter(|_| facts.is_complete) {
-                known.assignment = Some(Box::new(Assignment { by: (facts.client, facts.pdu_ref()), partitions }));
+                known.assignment = Some(Box::new(Assignment {
+                    by: (facts.client, facts.pdu_ref()),
+                    partitions,
+                }));
             }
         }
         MemberAction::Leave => leaves(facts, request, group, state),
@@ -62,7 +69,12 @@ pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut Stat
 }
 
 fn member(asked: &PendingGroupRequest, facts: &Facts) -> GroupMember {
-    let PendingGroupRequest { instance_id: instance, timeouts: limits, time: began, .. } = *asked;
+    let PendingGroupRequest {
+        instance_id: instance,
+        timeouts: limits,
+        time: began,
+        ..
+    } = *asked;
     let seen = facts.request.unwrap_or(facts.id);
     GroupMember {
         client: facts.client,
@@ -79,8 +91,10 @@ fn member(asked: &PendingGroupRequest, facts: &Facts) -> GroupMember {
 
 fn leaves(facts: &Facts, request: &GroupRequest, group: Name, state: &mut State) {
     for leaving in request.leaving_members() {
-        let member =
-            state.groups.get_mut(&group).and_then(|known| known.members.remove(&MemberId::of(leaving.member_id)?));
+        let member = state
+            .groups
+            .get_mut(&group)
+            .and_then(|known| known.members.remove(&MemberId::of(leaving.member_id)?));
         let client = member.map_or(facts.client, |member| member.client);
         // The connection of a member that says why it leaves does not matter.
         let is_odd =
@@ -89,13 +103,18 @@ fn leaves(facts: &Facts, request: &GroupRequest, group: Name, state: &mut State)
         if let Some(membership) = state.clients.membership_mut(client) {
             membership.on_leave(is_odd.then_some(facts.connection), is_late, facts.now);
         }
-        state.changes.record(facts.id, (!is_late).then_some(Change::Group(group, GroupChange::Left(client))));
+        state.changes.record(
+            facts.id,
+            (!is_late).then_some(Change::Group(group, GroupChange::Left(client))),
+        );
     }
 }
 
 /// The group answers.
 pub(crate) fn on_response(facts: &Facts, response: &GroupResponse, state: &mut State) {
-    let Some(asked) = facts.request_info.group_request() else { return };
+    let Some(asked) = facts.request_info.group_request() else {
+        return;
+    };
     take_answer(facts, (asked, response), state);
     record_state(&mut state.groups, asked.group, facts.now);
 }
@@ -112,31 +131,48 @@ fn take_answer(facts: &Facts, (asked, response): (&PendingGroupRequest, &GroupRe
     }
     let id = MemberId::of(response.member_id).filter(|_| asked.is_join && response.generation.is_some());
     let has_joined = id.is_some_and(|id| group.record_member(id, member(asked, facts)));
-    let removed: Vec<(MemberId, ClientKey)> =
-        group.unlisted_members(response.listed_members(facts.kind)).map(|(id, member)| (id, member.client)).collect();
+    let removed: Vec<(MemberId, ClientKey)> = group
+        .unlisted_members(response.listed_members(facts.kind))
+        .map(|(id, member)| (id, member.client))
+        .collect();
     for (id, client) in removed {
         group.members.remove(&id);
-        state.clients.membership_mut(client).into_iter().for_each(Membership::on_removed);
+        state
+            .clients
+            .membership_mut(client)
+            .into_iter()
+            .for_each(Membership::on_removed);
     }
     group.last_joined = has_joined.then_some(facts.client).or(group.last_joined);
-    let lacks_topics = response.generation.map(|_| response.missing_topics(facts.kind).is_some());
+    let lacks_topics = response
+        .generation
+        .map(|_| response.missing_topics(facts.kind).is_some());
     if let Some(membership) = state.clients.membership_mut(facts.client) {
         if has_joined {
             membership.on_joined(asked.timeouts, facts.now);
         }
-        lacks_topics.into_iter().for_each(|waits| membership.set_waiting(waits, facts.now));
+        lacks_topics
+            .into_iter()
+            .for_each(|waits| membership.set_waiting(waits, facts.now));
     }
     group.lacks_topics = lacks_topics.unwrap_or(group.lacks_topics);
     group.rebalance.take_if(|_| facts.kind.id == SYNC_GROUP_RESPONSE.id);
     if let Some(count) = response.assigned_partition_count(facts.kind) {
         let member = asked.member.or(id).and_then(|id| group.members.get_mut(&id));
-        member.into_iter().for_each(|member| member.assigned = Some((count, facts.pdu_ref())));
+        member
+            .into_iter()
+            .for_each(|member| member.assigned = Some((count, facts.pdu_ref())));
     }
-    let is_rebalanced = response.generation.is_some_and(|generation| group.record_generation(generation));
+    let is_rebalanced = response
+        .generation
+        .is_some_and(|generation| group.record_generation(generation));
     if is_rebalanced && !has_joined {
         group.count_rebalance(facts.client, facts.pdu_ref());
     }
-    let changes = [(has_joined, GroupChange::Joined(facts.client)), (is_rebalanced, GroupChange::Rebalanced)];
+    let changes = [
+        (has_joined, GroupChange::Joined(facts.client)),
+        (is_rebalanced, GroupChange::Rebalanced),
+    ];
     for (_, change) in changes.into_iter().filter(|(has_happened, _)| *has_happened) {
         state.changes.record(facts.id, Some(Change::Group(asked.group, change)));
     }

@@ -38,7 +38,9 @@ pub(crate) fn on_tcp_header(id: ConnectionId, tick: &TcpHeader, state: &mut Stat
     let is_inside = connection.flows[own].is_inside_message()
         || (connection.is_one_way && connection.latency.wire.is_released_by_ack(tick));
     if let Some(sample) = connection.latency.wire.on_segment(tick, is_inside) {
-        let delay = times.delays.entry((connection.endpoints[own].host, connection.endpoints[other].host));
+        let delay = times
+            .delays
+            .entry((connection.endpoints[own].host, connection.endpoints[other].host));
         connection.latency.wire.round_trips[own] = Some(delay.add_sample(sample, tick.scale != WindowScale::Unknown));
         connection.latency.is_delay_reliable = delay.is_reliable();
     }
@@ -61,11 +63,21 @@ pub(crate) fn on_request(api: i16, (began, now): (Timestamp, Timestamp), connect
 /// A follower sends a Fetch request. Its connection still has the offsets of the one before.
 pub(crate) fn on_follower_fetch(view: &StructView, id: ConnectionId, now: Timestamp, state: &mut State) {
     let (connection, times) = state.connection_and_latency_mut(id);
-    let Some((follower, leader)) = connection.fetch_config.replica_id.zip(connection.server()) else { return };
+    let Some((follower, leader)) = connection.fetch_config.replica_id.zip(connection.server()) else {
+        return;
+    };
     for asked in fetch::partitions(FETCH_REQUEST.id, view) {
-        if let Some(before) = connection.fetch_offsets.get(&asked.key()).filter(|before| **before < asked.offset) {
-            let confirmation =
-                FollowerAck { follower, partition: asked.index, offsets: *before..asked.offset, time: now };
+        if let Some(before) = connection
+            .fetch_offsets
+            .get(&asked.key())
+            .filter(|before| **before < asked.offset)
+        {
+            let confirmation = FollowerAck {
+                follower,
+                partition: asked.index,
+                offsets: *before..asked.offset,
+                time: now,
+            };
             times.follower_acks.entry(leader.host).add(confirmation);
         }
     }
@@ -76,19 +88,30 @@ pub(crate) fn find_slowest_follower(view: &StructView, id: ConnectionId, asked_a
     /// A request has few partitions with many records, or they are alike.
     const MOST_PARTITIONS: usize = 16;
     let connection = state.connection(id);
-    let Some(confirmations) = connection.server().and_then(|leader| state.latency.follower_acks.get(&leader.host))
+    let Some(confirmations) = connection
+        .server()
+        .and_then(|leader| state.latency.follower_acks.get(&leader.host))
     else {
         return;
     };
     let (since, mut all) = (
-        connection.latency.accounted_until.map_or(asked_at, |booked| booked.max(asked_at)),
+        connection
+            .latency
+            .accounted_until
+            .map_or(asked_at, |booked| booked.max(asked_at)),
         smallvec::SmallVec::<[_; MOST_PARTITIONS]>::new(),
     );
     produce::for_each_appended(view, &state.names, |target, offset, _| {
-        all.extend(target.partition.filter(|_| all.len() < MOST_PARTITIONS).map(|number| (number, offset)))
+        all.extend(
+            target
+                .partition
+                .filter(|_| all.len() < MOST_PARTITIONS)
+                .map(|number| (number, offset)),
+        )
     });
-    let stragglers =
-        all.into_iter().filter_map(|(number, offset)| confirmations.slowest_follower(number.into(), offset, since));
+    let stragglers = all
+        .into_iter()
+        .filter_map(|(number, offset)| confirmations.slowest_follower(number.into(), offset, since));
     state.connection_mut(id).latency.outcome.slowest_follower = stragglers.max_by_key(|it| it.to);
 }
 
@@ -103,14 +126,27 @@ pub(crate) fn on_exchange_end(
     let (connection, times) = state.connection_and_latency_mut(id);
     let (client, fetching) = (connection.client_key(side, call.request), connection.fetch_config);
     let (key, clock) = (
-        BreakdownKey { client, server: connection.endpoints[side.other() as usize], role: connection.latency.role },
+        BreakdownKey {
+            client,
+            server: connection.endpoints[side.other() as usize],
+            role: connection.latency.role,
+        },
         &mut connection.latency,
     );
     let exchange = exchange(call, answered.map(|first| (first, seen.time)), side, (clock, fetching));
     let booking = clock.account_exchange(&exchange);
-    let ended =
-        FinishedExchange { call, seen, side, booking: &booking, fetching, outcome: std::mem::take(&mut clock.outcome) };
-    ended.count(times.breakdowns.get_or_insert_with(key, || LatencyBreakdown::new(seen)), clock);
+    let ended = FinishedExchange {
+        call,
+        seen,
+        side,
+        booking: &booking,
+        fetching,
+        outcome: std::mem::take(&mut clock.outcome),
+    };
+    ended.count(
+        times.breakdowns.get_or_insert_with(key, || LatencyBreakdown::new(seen)),
+        clock,
+    );
     if answered.is_some() {
         times.timings.add(seen.pdu, booking.timing);
     }
@@ -123,10 +159,17 @@ pub(crate) fn on_exchange_end(
 /// A response comes whose request is not in the capture.
 pub(crate) fn on_unmatched_response((id, side): (ConnectionId, Side), seen: PduRef, state: &mut State) {
     let (connection, times) = state.connection_and_latency_mut(id);
-    let (client, server) = (connection.client_key(side, seen.pdu), connection.endpoints[side.other() as usize]);
+    let (client, server) = (
+        connection.client_key(side, seen.pdu),
+        connection.endpoints[side.other() as usize],
+    );
     let shares = connection.latency.account_unmatched_response(side, seen.time);
     connection.latency.outcome = ResponseOutcome::default();
-    let account = times.breakdowns.get_mut(&BreakdownKey { client, server, role: connection.latency.role });
+    let account = times.breakdowns.get_mut(&BreakdownKey {
+        client,
+        server,
+        role: connection.latency.role,
+    });
     account.into_iter().for_each(|account| account.phases.add(&shares));
 }
 
@@ -182,7 +225,16 @@ struct FinishedExchange<'a> {
 impl FinishedExchange<'_> {
     /// Adds it to its account. The clock still has the API of the call before.
     fn count(&self, account: &mut LatencyBreakdown, clock: &mut LatencyTracker) {
-        let (FinishedExchange { call, seen, side, booking, .. }, api) = (*self, self.call.api.0);
+        let (
+            FinishedExchange {
+                call,
+                seen,
+                side,
+                booking,
+                ..
+            },
+            api,
+        ) = (*self, self.call.api.0);
         account.exchanges = Occurrences::after(Some(account.exchanges), seen);
         account.phases.add(&booking.before);
         account.phases.add(&booking.during);
@@ -204,7 +256,9 @@ impl FinishedExchange<'_> {
         {
             self.count_load(account);
         }
-        let Some((queue, _)) = booking.timing.queue_and_service else { return };
+        let Some((queue, _)) = booking.timing.queue_and_service else {
+            return;
+        };
         match clock.last_api.filter(|_| queue >= NOTICEABLE_DELAY) {
             Some(before) if FETCHES.contains(&before) && !FETCHES.contains(&api) && is_workload_api(api) => {
                 let earlier = account.behind_fetch.as_deref().copied();
@@ -223,13 +277,17 @@ impl FinishedExchange<'_> {
     fn count_load(&self, LatencyBreakdown { load, .. }: &mut LatencyBreakdown) {
         let sent = self.call.fact.info.produce().map(|sending| sending.records.into());
         load.requests = load.requests.saturating_add(1);
-        load.records = load.records.saturating_add(sent.or(self.outcome.fetch.map(|haul| haul.records)).unwrap_or(0));
+        load.records = load
+            .records
+            .saturating_add(sent.or(self.outcome.fetch.map(|haul| haul.records)).unwrap_or(0));
         load.coalesced = load.coalesced.saturating_add(self.call.fact.shares_segment.into());
         if let Some((queue, service)) = self.booking.timing.queue_and_service {
             let own =
                 (service - self.booking.timing.long_poll - self.booking.during[Phase::Throttle]).max(TimeDelta::ZERO);
-            (load.timed, load.queued) =
-                (load.timed.saturating_add(1), load.queued.saturating_add((queue >= NOTICEABLE_DELAY).into()));
+            (load.timed, load.queued) = (
+                load.timed.saturating_add(1),
+                load.queued.saturating_add((queue >= NOTICEABLE_DELAY).into()),
+            );
             (load.queue, load.service, load.longest) = (load.queue + queue, load.service + own, load.longest.max(own));
         }
     }
@@ -237,11 +295,26 @@ impl FinishedExchange<'_> {
     fn count_haul(&self, haul: FetchStats, LatencyBreakdown { fetches: reads, .. }: &mut LatencyBreakdown) {
         /// librdkafka's default of `fetch.queue.backoff.ms`.
         const BACKOFF: std::ops::Range<TimeDelta> = TimeDelta::from_millis(950)..TimeDelta::from_millis(1100);
-        let (FetchConfig { max_wait: wait, min_bytes, limits, .. }, pause, asked) =
-            (self.fetching, self.booking.before[Phase::Client], self.booking.timing.long_poll);
+        let (
+            FetchConfig {
+                max_wait: wait,
+                min_bytes,
+                limits,
+                ..
+            },
+            pause,
+            asked,
+        ) = (
+            self.fetching,
+            self.booking.before[Phase::Client],
+            self.booking.timing.long_poll,
+        );
         if haul.has_backlog {
-            (reads.with_backlog, reads.bytes, reads.limits) =
-                (reads.with_backlog.saturating_add(1), reads.bytes.saturating_add(haul.bytes), limits);
+            (reads.with_backlog, reads.bytes, reads.limits) = (
+                reads.with_backlog.saturating_add(1),
+                reads.bytes.saturating_add(haul.bytes),
+                limits,
+            );
         }
         reads.pauses = reads.pauses.saturating_add((pause >= NOTICEABLE_DELAY).into());
         reads.backoffs = reads.backoffs.saturating_add(BACKOFF.contains(&pause).into());
@@ -265,10 +338,21 @@ impl FinishedExchange<'_> {
     }
 
     fn learn_habit(&self, habits: &mut ClientPatterns, clock: &LatencyTracker) {
-        let (FinishedExchange { call, seen, side, outcome, .. }, busy) = (*self, self.booking.during.sum(&Phase::BUSY));
+        let (
+            FinishedExchange {
+                call,
+                seen,
+                side,
+                outcome,
+                ..
+            },
+            busy,
+        ) = (*self, self.booking.during.sum(&Phase::BUSY));
         if let Some(sends) = habits.produce.as_deref_mut() {
             sends.busy = sends.busy + busy;
-            sends.transactions = sends.transactions.saturating_add((call.api.0 == END_TXN_REQUEST.key).into());
+            sends.transactions = sends
+                .transactions
+                .saturating_add((call.api.0 == END_TXN_REQUEST.key).into());
         }
         match (call.fact.info.produce(), outcome.commit) {
             _ if outcome.has_error || !call.fact.is_complete => {}

@@ -14,7 +14,12 @@ use crate::state::replicas::IsrSource;
 
 /// Stores the facts from the records in a PDU.
 pub(crate) fn apply_records(facts: &Facts, state: &mut State) {
-    let Facts { connection, id: seen, now, .. } = *facts;
+    let Facts {
+        connection,
+        id: seen,
+        now,
+        ..
+    } = *facts;
     let cluster = state.cluster_of_log(connection);
     for entry in facts.log {
         match &entry.record {
@@ -25,7 +30,9 @@ pub(crate) fn apply_records(facts: &Facts, state: &mut State) {
                 let since = &mut state.logs.entry(cluster).waits_for_migration;
                 *since = since.or(Some((seen, now))).filter(|_| *waits);
             }
-            LogRecord::Registered { broker, directories, .. } => {
+            LogRecord::Registered {
+                broker, directories, ..
+            } => {
                 let owners = &mut state.clusters.entry(cluster).directories;
                 directories
                     .iter()
@@ -43,24 +50,41 @@ pub(crate) fn apply_records(facts: &Facts, state: &mut State) {
 /// Records what a new record says about the state of a broker.
 fn learn_state(entry: &LogEntry, cluster: Name, (on, seen): (ConnectionId, PduId), state: &mut State) {
     let offset = entry.offset;
-    let fenced = |is_fenced| if is_fenced { BrokerStatus::Fenced } else { BrokerStatus::Running };
+    let fenced = |is_fenced| {
+        if is_fenced {
+            BrokerStatus::Fenced
+        } else {
+            BrokerStatus::Running
+        }
+    };
     let (id, standing, change) = match entry.record {
-        LogRecord::Registered { broker, fenced: is_fenced, .. } => {
-            (broker, fenced(is_fenced), BrokerChange::RegisteredInLog { offset })
-        }
-        LogRecord::Fenced { broker, fenced: is_fenced } => {
-            (broker, fenced(is_fenced), BrokerChange::FencingInLog { offset, is_fenced })
-        }
-        LogRecord::ShuttingDown { broker } => {
-            (broker, BrokerStatus::ShuttingDown, BrokerChange::ShutdownInLog { offset })
-        }
+        LogRecord::Registered {
+            broker,
+            fenced: is_fenced,
+            ..
+        } => (broker, fenced(is_fenced), BrokerChange::RegisteredInLog { offset }),
+        LogRecord::Fenced {
+            broker,
+            fenced: is_fenced,
+        } => (
+            broker,
+            fenced(is_fenced),
+            BrokerChange::FencingInLog { offset, is_fenced },
+        ),
+        LogRecord::ShuttingDown { broker } => (
+            broker,
+            BrokerStatus::ShuttingDown,
+            BrokerChange::ShutdownInLog { offset },
+        ),
         LogRecord::Unregistered { broker } => (broker, BrokerStatus::Gone, BrokerChange::UnregisteredInLog { offset }),
         _ => return,
     };
     if !state.log(cluster).is_none_or(|log| log.progress.is_new(entry, on)) {
         return;
     }
-    let known = state.broker_key_for_log(cluster, id).and_then(|key| state.brokers.get_mut(&key));
+    let known = state
+        .broker_key_for_log(cluster, id)
+        .and_then(|key| state.brokers.get_mut(&key));
     let is_news = known.is_none_or(|broker| broker.set_status_from_log(standing, offset));
     if is_news || matches!(change, BrokerChange::RegisteredInLog { .. }) {
         state.changes.record(seen, Some(Change::Broker(id, change)));
@@ -71,8 +95,16 @@ fn learn_state(entry: &LogEntry, cluster: Name, (on, seen): (ConnectionId, PduId
 fn learn_process(entry: &LogEntry, cluster: Name, seen: PduId, state: &mut State) {
     let cluster = state.known_cluster_id(cluster);
     match &entry.record {
-        LogRecord::Registered { broker, incarnation, epoch, listener, .. } => {
-            state.processes.record_logged_registration((cluster, *broker), *incarnation, *epoch, *listener, seen);
+        LogRecord::Registered {
+            broker,
+            incarnation,
+            epoch,
+            listener,
+            ..
+        } => {
+            state
+                .processes
+                .record_logged_registration((cluster, *broker), *incarnation, *epoch, *listener, seen);
         }
         LogRecord::Fenced { broker, .. } | LogRecord::ShuttingDown { broker } | LogRecord::Unregistered { broker } => {
             state.processes.record_named_by_log((cluster, *broker), seen);
@@ -83,11 +115,19 @@ fn learn_process(entry: &LogEntry, cluster: Name, seen: PduId, state: &mut State
 
 /// If a broker was fenced after its last heartbeat, the time in between shows the session timeout.
 fn learn_fencing(entry: &LogEntry, cluster: Name, (on, time): (ConnectionId, Timestamp), state: &mut State) {
-    let LogRecord::Fenced { broker, fenced: true } = entry.record else { return };
+    let LogRecord::Fenced { broker, fenced: true } = entry.record else {
+        return;
+    };
     let is_new = !entry.in_snapshot && state.log(cluster).is_none_or(|log| log.progress.is_new(entry, on));
-    let Some((of, id)) = state.broker_key_for_log(cluster, broker).filter(|_| is_new) else { return };
+    let Some((of, id)) = state.broker_key_for_log(cluster, broker).filter(|_| is_new) else {
+        return;
+    };
     let mut timeout = state.timeout_bounds(of);
-    if let Some(heartbeat) = state.brokers.get_mut(&(of, id)).and_then(|broker| broker.heartbeat.as_mut()) {
+    if let Some(heartbeat) = state
+        .brokers
+        .get_mut(&(of, id))
+        .and_then(|broker| broker.heartbeat.as_mut())
+    {
         let written_at = entry.written_at(heartbeat.history.last.time, time);
         heartbeat.history.record_fencing(entry.offset, written_at, &mut timeout);
         state.update_timeout_bounds(of, |known| *known = timeout);

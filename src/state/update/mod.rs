@@ -46,8 +46,12 @@ pub(crate) const STATE_ONLY_MESSAGES: [u16; 22] = [
 ];
 
 /// The requests with which a client looks for a topic, a group or a transaction.
-const SEARCHES: [u16; 4] =
-    [METADATA_REQUEST.id, OFFSET_FETCH_REQUEST.id, FIND_COORDINATOR_REQUEST.id, INIT_PRODUCER_ID_REQUEST.id];
+const SEARCHES: [u16; 4] = [
+    METADATA_REQUEST.id,
+    OFFSET_FETCH_REQUEST.id,
+    FIND_COORDINATOR_REQUEST.id,
+    INIT_PRODUCER_ID_REQUEST.id,
+];
 
 /// Learns from a message. Returns what has to be kept of a request until its response.
 pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
@@ -85,7 +89,10 @@ pub(crate) fn apply_message(facts: &Facts, state: &mut State) -> RequestInfo {
         }
     }
     if is_of_leader(facts) {
-        state.connection_mut(facts.connection).first_leader_response.get_or_insert(facts.id);
+        state
+            .connection_mut(facts.connection)
+            .first_leader_response
+            .get_or_insert(facts.id);
     }
     if !facts.log.is_empty() {
         log::apply_records(facts, state);
@@ -123,7 +130,9 @@ fn learn_other(facts: &Facts, state: &mut State) {
         id if id == LIST_OFFSETS_REQUEST.id => progress::on_list_offsets_request(facts, state),
         id if id == ALTER_PARTITION_RESPONSE.id && facts.is_complete => {
             for news in IsrUpdate::from_alter_partition(&facts.message) {
-                state.replicas.apply(&news, IsrSource::AlterPartition, facts.pdu_ref(), |_| false);
+                state
+                    .replicas
+                    .apply(&news, IsrSource::AlterPartition, facts.pdu_ref(), |_| false);
             }
         }
         id if id == ENVELOPE_RESPONSE.id => client::on_envelope_response(facts, state),

@@ -25,8 +25,9 @@ use crate::state::partition::{PendingResume, ProducedPartition, Truncation};
 /// A consumer gets the response to a Fetch request.
 pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
     let (seen, client) = (facts.pdu_ref(), state.clients.all.entry(facts.client));
-    let longest_pause =
-        client.fetches.map_or(TimeDelta::ZERO, |before| before.longest_pause.max(seen.time - before.last.time));
+    let longest_pause = client.fetches.map_or(TimeDelta::ZERO, |before| {
+        before.longest_pause.max(seen.time - before.last.time)
+    });
     client.fetches = Some(FetchHistory {
         last: seen,
         connection: facts.errors.errors.is_empty().then_some(facts.connection),
@@ -35,7 +36,9 @@ pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
     let own_group = client.group().filter(|_| facts.client.id.is_some());
     let clock = &mut state.connection_mut(facts.connection).latency;
     clock.outcome.fetch = facts.is_complete.then(|| FetchStats::of(partitions));
-    let has_paused = clock.accounted_until.is_some_and(|answered| clock.last_request_at - answered >= NOTICEABLE_DELAY);
+    let has_paused = clock
+        .accounted_until
+        .is_some_and(|answered| clock.last_request_at - answered >= NOTICEABLE_DELAY);
     let mut read_for = None;
     for fetched in partitions {
         let reading = state.consumed.entry((facts.client, fetched.target));
@@ -61,19 +64,31 @@ pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], 
                     .get(client)
                     .is_none_or(|it| it.connections.iter().all(|id| state.connection(*id).is_closed()))
             };
-            let before =
-                resuming.and_then(|_| state.groups.get(&group)?.partitions.get(&fetched.target)?.restarts.as_deref());
+            let before = resuming.and_then(|_| {
+                state
+                    .groups
+                    .get(&group)?
+                    .partitions
+                    .get(&fetched.target)?
+                    .restarts
+                    .as_deref()
+            });
             // Instances that run side by side have not failed.
-            let before =
-                before.filter(|(_, client)| *client == facts.client || has_ended(*client)).map(|(starts, _)| *starts);
+            let before = before
+                .filter(|(_, client)| *client == facts.client || has_ended(*client))
+                .map(|(starts, _)| *starts);
             let progress = state.groups.entry(group).partitions.entry(fetched.target);
             progress.record_fetch_position(LagSample::of(fetched, facts.now));
-            resuming.into_iter().for_each(|resuming| starts(facts, fetched, (resuming, before), progress));
+            resuming
+                .into_iter()
+                .for_each(|resuming| starts(facts, fetched, (resuming, before), progress));
             progress.record_fetch_response(fetched.data_end, facts.client, seen);
             read_for = Some(group);
         }
     }
-    read_for.into_iter().for_each(|group| record_lag(&mut state.groups, group, facts.now));
+    read_for
+        .into_iter()
+        .for_each(|group| record_lag(&mut state.groups, group, facts.now));
 }
 
 /// A consumer fetches for the first time since it has asked where its group stands. `before` are the starts that it repeats.
@@ -83,24 +98,34 @@ fn starts(
     (resuming, before): (PendingResume, Option<RepeatedOffset>),
     progress: &mut GroupProgress,
 ) {
-    if let Some(offset) =
-        resuming.committed.filter(|offset| progress.committed.is_none_or(|known| known.offset != *offset))
+    if let Some(offset) = resuming
+        .committed
+        .filter(|offset| progress.committed.is_none_or(|known| known.offset != *offset))
     {
         (progress.committed, progress.stalled_commits) = (Some(CommittedOffset { offset, by: None }), None);
     }
     // An application may keep its offsets elsewhere.
     let is_at_offset = resuming.committed.is_none_or(|offset| offset == fetched.fetch_offset);
     progress.uncommitted_backlog = None;
-    progress.restarts = (is_at_offset && fetched.data_end.is_some())
-        .then(|| Box::new((RepeatedOffset::after(before, fetched.fetch_offset, facts.pdu_ref()), facts.client)));
+    progress.restarts = (is_at_offset && fetched.data_end.is_some()).then(|| {
+        Box::new((
+            RepeatedOffset::after(before, fetched.fetch_offset, facts.pdu_ref()),
+            facts.client,
+        ))
+    });
 }
 
 /// A client learns where a group stands.
 pub(super) fn on_offset_fetch_response(facts: &Facts, state: &mut State) {
-    let (RequestInfo::Lookup(group), true) = (facts.request_info, facts.errors.errors.is_empty()) else { return };
+    let (RequestInfo::Lookup(group), true) = (facts.request_info, facts.errors.errors.is_empty()) else {
+        return;
+    };
     for (target, offset) in offsets::committed_offsets(&facts.message, &state.names) {
-        let resuming =
-            PendingResume { group: *group, committed: (offset >= 0).then_some(offset), has_sought_end: false };
+        let resuming = PendingResume {
+            group: *group,
+            committed: (offset >= 0).then_some(offset),
+            has_sought_end: false,
+        };
         state.consumed.entry((facts.client, target)).resuming = Some(resuming);
     }
 }
@@ -110,7 +135,10 @@ pub(super) fn on_list_offsets_request(facts: &Facts, state: &mut State) {
     for (target, is_end) in offsets::list_offsets_partitions(&facts.message, &state.names) {
         if let Some(reading) = state.consumed.get_mut(&(facts.client, target)) {
             reading.rewinds = None;
-            reading.resuming.iter_mut().for_each(|resuming| resuming.has_sought_end = is_end);
+            reading
+                .resuming
+                .iter_mut()
+                .for_each(|resuming| resuming.has_sought_end = is_end);
         }
     }
 }
@@ -125,14 +153,18 @@ pub(super) fn on_commit_response(
     let by = (!commit.is_transactional).then_some((facts.client, facts.server));
     let (seen, group) = (facts.pdu_ref(), state.groups.entry(commit.group));
     let (mut has_advanced, mut step) = (false, CommitProgress::default());
-    for &(target, offset) in
-        commit.offsets.iter().filter(|(target, offset)| *offset >= 0 && !refused.contains(&Some(*target)))
+    for &(target, offset) in commit
+        .offsets
+        .iter()
+        .filter(|(target, offset)| *offset >= 0 && !refused.contains(&Some(*target)))
     {
         let mut reading = state.consumed.get_mut(&(facts.client, target));
         reading.iter_mut().for_each(|reading| reading.record_commit(offset));
         let has_records = reading.is_some_and(|reading| reading.has_records_from(offset));
         let progress = group.partitions.entry(target);
-        let records = progress.committed.map_or(0, |before| offset.saturating_sub(before.offset).max(0));
+        let records = progress
+            .committed
+            .map_or(0, |before| offset.saturating_sub(before.offset).max(0));
         step = CommitProgress {
             records: step.records.saturating_add(records),
             has_records: step.has_records || has_records,
@@ -156,7 +188,15 @@ pub(crate) fn on_produce_response(
     sending: Option<&ProduceInfo>,
     state: &mut State,
 ) {
-    let State { names, produced: writings, clients, servers, truncations, topic_deleted_at: topic_gone_at, .. } = state;
+    let State {
+        names,
+        produced: writings,
+        clients,
+        servers,
+        truncations,
+        topic_deleted_at: topic_gone_at,
+        ..
+    } = state;
     let stale_time = sending.and_then(|sending| sending.expired_timestamp);
     produce::for_each_appended(view, names, |target, offset, start| {
         let writing = writings.get_or_insert_with((client, target), || ProducedPartition {
@@ -177,13 +217,20 @@ pub(crate) fn on_produce_response(
         }
         (writing.last, writing.log_start_offset) = ((offset, server, seen.time), start);
         if let Some(name) = sending.and_then(|sending| sending.transactional_id) {
-            let ended = clients.get(client).map(|client| client.transaction_end).unwrap_or_default();
+            let ended = clients
+                .get(client)
+                .map(|client| client.transaction_end)
+                .unwrap_or_default();
             let is_open = |(known, _, seen): &(Name, i64, PduId)| *known == name && *seen > ended;
             writing.transaction = writing.transaction.filter(is_open).or(Some((name, offset, seen.pdu)));
         }
         if clients.has_two_clusters {
             let cluster = servers.get(server).broker_of;
-            clients.all.get_mut(&client).into_iter().for_each(|client| client.record_produce(target.topic, cluster));
+            clients
+                .all
+                .get_mut(&client)
+                .into_iter()
+                .for_each(|client| client.record_produce(target.topic, cluster));
         }
     });
 }

@@ -47,7 +47,9 @@ pub(crate) fn on_message(
     if let Some((_, client)) = client.filter(|_| facts.kind.id == FETCH_RESPONSE.id && quorum_message.rejects_node()) {
         // A controller is no broker.
         if !state.is_identified(client.node) {
-            state.processes.record_rejected_fetch((state.known_cluster_id(cluster), client.node), facts.id);
+            state
+                .processes
+                .record_rejected_fetch((state.known_cluster_id(cluster), client.node), facts.id);
         }
     }
     learn_connection(facts, quorum_message, cluster, state);
@@ -83,13 +85,20 @@ fn learn_question(facts: &Facts, quorum_message: &QuorumMessage, state: &mut Sta
     use QuorumContent::{BeginEpoch, EndEpoch, RegistrationRequest, VoteRequest};
     let question = quorum_message.to_pending(&state.names);
     // Only controllers send these requests, and only to each other.
-    if matches!(quorum_message.content, VoteRequest(_) | BeginEpoch { .. } | EndEpoch | RegistrationRequest { .. }) {
+    if matches!(
+        quorum_message.content,
+        VoteRequest(_) | BeginEpoch { .. } | EndEpoch | RegistrationRequest { .. }
+    ) {
         let voter = question.voter.map(|(id, _)| id);
         if let Some(voter) = voter {
             let [lowest, highest] = state.servers.all.entry(facts.server).voters.get_or_insert([voter; 2]);
             (*lowest, *highest) = (voter.min(*lowest), voter.max(*highest));
         }
-        question.node.into_iter().chain(voter).for_each(|node| *state.log_readers.entry(node) = None);
+        question
+            .node
+            .into_iter()
+            .chain(voter)
+            .for_each(|node| *state.log_readers.entry(node) = None);
     }
     question
 }
@@ -105,21 +114,38 @@ fn learn_answer(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, st
         return;
     };
     state.last_quorum_response_at = Some(facts.now);
-    if let Some(cluster) = question.cluster.filter(|_| AFTER_THE_CLUSTER.contains(&quorum_message.error)) {
+    if let Some(cluster) = question
+        .cluster
+        .filter(|_| AFTER_THE_CLUSTER.contains(&quorum_message.error))
+    {
         state.servers.all.entry(facts.server).cluster = Some((cluster, facts.id));
     }
     if let Some(leader) = quorum_message.leader.and_then(|claim| claim.node) {
         *state.log_readers.entry(leader) = None;
     }
-    let Some(node) = question.node.filter(|_| quorum_message.error == 0) else { return };
+    let Some(node) = question.node.filter(|_| quorum_message.error == 0) else {
+        return;
+    };
     // If it was running before the capture, it has registered then.
-    let is_new = !state.quorums.node(cluster, node).is_some_and(|known| known.fetches.started_before_capture());
-    state.log_readers.get_or_insert_with(node, || is_new.then_some(LogReader { first: facts.id, began: facts.now }));
+    let is_new = !state
+        .quorums
+        .node(cluster, node)
+        .is_some_and(|known| known.fetches.started_before_capture());
+    state.log_readers.get_or_insert_with(node, || {
+        is_new.then_some(LogReader {
+            first: facts.id,
+            began: facts.now,
+        })
+    });
 }
 
 /// A server checks the cluster id first. These errors therefore prove that the node belongs to the same cluster.
-const AFTER_THE_CLUSTER: [i64; 4] =
-    [code("NONE"), code("NOT_LEADER_OR_FOLLOWER"), code("FENCED_LEADER_EPOCH"), code("UNKNOWN_LEADER_EPOCH")];
+const AFTER_THE_CLUSTER: [i64; 4] = [
+    code("NONE"),
+    code("NOT_LEADER_OR_FOLLOWER"),
+    code("FENCED_LEADER_EPOCH"),
+    code("UNKNOWN_LEADER_EPOCH"),
+];
 
 /// What the request of a response has asked for.
 fn question(facts: &Facts) -> Option<QuorumContent> {
@@ -144,18 +170,32 @@ fn learn_client(
         return Some((number, state.quorum_nodes.get(number)?));
     };
     let is_second = is_duplicate_node(facts, quorum_message, (cluster, node), state);
-    let member = QuorumNode { cluster, node, is_duplicate: is_second };
+    let member = QuorumNode {
+        cluster,
+        node,
+        is_duplicate: is_second,
+    };
     let number = state.quorum_nodes.get_or_insert(member);
-    state.connection_mut(facts.connection).requesters.set(facts.id, Requester::Node(number));
+    state
+        .connection_mut(facts.connection)
+        .requesters
+        .set(facts.id, Requester::Node(number));
     Some((number, member))
 }
 
 /// Records what a second process with the same `node.id` does. It is refused, so it says nothing about the quorum.
 fn learn_second(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, number: QuorumNodeId, state: &mut State) {
-    if let QuorumContent::FetchRequest { replica: Some(node), offset, epoch } = quorum_message.content {
+    if let QuorumContent::FetchRequest {
+        replica: Some(node),
+        offset,
+        epoch,
+    } = quorum_message.content
+    {
         let end = state.quorums.get(cluster).and_then(Quorum::high_watermark);
         state.quorum_nodes.record_duplicate_fetch(number, epoch, offset, end);
-        state.changes.record(facts.id, Some(Change::DuplicateFetchStarted { node }));
+        state
+            .changes
+            .record(facts.id, Some(Change::DuplicateFetchStarted { node }));
         if let Some(turn) = log_fetch(facts) {
             state.quorums.record_fetch_connection(cluster, node, turn);
         }
@@ -181,7 +221,13 @@ fn learn_connection(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name
     if named.is_none() && node.is_none() && replica.is_none() {
         return;
     }
-    let server = node.map(|node| state.quorum_nodes.get_or_insert(QuorumNode { cluster, node, is_duplicate: false }));
+    let server = node.map(|node| {
+        state.quorum_nodes.get_or_insert(QuorumNode {
+            cluster,
+            node,
+            is_duplicate: false,
+        })
+    });
     if let Some(server) = server {
         state.connection_mut(facts.connection).nodes.set(facts.id, server);
         if matches!(
@@ -210,25 +256,37 @@ fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, st
         Some(leader) => {
             let change = quorums.record_leader(cluster, leader);
             if change.is_some() {
-                state.quorum_nodes.get_or_insert(QuorumNode { cluster, node: leader.node, is_duplicate: false });
+                state.quorum_nodes.get_or_insert(QuorumNode {
+                    cluster,
+                    node: leader.node,
+                    is_duplicate: false,
+                });
             }
             state.changes.record(seen, change);
         }
-        None => quorums.get_or_insert(cluster).record_no_leader(claim.epoch, seen, seen_at),
+        None => quorums
+            .get_or_insert(cluster)
+            .record_no_leader(claim.epoch, seen, seen_at),
     }
     let Some(node) = claim.node else { return };
     match quorum_message.content {
-        QuorumContent::EndEpoch => {
-            state.changes.record(seen, quorums.record_resignation(cluster, (node, claim.epoch), true, seen, seen_at))
-        }
+        QuorumContent::EndEpoch => state.changes.record(
+            seen,
+            quorums.record_resignation(cluster, (node, claim.epoch), true, seen, seen_at),
+        ),
         QuorumContent::BeginEpoch { voter } => {
             quorums.record_message(cluster, node, seen, seen_at);
-            voter.into_iter().for_each(|voter| quorums.get_or_insert(cluster).record_elector(voter));
+            voter
+                .into_iter()
+                .for_each(|voter| quorums.get_or_insert(cluster).record_elector(voter));
         }
         _ => {}
     }
     if let Some(given_up) = given_up {
-        state.changes.record(seen, quorums.record_resignation(cluster, given_up, false, seen, seen_at));
+        state.changes.record(
+            seen,
+            quorums.record_resignation(cluster, given_up, false, seen, seen_at),
+        );
     }
     // A refused node only learns the last known leader. Only messages from the leader, or from voters that follow it, prove
     // that it is still running.
@@ -257,18 +315,27 @@ fn learn_vote(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, stat
     let quorums = &mut state.quorums;
     match quorum_message.content {
         QuorumContent::VoteRequest(vote) => {
-            state.changes.record(facts.id, quorums.record_vote_request(cluster, vote, facts.id, facts.now));
+            state.changes.record(
+                facts.id,
+                quorums.record_vote_request(cluster, vote, facts.id, facts.now),
+            );
         }
         QuorumContent::VoteResponse { granted } => {
             if let Some(QuorumContent::VoteRequest(vote)) = question(facts) {
-                let change = Change::VoteCast { vote: vote.into(), voter: vote.voter, granted };
+                let change = Change::VoteCast {
+                    vote: vote.into(),
+                    voter: vote.voter,
+                    granted,
+                };
                 state.changes.record(facts.id, Some(change));
                 record_response(facts, cluster, vote.voter, state);
                 if granted {
                     state.quorums.record_vote_granted(cluster, vote);
                 } else if let (0, Some(request)) = (quorum_message.error, facts.request) {
                     let follows = follows_another_leader(quorum_message, vote);
-                    state.quorums.record_vote_rejected(cluster, vote, request, facts.now, follows);
+                    state
+                        .quorums
+                        .record_vote_rejected(cluster, vote, request, facts.now, follows);
                 }
             }
         }
@@ -286,10 +353,16 @@ fn record_response(facts: &Facts, cluster: Name, node: Option<i32>, state: &mut 
 
 fn learn_fetch(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state: &mut State) {
     match quorum_message.content {
-        QuorumContent::FetchRequest { replica: Some(replica), offset, epoch } => {
+        QuorumContent::FetchRequest {
+            replica: Some(replica),
+            offset,
+            epoch,
+        } => {
             let (seen, seen_at) = (facts.id, facts.now);
             learn_restart(facts, (cluster, replica), state);
-            let change = state.quorums.record_fetch_request(cluster, (replica, offset, epoch), seen, seen_at);
+            let change = state
+                .quorums
+                .record_fetch_request(cluster, (replica, offset, epoch), seen, seen_at);
             state.changes.record(seen, change);
             state.update_timeout_bounds(cluster, |timeout| timeout.record_fetch_offset(offset));
             if let Some(turn) = log_fetch(facts) {
@@ -348,12 +421,18 @@ fn learn_end(facts: &Facts, quorum_message: &QuorumMessage, end: i64, cluster: N
 
 fn learn_snapshot(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state: &mut State) {
     match quorum_message.content {
-        QuorumContent::SnapshotRequest { replica: Some(replica), end, position } => {
+        QuorumContent::SnapshotRequest {
+            replica: Some(replica),
+            end,
+            position,
+        } => {
             state.connection_mut(facts.connection).session.replica = Some(replica);
             let node = state.quorums.record_message(cluster, replica, facts.id, facts.now);
             if node.snapshot.is_none_or(|(of, ..)| of != end) {
                 (node.snapshot, node.snapshot_starts) = (Some((end, facts.id, facts.now)), 0);
-                state.changes.record(facts.id, Some(Change::SnapshotRequested { node: replica, end }));
+                state
+                    .changes
+                    .record(facts.id, Some(Change::SnapshotRequested { node: replica, end }));
             }
             node.snapshot_starts += u32::from(position == 0);
         }
@@ -385,17 +464,29 @@ fn learn_change(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, st
         QuorumContent::VoterChangeRequest(change, voter) => {
             // Each voter sends an update of its own entry when it starts. Usually, it changes nothing.
             let is_news = change != VoterChange::Update;
-            changes.record(facts.id, is_news.then_some(Change::VoterChangeRequested { node: voter, change }));
+            changes.record(
+                facts.id,
+                is_news.then_some(Change::VoterChangeRequested { node: voter, change }),
+            );
         }
         QuorumContent::VoterChangeResponse(_) => {
             let Some(request) = facts.request else { return };
-            let Some(QuorumContent::VoterChangeRequest(change, voter)) = question(facts) else { return };
+            let Some(QuorumContent::VoterChangeRequest(change, voter)) = question(facts) else {
+                return;
+            };
             if quorum_message.error != 0 {
-                let refused = Change::VoterChangeRejected { node: voter, change, error: quorum_message.error };
+                let refused = Change::VoterChangeRejected {
+                    node: voter,
+                    change,
+                    error: quorum_message.error,
+                };
                 return changes.record(facts.id, Some(refused));
             }
             let is_news = change != VoterChange::Update;
-            changes.record(facts.id, is_news.then_some(Change::VotersChanged { node: voter, change }));
+            changes.record(
+                facts.id,
+                is_news.then_some(Change::VotersChanged { node: voter, change }),
+            );
             quorums.get_or_insert(cluster).apply_voter_change(voter, change);
             let node = quorums.node_mut(cluster, voter, facts.id, facts.now);
             match change {
@@ -417,7 +508,9 @@ fn learn_registration(facts: &Facts, quorum_message: &QuorumMessage, cluster: Na
             node.registering = Some((first, tries.saturating_add(1), error));
         }
         QuorumContent::RegistrationResponse => {
-            let Some(QuorumContent::RegistrationRequest { controller }) = question(facts) else { return };
+            let Some(QuorumContent::RegistrationRequest { controller }) = question(facts) else {
+                return;
+            };
             let node = quorums.node_mut(cluster, controller, facts.id, facts.now);
             node.registering = match quorum_message.error {
                 0 => None,
@@ -441,7 +534,12 @@ fn learn_log(facts: &Facts, cluster: Name, state: &mut State) {
             LogRecord::LeaderChange { leader, voters, .. } => {
                 if let Ok(epoch) = entry.epoch.try_into() {
                     let began = facts.now;
-                    quorum.record_past_leader(Leader { epoch, node: *leader, pdu: facts.id, began });
+                    quorum.record_past_leader(Leader {
+                        epoch,
+                        node: *leader,
+                        pdu: facts.id,
+                        began,
+                    });
                 }
                 (voters, progress.is_new(entry, facts.connection))
             }

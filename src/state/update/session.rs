@@ -58,15 +58,22 @@ pub(crate) fn on_sasl_step(facts: &Facts, step: SaslStep, state: &mut State) {
     let is_error = facts.error_code() != Some(0);
     match step {
         SaslStep::Mechanism(mechanism) => (session.mechanism, session.sasl_turn) = (mechanism, Some(SaslTurn::Server)),
-        SaslStep::Token { user, repeats_nonce, .. } => {
+        SaslStep::Token {
+            user, repeats_nonce, ..
+        } => {
             session.repeats_nonce = repeats_nonce;
             (session.user, session.sasl_turn) = (user.or(session.user), Some(SaslTurn::Server));
-            session.token_expired_for = step.expired_for(facts.now).map(|(late, _)| late).or(session.token_expired_for);
+            session.token_expired_for = step
+                .expired_for(facts.now)
+                .map(|(late, _)| late)
+                .or(session.token_expired_for);
         }
         SaslStep::Response { is_challenge: true, .. } if !is_error => session.sasl_turn = Some(SaslTurn::Client),
         SaslStep::Response { lifetime, .. } => {
             (session.sasl_turn, session.token_expired_for) = (None, None);
-            session.expires = lifetime.filter(|_| !is_error).map(|lifetime| (facts.now + lifetime, facts.id));
+            session.expires = lifetime
+                .filter(|_| !is_error)
+                .map(|lifetime| (facts.now + lifetime, facts.id));
             if let Some(user) = session.user.filter(|_| !is_error) {
                 state.clients.users.insert(user, ());
             }

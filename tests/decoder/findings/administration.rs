@@ -87,7 +87,9 @@ fn connects(talk: &mut Talk) -> Line {
 fn upgrades(talk: &mut Talk, error: i16) {
     let line = connects(talk);
     talk.ask(line, 1, &UpdateFeaturesRequest::default());
-    let result = UpdatableFeatureResult::default().with_feature("metadata.version".into()).with_error_code(error);
+    let result = UpdatableFeatureResult::default()
+        .with_feature("metadata.version".into())
+        .with_error_code(error);
     let result = result.with_error_message(Some("Broker 2 only supports versions 1-19.".into()));
     talk.answer(line, &UpdateFeaturesResponse::default().with_results(vec![result]));
 }
@@ -102,7 +104,9 @@ fn unregisters(talk: &mut Talk, error: i16) {
 fn configures(talk: &mut Talk, topic: &'static str, message: &'static str) {
     let line = connects(talk);
     talk.ask(line, 1, &AlterConfigsRequest::default());
-    let resource = AlterConfigsResourceResponse::default().with_resource_type(2).with_resource_name(topic.into());
+    let resource = AlterConfigsResourceResponse::default()
+        .with_resource_type(2)
+        .with_resource_name(topic.into());
     let resource = resource.with_error_code(if message.is_empty() { 0 } else { 40 });
     let resource = resource.with_error_message(Some(message.into()));
     talk.answer(line, &AlterConfigsResponse::default().with_responses(vec![resource]));
@@ -133,6 +137,13 @@ fn forwards(talk: &mut Talk, error: i16) {
     let request = EnvelopeRequest::default().with_request_data(create_topics().into());
     talk.ask(line, 0, &request.with_request_principal(Some(principal("alice"))));
     let response = created(error, Some("Replication factor: 3 larger than available brokers: 1."));
-    let inner = [encoded(&ResponseHeader::default().with_correlation_id(9), 1), encoded(&response, 7)].concat();
-    talk.answer(line, &EnvelopeResponse::default().with_response_data(Some(inner.into())));
+    let inner = [
+        encoded(&ResponseHeader::default().with_correlation_id(9), 1),
+        encoded(&response, 7),
+    ]
+    .concat();
+    talk.answer(
+        line,
+        &EnvelopeResponse::default().with_response_data(Some(inner.into())),
+    );
 }

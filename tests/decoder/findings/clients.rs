@@ -328,7 +328,10 @@ fn the_story_says_how_long_a_moved_partition_was_not_available() {
         produces(&mut talk, error, None);
         talk.pause(60);
     }
-    assert_eq!(story(&talk)[1..], ["shop can use partition orders-0, 0.12 s after it was refused"]);
+    assert_eq!(
+        story(&talk)[1..],
+        ["shop can use partition orders-0, 0.12 s after it was refused"]
+    );
 }
 
 fn is_out_of_range(talk: &mut Talk, client: &'static str) {
@@ -387,10 +390,19 @@ fn orders() -> TopicName {
 fn asks_for_orders(talk: &mut Talk, line: Line, error: i16) {
     let topic = MetadataRequestTopic::default().with_name(Some(orders()));
     talk.ask(line, 9, &MetadataRequest::default().with_topics(Some(vec![topic])));
-    let topic = MetadataResponseTopic::default().with_name(Some(orders())).with_error_code(error);
-    let broker = MetadataResponseBroker::default().with_node_id(BrokerId(1)).with_port(9092);
+    let topic = MetadataResponseTopic::default()
+        .with_name(Some(orders()))
+        .with_error_code(error);
+    let broker = MetadataResponseBroker::default()
+        .with_node_id(BrokerId(1))
+        .with_port(9092);
     let broker = broker.with_host("kafka-1.internal".into());
-    talk.answer(line, &MetadataResponse::default().with_topics(vec![topic]).with_brokers(vec![broker]));
+    talk.answer(
+        line,
+        &MetadataResponse::default()
+            .with_topics(vec![topic])
+            .with_brokers(vec![broker]),
+    );
 }
 
 fn finds(talk: &mut Talk, error: i16) {
@@ -449,10 +461,16 @@ fn polls(talk: &mut Talk, pause_ms: i64) {
 fn is_told_of(talk: &mut Talk, ports: &[i32]) -> Line {
     let line = opens(talk, "shop");
     let broker = |(id, port): (i32, &i32)| {
-        MetadataResponseBroker::default().with_node_id(BrokerId(id)).with_host("localhost".into()).with_port(*port)
+        MetadataResponseBroker::default()
+            .with_node_id(BrokerId(id))
+            .with_host("localhost".into())
+            .with_port(*port)
     };
     talk.ask(line, 9, &MetadataRequest::default());
-    talk.answer(line, &MetadataResponse::default().with_brokers((1..).zip(ports).map(broker).collect()));
+    talk.answer(
+        line,
+        &MetadataResponse::default().with_brokers((1..).zip(ports).map(broker).collect()),
+    );
     line
 }
 
@@ -497,29 +515,48 @@ fn logs_in(talk: &mut Talk, error: i16) {
 fn creates(talk: &mut Talk, error: i16) {
     let line = opens(talk, "shop");
     talk.ask(line, 5, &CreateTopicsRequest::default());
-    let topic = CreatableTopicResult::default().with_name(orders()).with_error_code(error);
+    let topic = CreatableTopicResult::default()
+        .with_name(orders())
+        .with_error_code(error);
     talk.answer(line, &CreateTopicsResponse::default().with_topics(vec![topic]));
 }
 
 fn begins(talk: &mut Talk, client: &'static str, transaction: Option<&'static str>, error: i16) {
     let line = opens(talk, client);
     let transaction = transaction.map(|id| TransactionalId(id.into()));
-    talk.ask(line, 4, &InitProducerIdRequest::default().with_transactional_id(transaction));
+    talk.ask(
+        line,
+        4,
+        &InitProducerIdRequest::default().with_transactional_id(transaction),
+    );
     talk.answer(line, &InitProducerIdResponse::default().with_error_code(error));
 }
 
 /// A client sends a batch of 20,000 bytes to the partition `orders-0`, and gets this error.
 fn sends(talk: &mut Talk, line: Line, error: i16, message: Option<&'static str>, throttle_ms: i32) {
     let batch = PartitionProduceData::default().with_records(Some(vec![0; 20_000].into()));
-    let topic = TopicProduceData::default().with_name(orders()).with_partition_data(vec![batch]);
-    talk.ask(line, 9, &ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]));
+    let topic = TopicProduceData::default()
+        .with_name(orders())
+        .with_partition_data(vec![batch]);
+    talk.ask(
+        line,
+        9,
+        &ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]),
+    );
     let partition = PartitionProduceResponse::default().with_error_code(error);
     let of_record =
         message.map(|words| BatchIndexAndErrorMessage::default().with_batch_index_error_message(Some(words.into())));
     let partition = partition.with_error_message(message.map(|_| "One or more records have been rejected".into()));
     let partition = partition.with_record_errors(of_record.into_iter().collect());
-    let topic = TopicProduceResponse::default().with_name(orders()).with_partition_responses(vec![partition]);
-    talk.answer(line, &ProduceResponse::default().with_responses(vec![topic]).with_throttle_time_ms(throttle_ms));
+    let topic = TopicProduceResponse::default()
+        .with_name(orders())
+        .with_partition_responses(vec![partition]);
+    talk.answer(
+        line,
+        &ProduceResponse::default()
+            .with_responses(vec![topic])
+            .with_throttle_time_ms(throttle_ms),
+    );
 }
 
 fn produces(talk: &mut Talk, error: i16, message: Option<&'static str>) {

@@ -138,7 +138,15 @@ fn starts_again(talk: &mut Talk, version: &'static str) {
     let line = talk.connect(HOST_1);
     talk.ask(line, 3, &opens);
     talk.ask(line, 12, &fetch(9, 40));
-    talk.answer(line, &fetched(0, (1, 7), 41, batch(40, 0, &[record(0, &level("metadata.version", 21))])));
+    talk.answer(
+        line,
+        &fetched(
+            0,
+            (1, 7),
+            41,
+            batch(40, 0, &[record(0, &level("metadata.version", 21))]),
+        ),
+    );
     let line = talk.connect(HOST_1);
     talk.ask(line, 3, &opens);
     talk.ask(line, 12, &fetch(9, 41));
@@ -197,13 +205,23 @@ fn is_turned_away(talk: &mut Talk, times: usize) {
 
 /// Node 9 requests a part of a snapshot, on a new connection.
 fn loads(talk: &mut Talk, position: i64) -> Line {
-    let id = fetch_snapshot_request::SnapshotId::default().with_end_offset(40).with_epoch(7);
-    let part = fetch_snapshot_request::PartitionSnapshot::default().with_snapshot_id(id).with_position(position);
+    let id = fetch_snapshot_request::SnapshotId::default()
+        .with_end_offset(40)
+        .with_epoch(7);
+    let part = fetch_snapshot_request::PartitionSnapshot::default()
+        .with_snapshot_id(id)
+        .with_position(position);
     let part = fetch_snapshot_request::TopicSnapshot::default()
         .with_name(TopicName(StrBytes::from_static_str(METADATA)))
         .with_partitions(vec![part]);
     let line = talk.connect(HOST_1);
-    talk.ask(line, 0, &FetchSnapshotRequest::default().with_replica_id(BrokerId(9)).with_topics(vec![part]));
+    talk.ask(
+        line,
+        0,
+        &FetchSnapshotRequest::default()
+            .with_replica_id(BrokerId(9))
+            .with_topics(vec![part]),
+    );
     line
 }
 

@@ -23,7 +23,10 @@ fn said(conversation: impl FnOnce(&mut Talk)) -> Vec<(&'static str, String)> {
     let mut talk = Talk::new();
     talk.client = "orders-app";
     conversation(&mut talk);
-    of_connections(&talk.analysis).into_iter().map(|(_, told)| (told.rule.name, told.text)).collect()
+    of_connections(&talk.analysis)
+        .into_iter()
+        .map(|(_, told)| (told.rule.name, told.text))
+        .collect()
 }
 
 fn rules(conversation: impl FnOnce(&mut Talk)) -> Vec<&'static str> {
@@ -35,7 +38,10 @@ pub fn greets(talk: &mut Talk) -> Line {
     let line = talk.connect(HOST_1);
     talk.see(line, OPEN, CLIENT, 0);
     talk.ask(line, 3, &ApiVersionsRequest::default());
-    let fetch = ApiVersion::default().with_api_key(1).with_min_version(4).with_max_version(18);
+    let fetch = ApiVersion::default()
+        .with_api_key(1)
+        .with_min_version(4)
+        .with_max_version(18);
     talk.answer(line, &ApiVersionsResponse::default().with_api_keys(vec![fetch]));
     line
 }
@@ -61,7 +67,12 @@ fn an_idle_connection_that_is_reset_was_dropped_in_between() {
         }
     });
     assert_eq!((twice.len(), twice[1].0), (2, "idle_connection_dropped_again"));
-    assert!(twice[1].1.starts_with("Idle connections to [::]:9093 are dropped by something in between. "), "{twice:?}");
+    assert!(
+        twice[1]
+            .1
+            .starts_with("Idle connections to [::]:9093 are dropped by something in between. "),
+        "{twice:?}"
+    );
 }
 
 #[test]
@@ -80,8 +91,17 @@ fn a_listener_that_closes_connections_without_a_login_requires_sasl() {
     };
     let all = closes(5, false);
     assert_eq!((all.len(), all[0].0, all[1].0), (2, "login_missing", "sasl_required"));
-    assert!(all[1].1.starts_with("[::]:9093 likely requires SASL, but its clients do not log in. "), "{all:?}");
-    assert!(closes(5, true).iter().all(|(rule, _)| !["login_missing", "sasl_required"].contains(rule)));
+    assert!(
+        all[1]
+            .1
+            .starts_with("[::]:9093 likely requires SASL, but its clients do not log in. "),
+        "{all:?}"
+    );
+    assert!(
+        closes(5, true)
+            .iter()
+            .all(|(rule, _)| !["login_missing", "sasl_required"].contains(rule))
+    );
 }
 
 #[test]
@@ -117,11 +137,26 @@ fn a_broker_that_receives_requests_and_is_silent_hangs() {
     let metadata = MetadataRequest::default();
     let hangs = gives_up(30, &metadata, 1);
     assert_eq!((hangs.len(), hangs[0].0), (1, "broker_hangs"));
-    assert!(hangs[0].1.starts_with("[::]:9093 receives Metadata requests but does not answer them. "), "{hangs:?}");
+    assert!(
+        hangs[0]
+            .1
+            .starts_with("[::]:9093 receives Metadata requests but does not answer them. "),
+        "{hangs:?}"
+    );
     assert!(gives_up(3, &metadata, 1).is_empty(), "the client ends");
-    assert!(gives_up(30, &JoinGroupRequest::default(), 1).is_empty(), "it waits for other members");
-    assert!(gives_up(30, &FetchRequest::default().with_max_wait_ms(30_000), 1).is_empty(), "it waits for records");
-    assert_eq!(gives_up(30, &metadata, 50)[0].0, "idle_connection_dropped", "nobody receives it");
+    assert!(
+        gives_up(30, &JoinGroupRequest::default(), 1).is_empty(),
+        "it waits for other members"
+    );
+    assert!(
+        gives_up(30, &FetchRequest::default().with_max_wait_ms(30_000), 1).is_empty(),
+        "it waits for records"
+    );
+    assert_eq!(
+        gives_up(30, &metadata, 50)[0].0,
+        "idle_connection_dropped",
+        "nobody receives it"
+    );
 }
 
 #[test]
@@ -139,7 +174,9 @@ fn a_path_that_carries_only_small_packets_is_no_silent_broker() {
     let large = gives_up(3, 1448);
     assert_eq!((large.len(), large[0].0), (1, "only_small_packets"));
     assert!(
-        large[0].1.starts_with("Large packets between ::1 and [::]:9093 get lost, but small ones arrive. "),
+        large[0]
+            .1
+            .starts_with("Large packets between ::1 and [::]:9093 get lost, but small ones arrive. "),
         "{large:?}"
     );
     assert!(gives_up(1, 1448).is_empty(), "the server may be gone");
@@ -191,7 +228,10 @@ fn a_producer_for_each_message_is_named() {
 #[test]
 fn a_broker_closes_connections_at_requests_that_are_too_large() {
     assert_eq!(produces(3, 1, 20_000, SERVER), ["request_too_large"]);
-    assert!(produces(3, 2, 20_000, SERVER).is_empty(), "it has accepted the same request before");
+    assert!(
+        produces(3, 2, 20_000, SERVER).is_empty(),
+        "it has accepted the same request before"
+    );
 }
 
 #[test]
@@ -246,7 +286,10 @@ fn tries(host: &'static str, port: i32, seconds: i64, works: bool) -> Vec<(&'sta
     said(|talk| {
         let line = greets(talk);
         talk.ask(line, 9, &MetadataRequest::default());
-        let broker = MetadataResponseBroker::default().with_node_id(BrokerId(1)).with_host(host.into()).with_port(port);
+        let broker = MetadataResponseBroker::default()
+            .with_node_id(BrokerId(1))
+            .with_host(host.into())
+            .with_port(port);
         talk.answer(line, &MetadataResponse::default().with_brokers(vec![broker]));
         if works {
             talk.ask(line, 1, &ListOffsetsRequest::default());
@@ -273,10 +316,18 @@ fn a_broker_that_advertises_a_wrong_address_is_named() {
 
 #[test]
 fn a_broker_may_be_down_if_others_are_at_work() {
-    assert!(tries("kafka-1", 9093, 8, true).is_empty(), "a restart takes some seconds");
+    assert!(
+        tries("kafka-1", 9093, 8, true).is_empty(),
+        "a restart takes some seconds"
+    );
     let down = tries("kafka-1", 9093, 15, true);
     assert_eq!((down.len(), down[0].0), (1, "broker_unreachable"));
-    assert!(down[0].1.starts_with("kafka-1:9093 refuses clients: is broker 1 down? "), "{down:?}");
+    assert!(
+        down[0]
+            .1
+            .starts_with("kafka-1:9093 refuses clients: is broker 1 down? "),
+        "{down:?}"
+    );
 }
 
 /// So many times after a pause, a client connects, is served, and asks for records. A side closes the connection after some time.
@@ -294,15 +345,26 @@ fn is_cut(talk: &mut Talk, times: usize, (pause_ms, waits_ms): (i64, i64), by: S
 
 #[test]
 fn connections_that_work_and_are_closed_again_and_again_do_not_last() {
-    assert_eq!(rules(|talk| is_cut(talk, 3, (100, 3000), SERVER)).last(), Some(&"connections_cut"));
-    assert!(!rules(|talk| is_cut(talk, 9, (100, 100), SERVER)).contains(&"connections_cut"), "the server stops");
+    assert_eq!(
+        rules(|talk| is_cut(talk, 3, (100, 3000), SERVER)).last(),
+        Some(&"connections_cut")
+    );
+    assert!(
+        !rules(|talk| is_cut(talk, 9, (100, 100), SERVER)).contains(&"connections_cut"),
+        "the server stops"
+    );
 }
 
 #[test]
 fn a_client_that_never_waits_for_its_answer_is_told_why() {
     let said_of = |times, waits_ms| said(|talk| is_cut(talk, times, (100, waits_ms), CLIENT));
-    let [("client_impatient", text)] = &said_of(3, 5000)[..] else { panic!("{:?}", said_of(3, 5000)) };
-    assert!(text.ends_with("wait 6 s: lower fetch.max.wait.ms, or raise request.timeout.ms"), "{text}");
+    let [("client_impatient", text)] = &said_of(3, 5000)[..] else {
+        panic!("{:?}", said_of(3, 5000))
+    };
+    assert!(
+        text.ends_with("wait 6 s: lower fetch.max.wait.ms, or raise request.timeout.ms"),
+        "{text}"
+    );
     assert!(said_of(2, 5000).is_empty() && said_of(30, 400).is_empty());
     assert_eq!(said_of(1, 8000)[0].0, "call_given_up");
 }

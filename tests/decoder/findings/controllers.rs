@@ -55,7 +55,10 @@ impl OneClient {
     }
 
     fn now(&self) -> FrameRef {
-        FrameRef { frame: self.tenths, time: Timestamp::from_millis(100 * i64::from(self.tenths)) }
+        FrameRef {
+            frame: self.tenths,
+            time: Timestamp::from_millis(100 * i64::from(self.tenths)),
+        }
     }
 
     /// A controller answers a heartbeat in plaintext.
@@ -91,7 +94,14 @@ impl OneClient {
                 id
             });
             if last.has(seen::DATA) {
-                self.analysis.on_tcp_frame(&TcpFrame { completeness: OPEN, sender: CLIENT, ..last }, connection);
+                self.analysis.on_tcp_frame(
+                    &TcpFrame {
+                        completeness: OPEN,
+                        sender: CLIENT,
+                        ..last
+                    },
+                    connection,
+                );
             }
             self.analysis.on_tcp_frame(&last, connection);
         }
@@ -99,7 +109,10 @@ impl OneClient {
     }
 
     fn told(&self) -> Vec<Told> {
-        of_connections(&self.analysis).into_iter().map(|(_, told)| told).collect()
+        of_connections(&self.analysis)
+            .into_iter()
+            .map(|(_, told)| told)
+            .collect()
     }
 
     fn rules(&self) -> Vec<&'static str> {
@@ -118,16 +131,29 @@ fn lasting_problems_are_warnings() {
     assert_eq!(client.come_to(ONE, 20, 3, REFUSED).rules()[1..], ["nobody_listens"]);
     assert_eq!(client.come_to(ONE, 200, 3, REFUSED).rules().len(), 2, "it is said once");
     let told = &client.told()[1];
-    assert!(told.text.starts_with("10.0.0.1:9093 refuses all connections: is this controller down?"), "{told}");
-    assert_eq!((told.evidence.map(|(_, frame)| frame), told.times), (Some(3), Some(240)));
+    assert!(
+        told.text
+            .starts_with("10.0.0.1:9093 refuses all connections: is this controller down?"),
+        "{told}"
+    );
+    assert_eq!(
+        (told.evidence.map(|(_, frame)| frame), told.times),
+        (Some(3), Some(240))
+    );
 }
 
 #[test]
 fn refusals_are_one_trouble_until_the_server_accepts() {
     let mut client = OneClient::knowing(ONE);
-    client.come_to(ONE, 2, 5, REFUSED).come_to(ONE, 1, 5, ACCEPTED).come_to(ONE, 1, 5, REFUSED);
+    client
+        .come_to(ONE, 2, 5, REFUSED)
+        .come_to(ONE, 1, 5, ACCEPTED)
+        .come_to(ONE, 1, 5, REFUSED);
     let troubles = client.analysis.journal.problems();
-    let counts: Vec<_> = troubles.iter().map(|(_, it)| (it.occurrences.count, it.resolved_at.is_some())).collect();
+    let counts: Vec<_> = troubles
+        .iter()
+        .map(|(_, it)| (it.occurrences.count, it.resolved_at.is_some()))
+        .collect();
     assert_eq!(counts, [(2, true), (1, false)]);
 }
 
@@ -135,7 +161,10 @@ fn refusals_are_one_trouble_until_the_server_accepts() {
 fn only_a_repeated_attempt_is_unanswered() {
     let mut client = OneClient::knowing(ONE);
     assert!(client.come_to(ONE, 1, 10, ASKED).rules().is_empty());
-    assert!(client.come_to(ONE, 1, 0, ASKED).rules().is_empty(), "the packet was captured twice");
+    assert!(
+        client.come_to(ONE, 1, 0, ASKED).rules().is_empty(),
+        "the packet was captured twice"
+    );
     assert_eq!(client.come_to(ONE, 1, 10, ASKED).rules(), ["syn_unanswered"]);
 }
 
@@ -157,13 +186,23 @@ fn one_controller_may_be_down_for_a_restart() {
         client.come_to(ONE, 4, 5, REFUSED).answers(TWO);
     }
     assert_eq!(client.rules(), ["connection_refused"]);
-    assert_eq!(client.come_to(ONE, 50, 5, REFUSED).rules()[1..], ["nobody_listens"], "that one is down, too");
-    assert_eq!(client.come_to(ONE, 12, 10, ASKED).rules()[2..], ["syn_unanswered", "nobody_answers"]);
+    assert_eq!(
+        client.come_to(ONE, 50, 5, REFUSED).rules()[1..],
+        ["nobody_listens"],
+        "that one is down, too"
+    );
+    assert_eq!(
+        client.come_to(ONE, 12, 10, ASKED).rules()[2..],
+        ["syn_unanswered", "nobody_answers"]
+    );
 }
 
 #[test]
 fn an_unreachable_controller_is_named_among_others() {
-    assert_eq!(OneClient::knowing(TWO).come_to(ONE, 20, 5, REFUSED).rules(), ["connection_refused", "nobody_listens"]);
+    assert_eq!(
+        OneClient::knowing(TWO).come_to(ONE, 20, 5, REFUSED).rules(),
+        ["connection_refused", "nobody_listens"]
+    );
 }
 
 #[test]
@@ -171,26 +210,53 @@ fn a_port_next_to_a_controller_port_is_likely_wrong() {
     let mut client = OneClient::knowing(ONE);
     let wrong = ["no_controller_found", "nobody_listens"];
     assert_eq!(client.come_to("10.0.0.1:9099", 20, 5, REFUSED).rules(), wrong);
-    assert_eq!(client.come_to("10.0.0.1:9098", 12, 10, ASKED).rules()[2..], ["nobody_answers"]);
-    assert_eq!(client.come_to("10.0.0.1:29093", 20, 5, REFUSED).rules()[3..], wrong, "a port by custom");
-    assert_eq!(client.come_to("10.0.0.1:8080", 40, 5, REFUSED).rules().len(), 5, "that is another program");
-    assert_eq!(client.come_to("10.0.0.1:9092", 40, 5, REFUSED).rules()[5..], ["no_broker_found"]);
+    assert_eq!(
+        client.come_to("10.0.0.1:9098", 12, 10, ASKED).rules()[2..],
+        ["nobody_answers"]
+    );
+    assert_eq!(
+        client.come_to("10.0.0.1:29093", 20, 5, REFUSED).rules()[3..],
+        wrong,
+        "a port by custom"
+    );
+    assert_eq!(
+        client.come_to("10.0.0.1:8080", 40, 5, REFUSED).rules().len(),
+        5,
+        "that is another program"
+    );
+    assert_eq!(
+        client.come_to("10.0.0.1:9092", 40, 5, REFUSED).rules()[5..],
+        ["no_broker_found"]
+    );
 }
 
 #[test]
 fn late_controllers_are_waited_for() {
     let mut client = OneClient::default().awaiting_voter();
     client.come_to("10.0.0.1:9094", 50, 5, REFUSED).answers(ONE);
-    assert_eq!(client.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(), ["no_controller_found"]);
-    assert_eq!(client.come_to("10.0.0.1:9094", 20, 5, REFUSED).rules()[1..], ["nobody_listens"]);
+    assert_eq!(
+        client.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(),
+        ["no_controller_found"]
+    );
+    assert_eq!(
+        client.come_to("10.0.0.1:9094", 20, 5, REFUSED).rules()[1..],
+        ["nobody_listens"]
+    );
 }
 
 #[test]
 fn controllers_that_come_late_are_no_trouble() {
     let mut client = OneClient::knowing(ONE).awaiting_voter();
-    assert_eq!(client.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(), ["no_controller_found"]);
+    assert_eq!(
+        client.come_to("10.0.0.1:9094", 50, 5, REFUSED).rules(),
+        ["no_controller_found"]
+    );
     assert_eq!(client.come_to(TWO, 50, 5, REFUSED).rules()[1..], ["connection_refused"]);
-    assert_eq!(client.come_to(TWO, 50, 5, REFUSED).rules()[2..], ["nobody_listens"], "it does not come");
+    assert_eq!(
+        client.come_to(TWO, 50, 5, REFUSED).rules()[2..],
+        ["nobody_listens"],
+        "it does not come"
+    );
     // Two short restarts, one after the other.
     let mut client = OneClient::knowing(ONE);
     client.come_to(ONE, 15, 5, REFUSED).tenths += 100;
@@ -199,8 +265,11 @@ fn controllers_that_come_late_are_no_trouble() {
 
 #[test]
 fn customary_controller_ports_are_recognized_by_the_pace() {
-    let rules =
-        |port: u16, every| OneClient::default().come_to(&format!("10.0.0.1:{port}"), 200, every, REFUSED).rules();
+    let rules = |port: u16, every| {
+        OneClient::default()
+            .come_to(&format!("10.0.0.1:{port}"), 200, every, REFUSED)
+            .rules()
+    };
     assert_eq!(rules(19093, 5), ["no_controller_found"]);
     assert!(rules(19093, 10).is_empty(), "clients of a broker take a second");
     assert!([8080, 443].iter().all(|port| rules(*port, 5).is_empty()));
@@ -210,12 +279,24 @@ fn customary_controller_ports_are_recognized_by_the_pace() {
 #[test]
 fn other_programs_on_the_port_of_controllers_are_left_alone() {
     let mut client = OneClient::default();
-    assert!(client.come_to(ONE, 50, 150, REFUSED).rules().is_empty(), "Kafka does not wait for 15 s");
     assert!(
-        client.come_to(ONE, 5, 30, ASKED).come_to(ONE, 9, 10, CLOSED).come_to(ONE, 9, 10, GIVEN_UP).rules().is_empty()
+        client.come_to(ONE, 50, 150, REFUSED).rules().is_empty(),
+        "Kafka does not wait for 15 s"
+    );
+    assert!(
+        client
+            .come_to(ONE, 5, 30, ASKED)
+            .come_to(ONE, 9, 10, CLOSED)
+            .come_to(ONE, 9, 10, GIVEN_UP)
+            .rules()
+            .is_empty()
     );
     let mut client = OneClient::default();
-    assert_eq!(client.come_to(ONE, 30, 5, REFUSED).rules(), ["no_controller_found"], "as stubborn as Kafka");
+    assert_eq!(
+        client.come_to(ONE, 30, 5, REFUSED).rules(),
+        ["no_controller_found"],
+        "as stubborn as Kafka"
+    );
     assert_eq!(client.come_to(ONE, 40, 5, REFUSED).rules()[1..], ["nobody_listens"]);
 }
 
@@ -225,17 +306,30 @@ fn the_side_that_closes_an_unanswered_connection_matters() {
         OneClient::knowing(ONE).come_to(ONE, 9, 5, CLOSED).rules(),
         ["closed_unanswered", "closed_unanswered_again"]
     );
-    assert_eq!(OneClient::knowing(ONE).come_to(ONE, 9, 20, GIVEN_UP).rules(), ["gave_up", "silent_controller"]);
+    assert_eq!(
+        OneClient::knowing(ONE).come_to(ONE, 9, 20, GIVEN_UP).rules(),
+        ["gave_up", "silent_controller"]
+    );
     // The server has answered, or the client has not asked. A FIN counts as one byte.
     for sent in [[30, 50], [1, 0]] {
-        let mut client = OneClient { sent: Some(sent), ..OneClient::knowing(ONE) };
+        let mut client = OneClient {
+            sent: Some(sent),
+            ..OneClient::knowing(ONE)
+        };
         assert!(client.come_to(ONE, 9, 5, CLOSED).rules().is_empty(), "{sent:?}");
     }
 }
 
 #[test]
 fn a_listener_that_answers_in_plaintext_has_no_tls() {
-    let rules = |known| OneClient { is_tls: true, ..OneClient::knowing(known) }.come_to(ONE, 9, 5, CLOSED).rules();
+    let rules = |known| {
+        OneClient {
+            is_tls: true,
+            ..OneClient::knowing(known)
+        }
+        .come_to(ONE, 9, 5, CLOSED)
+        .rules()
+    };
     assert_eq!(rules(ONE), ["tls_client"]);
     assert_eq!(rules(TWO), ["tls_unanswered", "tls_client"]);
 }
@@ -243,7 +337,12 @@ fn a_listener_that_answers_in_plaintext_has_no_tls() {
 #[test]
 fn unfinished_logins_are_reported_on_any_port() {
     let rules = |login, end| {
-        OneClient { login: Some(login), ..OneClient::default() }.come_to("10.0.0.1:7777", 9, 5, end).rules()
+        OneClient {
+            login: Some(login),
+            ..OneClient::default()
+        }
+        .come_to("10.0.0.1:7777", 9, 5, end)
+        .rules()
     };
     assert_eq!(rules(SaslTurn::Server, GIVEN_UP), ["sasl_unanswered", "sasl_silent"]);
     assert_eq!(rules(SaslTurn::Server, CLOSED), ["sasl_cut", "sasl_cut_again"]);
@@ -257,6 +356,12 @@ fn no_text_about_a_connection_is_longer_than_wireshark_shows() {
     let mut client = OneClient::knowing("[2001:db8:1234:5678:9abc:def:0:1]:65535");
     client.come_to("[2001:db8:1234:5678:9abc:def:0:1]:65534", 20, 5, REFUSED);
     client.come_to("[2001:db8:1234:5678:9abc:def:0:1]:65533", 20, 10, ASKED);
-    assert_eq!(client.rules(), ["no_controller_found", "nobody_listens", "nobody_answers"]);
-    client.told().iter().for_each(|told| assert!(told.text.len() <= SHOWN, "{told}"));
+    assert_eq!(
+        client.rules(),
+        ["no_controller_found", "nobody_listens", "nobody_answers"]
+    );
+    client
+        .told()
+        .iter()
+        .for_each(|told| assert!(told.text.len() <= SHOWN, "{told}"));
 }

@@ -39,5 +39,7 @@ fn field(request: &[u8], path: &str) -> Row {
     let line = talk.connect(HOST_1);
     talk.hear(line, request.to_vec());
     let rows = rows(&talk.said[0].tape, request);
-    rows.into_iter().find(|row| row.path == path).unwrap_or_else(|| panic!("the request has no {path}"))
+    rows.into_iter()
+        .find(|row| row.path == path)
+        .unwrap_or_else(|| panic!("the request has no {path}"))
 }

@@ -192,8 +192,12 @@ fn join() -> JoinGroupRequest {
 fn joined(member: &'static str, error: i16) -> JoinGroupResponse {
     let members = vec![JoinGroupResponseMember::default().with_member_id(text(member))];
     let generation = if error == 0 { 1 } else { -1 };
-    let joined = JoinGroupResponse::default().with_error_code(error).with_member_id(text(member));
-    joined.with_generation_id(generation).with_members(if error == 0 { members } else { Vec::new() })
+    let joined = JoinGroupResponse::default()
+        .with_error_code(error)
+        .with_member_id(text(member));
+    joined
+        .with_generation_id(generation)
+        .with_members(if error == 0 { members } else { Vec::new() })
 }
 
 /// Consumer worker-2 joins the group, or is refused: two frames.
@@ -207,13 +211,23 @@ fn joins(talk: &mut Talk, member: &'static str, error: i16) -> Line {
 
 fn leaves(talk: &mut Talk, reason: &'static str) {
     let line = joins(talk, "a", 0);
-    let member = MemberIdentity::default().with_member_id(text("a")).with_reason(Some(text(reason)));
-    talk.ask(line, 5, &LeaveGroupRequest::default().with_group_id(billing()).with_members(vec![member]));
+    let member = MemberIdentity::default()
+        .with_member_id(text("a"))
+        .with_reason(Some(text(reason)));
+    talk.ask(
+        line,
+        5,
+        &LeaveGroupRequest::default()
+            .with_group_id(billing())
+            .with_members(vec![member]),
+    );
 }
 
 /// A consumer of the new protocol joins some times, and leaves after some time.
 fn joins_again(talk: &mut Talk, times: usize, milliseconds: i64) {
-    let beat = ConsumerGroupHeartbeatRequest::default().with_group_id(billing()).with_member_id(text("a"));
+    let beat = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(billing())
+        .with_member_id(text("a"));
     talk.client = "worker-2";
     let line = talk.connect(HOST_1);
     for time in 0..times {
@@ -239,7 +253,13 @@ fn is_unknown_at_commit(talk: &mut Talk, line: Line, member: &'static str) {
 fn commits_after_leave(talk: &mut Talk, milliseconds: i64) {
     let line = joins(talk, "a", 0);
     talk.pause(milliseconds);
-    talk.ask(line, 1, &LeaveGroupRequest::default().with_group_id(billing()).with_member_id(text("a")));
+    talk.ask(
+        line,
+        1,
+        &LeaveGroupRequest::default()
+            .with_group_id(billing())
+            .with_member_id(text("a")),
+    );
     is_unknown_at_commit(talk, line, "a");
 }
 
@@ -257,7 +277,10 @@ fn starts_at_end(talk: &mut Talk, committed: Option<i64>) {
 }
 
 fn beat(member: &'static str) -> HeartbeatRequest {
-    HeartbeatRequest::default().with_group_id(billing()).with_generation_id(1).with_member_id(text(member))
+    HeartbeatRequest::default()
+        .with_group_id(billing())
+        .with_generation_id(1)
+        .with_member_id(text(member))
 }
 
 /// A member learns after some time that it is no longer one.
@@ -281,7 +304,9 @@ fn lists(talk: &mut Talk, listed: &[&'static str]) {
     talk.ask(line, 4, &beat("b"));
     talk.answer(line, &HeartbeatResponse::default());
     talk.ask(line, 9, &join().with_member_id(text("b")));
-    let members = listed.iter().map(|member| JoinGroupResponseMember::default().with_member_id(text(member)));
+    let members = listed
+        .iter()
+        .map(|member| JoinGroupResponseMember::default().with_member_id(text(member)));
     talk.answer(line, &joined("b", 0).with_members(members.collect()));
 }
 
@@ -309,7 +334,9 @@ pub fn reads(talk: &mut Talk, milliseconds: i64, ends: [i64; 2]) {
         let topic = FetchTopic::default().with_topic(orders()).with_partitions(vec![asked]);
         talk.ask(line, 12, &FetchRequest::default().with_topics(vec![topic]));
         let got = PartitionData::default().with_high_watermark(end);
-        let topic = FetchableTopicResponse::default().with_topic(orders()).with_partitions(vec![got]);
+        let topic = FetchableTopicResponse::default()
+            .with_topic(orders())
+            .with_partitions(vec![got]);
         talk.answer(line, &FetchResponse::default().with_responses(vec![topic]));
         talk.pause(milliseconds);
     }
@@ -343,6 +370,16 @@ fn streams_get(talk: &mut Talk, status: u8) {
     });
     let status = [&[2, status][..], &compact("Source topics a, b are missing."), &[0]].concat();
     // Time and error, no message; epoch 1; three numbers; the status; no tasks; an epoch, no partitions, no tags.
-    let response = [&[0; 7][..], &compact("a"), &[0, 0, 0, 1], &[0; 12], &status, &[0; 3 + 4 + 2]].concat();
-    talk.answer_with(line, &HeartbeatResponse::default(), |bytes| with_body(&bytes, 9, &response));
+    let response = [
+        &[0; 7][..],
+        &compact("a"),
+        &[0, 0, 0, 1],
+        &[0; 12],
+        &status,
+        &[0; 3 + 4 + 2],
+    ]
+    .concat();
+    talk.answer_with(line, &HeartbeatResponse::default(), |bytes| {
+        with_body(&bytes, 9, &response)
+    });
 }

@@ -195,7 +195,14 @@ const RESPONSE: &[Pair] = &[
     Pair {
         rule: "still_fenced",
         said: |talk| stays(talk, [beat(7, true), beat(50, true)], &fenced(false), 30_000),
-        unsaid: |talk| stays(talk, [beat(7, true), beat(50, true)], &alive().with_is_caught_up(false), 30_000),
+        unsaid: |talk| {
+            stays(
+                talk,
+                [beat(7, true), beat(50, true)],
+                &alive().with_is_caught_up(false),
+                30_000,
+            )
+        },
         at: "IsFenced",
         by: Some(4),
         says: "Broker 1 stays fenced: it never catches up with the metadata log. Does the log grow faster (KAFKA-13959)?",
@@ -208,7 +215,12 @@ const RESPONSE: &[Pair] = &[
         },
         unsaid: |talk| {
             reads(talk, 9, 40, 60);
-            stays(talk, [beat(7, true), beat(50, true)], &alive().with_is_caught_up(false), 30_000);
+            stays(
+                talk,
+                [beat(7, true), beat(50, true)],
+                &alive().with_is_caught_up(false),
+                30_000,
+            );
         },
         at: "IsFenced",
         by: Some(6),
@@ -218,7 +230,14 @@ const RESPONSE: &[Pair] = &[
         rule: "still_fenced",
         said: |talk| stays(talk, [beat(5, true), beat(5, true)], &fenced(false), 31_000),
         // What an error says of fencing means nothing.
-        unsaid: |talk| stays(talk, [beat(5, true), beat(5, true)], &fenced(false).with_error_code(7), 31_000),
+        unsaid: |talk| {
+            stays(
+                talk,
+                [beat(5, true), beat(5, true)],
+                &fenced(false).with_error_code(7),
+                31_000,
+            )
+        },
         at: "IsFenced",
         by: Some(4),
         says: "Broker 1 stays fenced: it is stuck in the metadata log. Can it reach the controllers?",
@@ -232,7 +251,12 @@ const RESPONSE: &[Pair] = &[
         },
         unsaid: |talk| {
             reads(talk, 9, 40, 60);
-            stays(talk, [beat(5, true), beat(5, true)], &fenced(false).with_error_code(7), 31_000);
+            stays(
+                talk,
+                [beat(5, true), beat(5, true)],
+                &fenced(false).with_error_code(7),
+                31_000,
+            );
         },
         at: "IsFenced",
         by: Some(6),
@@ -269,7 +293,14 @@ const RESPONSE: &[Pair] = &[
         rule: "still_fenced",
         said: |talk| stays(talk, [beat(5, true), beat(9, true)], &fenced(true), 31_000),
         // Another epoch is another registration: its clock starts anew.
-        unsaid: |talk| stays(talk, [beat(5, true), beat(9, true).with_broker_epoch(8)], &fenced(true), 31_000),
+        unsaid: |talk| {
+            stays(
+                talk,
+                [beat(5, true), beat(9, true).with_broker_epoch(8)],
+                &fenced(true),
+                31_000,
+            )
+        },
         at: "IsFenced",
         by: Some(4),
         says: "Broker 1 stays fenced: it has caught up, but it is still starting. See its log",
@@ -287,7 +318,12 @@ const RESPONSE: &[Pair] = &[
         rule: "shutdown_pending",
         said: |talk| stays(talk, [leaving(), leaving()], &alive(), 31_000),
         unsaid: |talk| {
-            stays(talk, [leaving(), leaving()], &alive().with_should_shut_down(true), 31_000);
+            stays(
+                talk,
+                [leaving(), leaving()],
+                &alive().with_should_shut_down(true),
+                31_000,
+            );
         },
         at: "ShouldShutDown",
         by: Some(3),
@@ -336,7 +372,9 @@ fn stays(
 
 /// A heartbeat with epoch 7 of a broker that has reached this metadata offset.
 fn beat(offset: i64, wants_fence: bool) -> BrokerHeartbeatRequest {
-    heartbeat(1, 7).with_current_metadata_offset(offset).with_want_fence(wants_fence)
+    heartbeat(1, 7)
+        .with_current_metadata_offset(offset)
+        .with_want_fence(wants_fence)
 }
 
 /// What a broker sends that wants to shut down.
@@ -346,7 +384,9 @@ fn leaving() -> BrokerHeartbeatRequest {
 
 /// What a broker gets that is fenced.
 fn fenced(is_caught_up: bool) -> BrokerHeartbeatResponse {
-    BrokerHeartbeatResponse::default().with_is_caught_up(is_caught_up).with_is_fenced(true)
+    BrokerHeartbeatResponse::default()
+        .with_is_caught_up(is_caught_up)
+        .with_is_fenced(true)
 }
 
 /// A registered broker sends heartbeats to these controllers in turn and gets these codes.

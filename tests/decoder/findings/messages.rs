@@ -38,12 +38,18 @@ pub fn directory(number: i32) -> Uuid {
 
 /// An endpoint.
 pub fn listener(name: &'static str, host: &'static str) -> Listener {
-    Listener::default().with_name(name.into()).with_host(host.into()).with_port(9092)
+    Listener::default()
+        .with_name(name.into())
+        .with_host(host.into())
+        .with_port(9092)
 }
 
 /// A range of levels.
 pub fn feature(name: &'static str, min: i16, max: i16) -> Feature {
-    Feature::default().with_name(name.into()).with_min_supported_version(min).with_max_supported_version(max)
+    Feature::default()
+        .with_name(name.into())
+        .with_min_supported_version(min)
+        .with_max_supported_version(max)
 }
 
 /// A registration is accepted with this epoch.
@@ -53,17 +59,23 @@ pub fn accepted(epoch: i64) -> BrokerRegistrationResponse {
 
 /// A registration is refused.
 pub fn refused(code: i16) -> BrokerRegistrationResponse {
-    BrokerRegistrationResponse::default().with_error_code(code).with_broker_epoch(-1)
+    BrokerRegistrationResponse::default()
+        .with_error_code(code)
+        .with_broker_epoch(-1)
 }
 
 /// What a broker sends that wants to be unfenced.
 pub fn heartbeat(broker: i32, epoch: i64) -> BrokerHeartbeatRequest {
-    BrokerHeartbeatRequest::default().with_broker_id(BrokerId(broker)).with_broker_epoch(epoch)
+    BrokerHeartbeatRequest::default()
+        .with_broker_id(BrokerId(broker))
+        .with_broker_epoch(epoch)
 }
 
 /// What a broker gets that is unfenced.
 pub fn alive() -> BrokerHeartbeatResponse {
-    BrokerHeartbeatResponse::default().with_is_caught_up(true).with_is_fenced(false)
+    BrokerHeartbeatResponse::default()
+        .with_is_caught_up(true)
+        .with_is_fenced(false)
 }
 
 /// What a controller offers whose cluster has these levels finalized.

@@ -56,7 +56,11 @@ fn no_rule_applies_where_it_should_not() {
 #[test]
 fn every_rule_has_a_test_case() {
     let with_pair: BTreeSet<&str> = pairs().map(|pair| pair.rule).collect();
-    let rules = checks().flat_map(Check::rules).map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS).map(|rule| rule.name);
+    let rules = checks()
+        .flat_map(Check::rules)
+        .map(|rule| &rule.info)
+        .chain(&FAULT_EXPERT_INFOS)
+        .map(|rule| rule.name);
     let missing: BTreeSet<&str> = rules.filter(|rule| !with_pair.contains(rule)).collect();
     assert!(missing.is_empty(), "no test case for {missing:?}");
 }
@@ -65,7 +69,10 @@ fn every_rule_has_a_test_case() {
 fn every_rule_has_a_name_of_its_own() {
     // Messages may share rules, but not names alone.
     let mut named = std::collections::BTreeMap::new();
-    for rule in kraft::internals::rules::rules().map(|rule| &rule.info).chain(&FAULT_EXPERT_INFOS) {
+    for rule in kraft::internals::rules::rules()
+        .map(|rule| &rule.info)
+        .chain(&FAULT_EXPERT_INFOS)
+    {
         let known = named.entry(rule.name).or_insert(rule);
         let same = (known.severity, known.group, known.summary) == (rule.severity, rule.group, rule.summary);
         assert!(same, "two rules are called {}", rule.name);
@@ -76,9 +83,23 @@ fn every_rule_has_a_name_of_its_own() {
 fn every_finding_stands_on_exactly_one_item() {
     for talk in pairs().map(Pair::held) {
         for said in &talk.said {
-            for finding in talk.analysis.journal.findings_of(said.summary.id.expect("it is recorded")).iter() {
-                let items = said.tape.events().iter().filter(|event| is_item(event, finding.place)).count();
-                assert!(items == 1 || finding.place == ByteRange::WHOLE_PDU, "{}: {items}", rule_name(finding));
+            for finding in talk
+                .analysis
+                .journal
+                .findings_of(said.summary.id.expect("it is recorded"))
+                .iter()
+            {
+                let items = said
+                    .tape
+                    .events()
+                    .iter()
+                    .filter(|event| is_item(event, finding.place))
+                    .count();
+                assert!(
+                    items == 1 || finding.place == ByteRange::WHOLE_PDU,
+                    "{}: {items}",
+                    rule_name(finding)
+                );
             }
         }
     }
@@ -98,7 +119,11 @@ fn later_looks_in_any_order_change_nothing() {
 
 #[test]
 fn no_text_is_longer_than_wireshark_shows() {
-    no_faults(pairs().filter(|pair| pair.says.len() > SHOWN).map(|pair| format!("{}: {}", pair.rule, pair.says)));
+    no_faults(
+        pairs()
+            .filter(|pair| pair.says.len() > SHOWN)
+            .map(|pair| format!("{}: {}", pair.rule, pair.says)),
+    );
 }
 
 #[test]
@@ -136,13 +161,20 @@ fn no_active_controller_is_reported_only_if_all_refuse() {
             talk.ask(line, NEWEST, &registration(1));
             talk.answer(line, &refused(code));
         }
-        spoken(&talk, "not_controller").iter().filter(|text| text.contains("no active controller")).count()
+        spoken(&talk, "not_controller")
+            .iter()
+            .filter(|text| text.contains("no active controller"))
+            .count()
     };
     let (a, b, c) = (CONTROLLER, CONTROLLER_2, 7);
     assert_eq!(nobody(&[(a, 41), (b, 41), (a, 41), (b, 41)]), 2);
     assert_eq!(nobody(&[(a, 41), (a, 41), (a, 41)]), 0, "one node alone");
     assert_eq!(nobody(&[(a, 41), (b, 41), (c, 41)]), 0, "the third may lead");
-    assert_eq!(nobody(&[(c, 101), (a, 41), (b, 41), (a, 41)]), 0, "the third led before");
+    assert_eq!(
+        nobody(&[(c, 101), (a, 41), (b, 41), (a, 41)]),
+        0,
+        "the third led before"
+    );
     assert_eq!(nobody(&[(a, 41), (b, 41), (c, 101), (a, 41)]), 0, "the third leads");
 }
 
@@ -183,13 +215,17 @@ fn fenced_brokers_are_found_without_their_registration() {
         }
         talk.pause(10_000);
     }
-    assert_eq!(["still_fenced", "log_dir_offline"].map(|rule| spoken(&talk, rule).len()), [2, 2]);
+    assert_eq!(
+        ["still_fenced", "log_dir_offline"].map(|rule| spoken(&talk, rule).len()),
+        [2, 2]
+    );
 }
 
 /// What the Info column says of a message.
 fn line_of(talk: &Talk, said: &Dissected) -> String {
     let mut line = String::new();
-    said.summary.write_line(&said.bytes, &said.tape, &talk.analysis, &mut line);
+    said.summary
+        .write_line(&said.bytes, &said.tape, &talk.analysis, &mut line);
     line
 }
 
@@ -234,11 +270,25 @@ fn clusters_without_room_for_their_names_are_not_taken_for_one() {
 fn one_message_cannot_use_up_the_limits() {
     let mut talk = Talk::new();
     let reserved = |i: u64| Uuid::from_u128((1 << 63 | i).into());
-    asks(&mut talk, &registration(1).with_log_dirs((0..110_000).map(reserved).collect()));
-    asks(&mut talk, &registration(2).with_log_dirs(vec![directory(1), directory(1)]));
+    asks(
+        &mut talk,
+        &registration(1).with_log_dirs((0..110_000).map(reserved).collect()),
+    );
+    asks(
+        &mut talk,
+        &registration(2).with_log_dirs(vec![directory(1), directory(1)]),
+    );
     let (flood, last) = (&talk.said[0], talk.said.last().expect("it was said"));
-    assert!(talk.told(flood).len() < 10_000, "{} findings of one message", talk.told(flood).len());
-    assert!(talk.told(last)[0].text.contains("AAAAAA0eAAAAAAAAAAAAAQ"), "{}", talk.told(last)[0].text);
+    assert!(
+        talk.told(flood).len() < 10_000,
+        "{} findings of one message",
+        talk.told(flood).len()
+    );
+    assert!(
+        talk.told(last)[0].text.contains("AAAAAA0eAAAAAAAAAAAAAQ"),
+        "{}",
+        talk.told(last)[0].text
+    );
 }
 
 // What the capture does not hold is no proof that it was not sent.
@@ -277,7 +327,11 @@ fn a_cluster_id_that_was_not_captured_is_not_made_up() {
 fn a_missing_metadata_version_is_not_blamed_on_a_directory() {
     // Kafka 4.x: "Request features do not contain 'metadata.version'".
     let mut talk = Talk::new();
-    gets(&mut talk, &registration(1).with_features(vec![feature("kraft.version", 0, 1)]), &refused(119));
+    gets(
+        &mut talk,
+        &registration(1).with_features(vec![feature("kraft.version", 0, 1)]),
+        &refused(119),
+    );
     let text = last_told(&talk, "invalid_registration");
     assert!(text.contains("metadata.version is missing"), "{text}");
 }
@@ -286,7 +340,11 @@ fn a_missing_metadata_version_is_not_blamed_on_a_directory() {
 fn a_migrating_broker_is_not_blamed_for_a_foreign_directory() {
     // Kafka 3.4 to 3.9: "Broker does not have the current inter.broker.listener".
     let mut talk = Talk::new();
-    gets(&mut talk, &registration(1).with_is_migrating_zk_broker(true), &refused(119));
+    gets(
+        &mut talk,
+        &registration(1).with_is_migrating_zk_broker(true),
+        &refused(119),
+    );
     let text = last_told(&talk, "invalid_registration");
     assert!(text.contains("inter.broker.listener"), "{text}");
 }
@@ -296,7 +354,11 @@ fn a_captured_api_versions_response_is_not_called_missing() {
     // What is finalized may have changed since.
     let mut talk = Talk::new();
     let line = learns(&mut talk, &finalized(&[("metadata.version", 21)]));
-    talk.ask(line, NEWEST, &registration(1).with_features(vec![feature("metadata.version", 1, 21)]));
+    talk.ask(
+        line,
+        NEWEST,
+        &registration(1).with_features(vec![feature("metadata.version", 1, 21)]),
+    );
     talk.answer(line, &refused(35));
     let text = last_told(&talk, "unsupported_feature");
     assert!(!text.contains("no ApiVersions response"), "{text}");
@@ -305,8 +367,18 @@ fn a_captured_api_versions_response_is_not_called_missing() {
 #[test]
 fn a_directory_that_its_owner_has_given_up_is_free() {
     let mut talk = Talk::new();
-    joins(&mut talk, &registration(1).with_log_dirs([1, 2].map(directory).to_vec()), 7);
-    joins(&mut talk, &registration(1).with_incarnation_id(incarnation(2)).with_log_dirs(vec![directory(1)]), 8);
+    joins(
+        &mut talk,
+        &registration(1).with_log_dirs([1, 2].map(directory).to_vec()),
+        7,
+    );
+    joins(
+        &mut talk,
+        &registration(1)
+            .with_incarnation_id(incarnation(2))
+            .with_log_dirs(vec![directory(1)]),
+        8,
+    );
     asks(&mut talk, &registration(2).with_log_dirs(vec![directory(2)]));
     assert_eq!(spoken(&talk, "foreign_log_dir"), [""; 0]);
 }
@@ -374,18 +446,26 @@ fn is_item(event: &TapeEvent, place: ByteRange) -> bool {
 
 /// All that is said, line by line.
 fn everything_told(talk: &Talk) -> Vec<String> {
-    talk.said.iter().flat_map(|said| talk.told(said)).map(|told| told.to_string()).collect()
+    talk.said
+        .iter()
+        .flat_map(|said| talk.told(said))
+        .map(|told| told.to_string())
+        .collect()
 }
 
 /// All that a rule says.
 fn spoken(talk: &Talk, rule: &str) -> Vec<String> {
     let told = talk.said.iter().flat_map(|said| talk.told(said));
-    told.filter(|told| told.rule.name == rule).map(|told| told.text).collect()
+    told.filter(|told| told.rule.name == rule)
+        .map(|told| told.text)
+        .collect()
 }
 
 /// What a rule says last.
 fn last_told(talk: &Talk, rule: &str) -> String {
-    spoken(talk, rule).pop().unwrap_or_else(|| panic!("{rule} says nothing"))
+    spoken(talk, rule)
+        .pop()
+        .unwrap_or_else(|| panic!("{rule} says nothing"))
 }
 
 /// Names of clusters and hosts until there is no room for more.

@@ -32,7 +32,10 @@ impl Pair {
     pub fn fault_of_said(&self) -> Option<String> {
         let talk = self.held();
         let last = talk.last();
-        let told: Vec<String> = told(&talk, last, self.rule).iter().map(|told| shown(told, last)).collect();
+        let told: Vec<String> = told(&talk, last, self.rule)
+            .iter()
+            .map(|told| shown(told, last))
+            .collect();
         let by = self.by.map_or(String::new(), |frame| format!(", frame {frame}"));
         let want = vec![format!("{:?}{by}: {}", self.at, self.says)];
         (told != want).then(|| format!("{}\n  want {want:?}\n   got {told:?}", self.rule))
@@ -44,7 +47,12 @@ impl Pair {
         if kind(&said).is_some() && kind(&said) != kind(&unsaid) {
             return Some(format!("{}: another kind of message is no proof of silence", self.rule));
         }
-        let told = |last| told(&unsaid, last, self.rule).iter().map(|told| shown(told, last)).collect::<Vec<_>>();
+        let told = |last| {
+            told(&unsaid, last, self.rule)
+                .iter()
+                .map(|told| shown(told, last))
+                .collect::<Vec<_>>()
+        };
         let spoken: Vec<String> = unsaid.said.iter().flat_map(told).collect();
         (!spoken.is_empty()).then(|| format!("{} speaks: {spoken:?}", self.rule))
     }
@@ -58,12 +66,21 @@ fn held(conversation: fn(&mut Talk)) -> Talk {
 
 /// What a rule says of a message.
 fn told(talk: &Talk, said: &Dissected, rule: &str) -> Vec<Told> {
-    talk.told(said).into_iter().filter(|told| told.rule.name == rule).collect()
+    talk.told(said)
+        .into_iter()
+        .filter(|told| told.rule.name == rule)
+        .collect()
 }
 
 fn shown(told: &Told, said: &Dissected) -> String {
-    let by = told.evidence.map_or(String::new(), |(_, frame)| format!(", frame {frame}"));
-    format!("{:?}{by}: {}", spot(told.place, &rows(&said.tape, &said.bytes)), told.text)
+    let by = told
+        .evidence
+        .map_or(String::new(), |(_, frame)| format!(", frame {frame}"));
+    format!(
+        "{:?}{by}: {}",
+        spot(told.place, &rows(&said.tape, &said.bytes)),
+        told.text
+    )
 }
 
 /// The message that is read last, if it can be read.
@@ -76,12 +93,25 @@ fn spot(place: ByteRange, rows: &[Row]) -> String {
     if place == ByteRange::WHOLE_PDU {
         return String::new();
     }
-    let whole = |row: &Row| ByteRange { at: row.at, len: row.len };
-    let length = |row: &Row| ByteRange { at: row.at, len: row.prefix.into() };
-    let text = |row: &Row| ByteRange { at: row.at + u32::from(row.prefix), len: row.len - u32::from(row.prefix) };
-    let find = |part: &dyn Fn(&Row) -> ByteRange, name: &str| {
-        rows.iter().find(|row| part(row) == place).map(|row| format!("{}{name}", row.path))
+    let whole = |row: &Row| ByteRange {
+        at: row.at,
+        len: row.len,
     };
-    let found = find(&whole, "").or_else(|| find(&length, " length")).or_else(|| find(&text, " text"));
+    let length = |row: &Row| ByteRange {
+        at: row.at,
+        len: row.prefix.into(),
+    };
+    let text = |row: &Row| ByteRange {
+        at: row.at + u32::from(row.prefix),
+        len: row.len - u32::from(row.prefix),
+    };
+    let find = |part: &dyn Fn(&Row) -> ByteRange, name: &str| {
+        rows.iter()
+            .find(|row| part(row) == place)
+            .map(|row| format!("{}{name}", row.path))
+    };
+    let found = find(&whole, "")
+        .or_else(|| find(&length, " length"))
+        .or_else(|| find(&text, " text"));
     found.unwrap_or(format!("{place:?}"))
 }

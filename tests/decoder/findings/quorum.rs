@@ -41,8 +41,13 @@ pub fn vote(candidate: i32, epoch: i32, pre_vote: bool) -> VoteRequest {
         .with_last_offset(40)
         .with_last_offset_epoch(7)
         .with_pre_vote(pre_vote);
-    let topic = vote_request::TopicData::default().with_topic_name(topic()).with_partitions(vec![partition]);
-    VoteRequest::default().with_cluster_id(cluster()).with_voter_id(BrokerId(3)).with_topics(vec![topic])
+    let topic = vote_request::TopicData::default()
+        .with_topic_name(topic())
+        .with_partitions(vec![partition]);
+    VoteRequest::default()
+        .with_cluster_id(cluster())
+        .with_voter_id(BrokerId(3))
+        .with_topics(vec![topic])
 }
 
 /// The answer to that.
@@ -51,7 +56,9 @@ pub fn voted(granted: bool, (leader, epoch): Led) -> VoteResponse {
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch)
         .with_vote_granted(granted);
-    let topic = vote_response::TopicData::default().with_topic_name(topic()).with_partitions(vec![partition]);
+    let topic = vote_response::TopicData::default()
+        .with_topic_name(topic())
+        .with_partitions(vec![partition]);
     VoteResponse::default().with_topics(vec![topic])
 }
 
@@ -64,11 +71,16 @@ fn votes(talk: &mut Talk, request: &VoteRequest, response: &VoteResponse) {
 
 /// A leader tells voter 3 that it leads.
 pub fn begins((leader, epoch): Led) -> BeginQuorumEpochRequest {
-    let partition =
-        begin_quorum_epoch_request::PartitionData::default().with_leader_id(BrokerId(leader)).with_leader_epoch(epoch);
-    let topic =
-        begin_quorum_epoch_request::TopicData::default().with_topic_name(topic()).with_partitions(vec![partition]);
-    BeginQuorumEpochRequest::default().with_cluster_id(cluster()).with_voter_id(BrokerId(3)).with_topics(vec![topic])
+    let partition = begin_quorum_epoch_request::PartitionData::default()
+        .with_leader_id(BrokerId(leader))
+        .with_leader_epoch(epoch);
+    let topic = begin_quorum_epoch_request::TopicData::default()
+        .with_topic_name(topic())
+        .with_partitions(vec![partition]);
+    BeginQuorumEpochRequest::default()
+        .with_cluster_id(cluster())
+        .with_voter_id(BrokerId(3))
+        .with_topics(vec![topic])
 }
 
 /// The same, as a frame.
@@ -83,28 +95,44 @@ fn resigns(talk: &mut Talk, (leader, epoch): Led, successors: &[i32]) {
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(epoch)
         .with_preferred_successors(successors.to_vec());
-    let topic =
-        end_quorum_epoch_request::TopicData::default().with_topic_name(topic()).with_partitions(vec![partition]);
+    let topic = end_quorum_epoch_request::TopicData::default()
+        .with_topic_name(topic())
+        .with_partitions(vec![partition]);
     let line = talk.connect(HOST_1);
-    talk.ask(line, 0, &EndQuorumEpochRequest::default().with_cluster_id(cluster()).with_topics(vec![topic]));
+    talk.ask(
+        line,
+        0,
+        &EndQuorumEpochRequest::default()
+            .with_cluster_id(cluster())
+            .with_topics(vec![topic]),
+    );
 }
 
 /// A replica asks for the log.
 pub fn fetch(replica: i32, offset: i64) -> FetchRequest {
     let partition = FetchPartition::default().with_fetch_offset(offset);
-    let topic = FetchTopic::default().with_topic(topic()).with_partitions(vec![partition]);
-    FetchRequest::default().with_cluster_id(cluster()).with_replica_id(BrokerId(replica)).with_topics(vec![topic])
+    let topic = FetchTopic::default()
+        .with_topic(topic())
+        .with_partitions(vec![partition]);
+    FetchRequest::default()
+        .with_cluster_id(cluster())
+        .with_replica_id(BrokerId(replica))
+        .with_topics(vec![topic])
 }
 
 /// The answer to that: an error, who leads, the high watermark, records.
 pub fn fetched(error: i16, (leader, epoch): Led, end: i64, records: Vec<u8>) -> FetchResponse {
-    let leader = LeaderIdAndEpoch::default().with_leader_id(BrokerId(leader)).with_leader_epoch(epoch);
+    let leader = LeaderIdAndEpoch::default()
+        .with_leader_id(BrokerId(leader))
+        .with_leader_epoch(epoch);
     let partition = PartitionData::default()
         .with_error_code(error)
         .with_current_leader(leader)
         .with_high_watermark(end)
         .with_records(Some(records.into()));
-    let topic = FetchableTopicResponse::default().with_topic(topic()).with_partitions(vec![partition]);
+    let topic = FetchableTopicResponse::default()
+        .with_topic(topic())
+        .with_partitions(vec![partition]);
     FetchResponse::default().with_responses(vec![topic])
 }
 
@@ -484,7 +512,9 @@ fn read_in_turn_from(talk: &mut Talk, hosts: [Address; 2], node: i32, times: usi
     let lines = hosts.map(|host| talk.connect(host));
     (0..5).for_each(|_| fetches(talk, lines[0], node, 30, 30));
     for _ in 0..times {
-        [lines[1], lines[0]].into_iter().for_each(|line| fetches(talk, line, node, 30, 30));
+        [lines[1], lines[0]]
+            .into_iter()
+            .for_each(|line| fetches(talk, line, node, 30, 30));
     }
     talk.ask(lines[1], 12, &fetch(node, 30));
 }
@@ -514,8 +544,12 @@ fn stop(talk: &mut Talk, milliseconds: i64, voters: &[i32]) {
 fn loads(talk: &mut Talk, milliseconds: i64) {
     let id = SnapshotId::default().with_end_offset(40).with_epoch(7);
     let asked = fetch_snapshot_request::PartitionSnapshot::default().with_snapshot_id(id);
-    let asked = fetch_snapshot_request::TopicSnapshot::default().with_name(topic()).with_partitions(vec![asked]);
-    let ask = FetchSnapshotRequest::default().with_replica_id(BrokerId(9)).with_topics(vec![asked]);
+    let asked = fetch_snapshot_request::TopicSnapshot::default()
+        .with_name(topic())
+        .with_partitions(vec![asked]);
+    let ask = FetchSnapshotRequest::default()
+        .with_replica_id(BrokerId(9))
+        .with_topics(vec![asked]);
     let line = talk.connect(HOST_1);
     for position in [0, 10] {
         let part = PartitionSnapshot::default()
@@ -600,12 +634,20 @@ const LAG: &[Pair] = &[
 fn registers(talk: &mut Talk, answers: &[Option<i16>]) {
     let line = talk.connect(HOST_1);
     for answer in answers {
-        talk.ask(line, 0, &ControllerRegistrationRequest::default().with_controller_id(3001));
+        talk.ask(
+            line,
+            0,
+            &ControllerRegistrationRequest::default().with_controller_id(3001),
+        );
         if let Some(code) = answer {
             talk.answer(line, &ControllerRegistrationResponse::default().with_error_code(*code));
         }
     }
-    talk.ask(line, 0, &ControllerRegistrationRequest::default().with_controller_id(3001));
+    talk.ask(
+        line,
+        0,
+        &ControllerRegistrationRequest::default().with_controller_id(3001),
+    );
 }
 
 const VOTERS: &[Pair] = &[
@@ -677,7 +719,11 @@ const VOTERS: &[Pair] = &[
 
 /// How often a rule speaks in a conversation.
 fn spoken(talk: &Talk, rule: &str) -> usize {
-    talk.said.iter().flat_map(|said| talk.told(said)).filter(|told| told.rule.name == rule).count()
+    talk.said
+        .iter()
+        .flat_map(|said| talk.told(said))
+        .filter(|told| told.rule.name == rule)
+        .count()
 }
 
 fn held(conversation: impl Fn(&mut Talk)) -> Talk {
@@ -695,8 +741,12 @@ fn a_lasting_quorum_problem_is_reported_once() {
         ("candidate_cut_off", &|talk| asks_on(talk, 50, 1)),
         ("vote_refused", &|talk| asks_on(talk, 50, 1)),
         ("no_leader", &|talk| asks_in_vain(talk, 8..60)),
-        ("leader_resigned", &|talk| (0..9).for_each(|_| resigns(talk, (1, 7), &[2]))),
-        ("two_leaders", &|talk| (0..9).for_each(|_| [(1, 7), (2, 7)].into_iter().for_each(|led| leads(talk, led)))),
+        ("leader_resigned", &|talk| {
+            (0..9).for_each(|_| resigns(talk, (1, 7), &[2]))
+        }),
+        ("two_leaders", &|talk| {
+            (0..9).for_each(|_| [(1, 7), (2, 7)].into_iter().for_each(|led| leads(talk, led)))
+        }),
         ("replica_stalled", &|talk| asks_again(talk, 35)),
         ("leader_gave_up", &|talk| {
             let line = elects(talk, &[1, 2, 3]);
@@ -743,7 +793,10 @@ fn voters_may_have_a_leader_that_was_not_captured() {
             talk.pause(2000);
         }
     });
-    assert_eq!([spoken(&talk, "majority_silent"), spoken(&talk, "leader_changed")], [0, 1]);
+    assert_eq!(
+        [spoken(&talk, "majority_silent"), spoken(&talk, "leader_changed")],
+        [0, 1]
+    );
 }
 
 #[test]
@@ -769,7 +822,9 @@ fn old_leaders_are_not_new_leaders() {
     });
     assert_eq!(spoken(&talk, "leader_changed"), 0);
     let quorums = &talk.analysis.state.quorums;
-    let quorum = quorums.get(quorums.only_cluster().expect("one cluster")).expect("it is known");
+    let quorum = quorums
+        .get(quorums.only_cluster().expect("one cluster"))
+        .expect("it is known");
     let leaders: Vec<(i32, i32)> = quorum.leaders().map(|leader| (leader.epoch, leader.node)).collect();
     assert_eq!((leaders, quorum.voters().0), (vec![(7, 1), (9, 2)], &[1, 2, 3][..]));
 }

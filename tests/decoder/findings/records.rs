@@ -36,8 +36,9 @@ fn fetches_chunk(talk: &mut Talk, position: i64, bytes: &[u8]) {
         .with_size(plain().len() as i64)
         .with_position(position)
         .with_unaligned_records(bytes.to_vec().into());
-    let topic =
-        TopicSnapshot::default().with_name(StrBytes::from_static_str(METADATA).into()).with_partitions(vec![partition]);
+    let topic = TopicSnapshot::default()
+        .with_name(StrBytes::from_static_str(METADATA).into())
+        .with_partitions(vec![partition]);
     let line = talk.connect(HOST_1);
     talk.ask(line, 0, &FetchSnapshotRequest::default());
     talk.answer(line, &FetchSnapshotResponse::default().with_topics(vec![topic]));
@@ -105,7 +106,13 @@ const BATCHES: &[Pair] = &[
     },
     Pair {
         rule: "decompression_bound",
-        said: |talk| fetches(talk, "orders", counted(5, 1, 1, &zipped(&record(0, &vec![0; 20 << 20])))),
+        said: |talk| {
+            fetches(
+                talk,
+                "orders",
+                counted(5, 1, 1, &zipped(&record(0, &vec![0; 20 << 20]))),
+            )
+        },
         unsaid: |talk| fetches(talk, "orders", counted(5, 1, 1, &zipped(&record(0, &vec![0; 1 << 19])))),
         at: "Responses[0].Partitions[0].Records.RecordBatch.Records[1]",
         by: None,
@@ -238,7 +245,13 @@ const LOG: &[Pair] = &[
     },
     Pair {
         rule: "level_finalized",
-        said: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &level("metadata.version", 25))])),
+        said: |talk| {
+            fetches(
+                talk,
+                METADATA,
+                batch(40, 0, &[record(0, &level("metadata.version", 25))]),
+            )
+        },
         unsaid: |talk| fetches(talk, METADATA, batch(40, 0, &[record(0, &fence(1, 7))])),
         at: "",
         by: None,
@@ -280,8 +293,17 @@ fn registers_then_logs(talk: &mut Talk, process: u8) {
 fn a_record_that_is_fetched_again_is_not_reported_again() {
     let mut talk = Talk::new();
     for _ in 0..2 {
-        fetches(&mut talk, METADATA, batch(40, 0, &[record(0, &fence(1, 7)), record(1, &unregister(1, 7))]));
+        fetches(
+            &mut talk,
+            METADATA,
+            batch(40, 0, &[record(0, &fence(1, 7)), record(1, &unregister(1, 7))]),
+        );
     }
-    let told = |said| talk.told(said).iter().filter(|told| told.rule.name.starts_with("broker_")).count();
+    let told = |said| {
+        talk.told(said)
+            .iter()
+            .filter(|told| told.rule.name.starts_with("broker_"))
+            .count()
+    };
     assert_eq!([told(&talk.said[1]), told(&talk.said[3])], [2, 0]);
 }

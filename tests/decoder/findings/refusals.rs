@@ -25,7 +25,17 @@ use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
 use crate::support::told::Told;
 
 /// All pairs.
-pub const PAIRS: &[&[Pair]] = &[CLUSTERS, RIGHTS, LISTENERS, VOTES, EPOCHS, SNAPSHOTS, VOTERS, CONTROLLERS, LOGINS];
+pub const PAIRS: &[&[Pair]] = &[
+    CLUSTERS,
+    RIGHTS,
+    LISTENERS,
+    VOTES,
+    EPOCHS,
+    SNAPSHOTS,
+    VOTERS,
+    CONTROLLERS,
+    LOGINS,
+];
 
 /// A version of Fetch with names of topics.
 const VERSION: i16 = 12;
@@ -36,8 +46,12 @@ fn metadata() -> TopicName {
 
 /// What a node asks that has read the log up to offset 40, in this epoch.
 fn fetch(node: i32, cluster: &'static str, epoch: i32) -> FetchRequest {
-    let partition = FetchPartition::default().with_current_leader_epoch(epoch).with_fetch_offset(40);
-    let topic = FetchTopic::default().with_topic(metadata()).with_partitions(vec![partition]);
+    let partition = FetchPartition::default()
+        .with_current_leader_epoch(epoch)
+        .with_fetch_offset(40);
+    let topic = FetchTopic::default()
+        .with_topic(metadata())
+        .with_partitions(vec![partition]);
     FetchRequest::default()
         .with_cluster_id(Some(cluster.into()))
         .with_replica_id(BrokerId(node))
@@ -58,7 +72,9 @@ fn led(code: i16, partition: PartitionData) -> FetchResponse {
 
 /// The same, with the leader (-1 for none) and its epoch.
 fn led_by(code: i16, leader: i32, epoch: i32) -> FetchResponse {
-    let leader = LeaderIdAndEpoch::default().with_leader_id(BrokerId(leader)).with_leader_epoch(epoch);
+    let leader = LeaderIdAndEpoch::default()
+        .with_leader_id(BrokerId(leader))
+        .with_leader_epoch(epoch);
     led(code, PartitionData::default().with_current_leader(leader))
 }
 
@@ -146,9 +162,16 @@ const CLUSTERS: &[Pair] = &[
 fn logs_in(talk: &mut Talk, user: &str) -> Line {
     let line = talk.connect(HOST_1);
     talk.ask(line, 1, &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()));
-    talk.answer(line, &SaslHandshakeResponse::default().with_mechanisms(vec!["PLAIN".into()]));
+    talk.answer(
+        line,
+        &SaslHandshakeResponse::default().with_mechanisms(vec!["PLAIN".into()]),
+    );
     let token = format!("\0{user}\0{user}-secret");
-    talk.ask(line, 2, &SaslAuthenticateRequest::default().with_auth_bytes(token.into_bytes().into()));
+    talk.ask(
+        line,
+        2,
+        &SaslAuthenticateRequest::default().with_auth_bytes(token.into_bytes().into()),
+    );
     line
 }
 
@@ -335,13 +358,22 @@ fn candidate() -> VoteRequest {
         .with_replica_id(BrokerId(3001))
         .with_replica_epoch(5)
         .with_voter_directory_id(directory(2));
-    let topic = vote_request::TopicData::default().with_topic_name(metadata()).with_partitions(vec![partition]);
-    VoteRequest::default().with_cluster_id(Some(CLUSTER.into())).with_voter_id(BrokerId(3002)).with_topics(vec![topic])
+    let topic = vote_request::TopicData::default()
+        .with_topic_name(metadata())
+        .with_partitions(vec![partition]);
+    VoteRequest::default()
+        .with_cluster_id(Some(CLUSTER.into()))
+        .with_voter_id(BrokerId(3002))
+        .with_topics(vec![topic])
 }
 
 fn voted(code: i16) -> VoteResponse {
-    let partition = vote_response::PartitionData::default().with_error_code(code).with_leader_epoch(6);
-    let topic = vote_response::TopicData::default().with_topic_name(metadata()).with_partitions(vec![partition]);
+    let partition = vote_response::PartitionData::default()
+        .with_error_code(code)
+        .with_leader_epoch(6);
+    let topic = vote_response::TopicData::default()
+        .with_topic_name(metadata())
+        .with_partitions(vec![partition]);
     VoteResponse::default().with_topics(vec![topic])
 }
 
@@ -541,8 +573,12 @@ fn reads_for(talk: &mut Talk, milliseconds: i64) {
 fn reads_snapshot(talk: &mut Talk, is_cut: bool, code: i16) {
     let id = SnapshotId::default().with_end_offset(4000).with_epoch(3);
     let partition = PartitionSnapshot::default().with_snapshot_id(id);
-    let topic = TopicSnapshot::default().with_name(metadata()).with_partitions(vec![partition]);
-    let request = FetchSnapshotRequest::default().with_replica_id(BrokerId(2)).with_topics(vec![topic]);
+    let topic = TopicSnapshot::default()
+        .with_name(metadata())
+        .with_partitions(vec![partition]);
+    let request = FetchSnapshotRequest::default()
+        .with_replica_id(BrokerId(2))
+        .with_topics(vec![topic]);
     let line = talk.connect(HOST_1);
     match is_cut {
         true => talk.ask_cut(line, 0, &request, |bytes| &bytes[..24]),
@@ -581,7 +617,9 @@ const SNAPSHOTS: &[Pair] = &[
 
 /// Voter 3001 is to be added.
 fn adds(talk: &mut Talk, is_cut: bool, code: i16, message: Option<&'static str>) {
-    let request = AddRaftVoterRequest::default().with_voter_id(3001).with_voter_directory_id(directory(1));
+    let request = AddRaftVoterRequest::default()
+        .with_voter_id(3001)
+        .with_voter_directory_id(directory(1));
     let line = talk.connect(HOST_1);
     changes_on(talk, line, &request, is_cut);
     talk.answer(line, &added(code, message));
@@ -591,13 +629,17 @@ fn adds(talk: &mut Talk, is_cut: bool, code: i16, message: Option<&'static str>)
 fn adds_to(talk: &mut Talk, cluster: &'static str, code: i16) {
     asks(talk, CLUSTER, &answer(0));
     let line = talk.connect(HOST_1);
-    let request = AddRaftVoterRequest::default().with_cluster_id(Some(cluster.into())).with_voter_id(3001);
+    let request = AddRaftVoterRequest::default()
+        .with_cluster_id(Some(cluster.into()))
+        .with_voter_id(3001);
     talk.ask(line, 0, &request);
     talk.answer(line, &added(code, None));
 }
 
 fn added(code: i16, message: Option<&'static str>) -> AddRaftVoterResponse {
-    AddRaftVoterResponse::default().with_error_code(code).with_error_message(message.map(Into::into))
+    AddRaftVoterResponse::default()
+        .with_error_code(code)
+        .with_error_message(message.map(Into::into))
 }
 
 fn changes_on<R: Request>(talk: &mut Talk, line: Line, request: &R, is_cut: bool) {
@@ -608,7 +650,9 @@ fn changes_on<R: Request>(talk: &mut Talk, line: Line, request: &R, is_cut: bool
 }
 
 fn removes(talk: &mut Talk, is_cut: bool, code: i16) {
-    let request = RemoveRaftVoterRequest::default().with_voter_id(3001).with_voter_directory_id(directory(1));
+    let request = RemoveRaftVoterRequest::default()
+        .with_voter_id(3001)
+        .with_voter_directory_id(directory(1));
     let line = talk.connect(HOST_1);
     changes_on(talk, line, &request, is_cut);
     talk.answer(line, &RemoveRaftVoterResponse::default().with_error_code(code));
@@ -775,13 +819,22 @@ fn shakes(talk: &mut Talk, is_cut: bool, code: i16, enabled: &[&'static str]) {
     let line = talk.connect(HOST_1);
     changes_on(talk, line, &request, is_cut);
     let mechanisms = enabled.iter().map(|name| StrBytes::from_static_str(name)).collect();
-    talk.answer(line, &SaslHandshakeResponse::default().with_error_code(code).with_mechanisms(mechanisms));
+    talk.answer(
+        line,
+        &SaslHandshakeResponse::default()
+            .with_error_code(code)
+            .with_mechanisms(mechanisms),
+    );
 }
 
 /// Alice, or a client that does not name itself, is answered.
 fn is_answered(talk: &mut Talk, token: &'static [u8], code: i16, message: Option<&'static str>) {
     let line = talk.connect(HOST_1);
-    talk.ask(line, 2, &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from_static(token)));
+    talk.ask(
+        line,
+        2,
+        &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from_static(token)),
+    );
     let response = SaslAuthenticateResponse::default().with_error_code(code);
     talk.answer(line, &response.with_error_message(message.map(Into::into)));
 }
@@ -793,9 +846,16 @@ const WRONG: Option<&str> = Some("Authentication failed: Invalid username or pas
 /// A client logs in with a token that expires after this time, which may be over.
 fn bears(talk: &mut Talk, seconds: i64) {
     let claims = format!(r#"{{"sub":"alice","exp":{}}}"#, talk.time_ms() / 1000 + seconds);
-    let token = format!("n,,\x01auth=Bearer e30.{}.e30\x01\x01", BASE64URL_NOPAD.encode(claims.as_bytes()));
+    let token = format!(
+        "n,,\x01auth=Bearer e30.{}.e30\x01\x01",
+        BASE64URL_NOPAD.encode(claims.as_bytes())
+    );
     let line = talk.connect(HOST_1);
-    talk.ask(line, 2, &SaslAuthenticateRequest::default().with_auth_bytes(token.into_bytes().into()));
+    talk.ask(
+        line,
+        2,
+        &SaslAuthenticateRequest::default().with_auth_bytes(token.into_bytes().into()),
+    );
 }
 
 const LOGINS: &[Pair] = &[
@@ -911,14 +971,26 @@ fn logs_in_for(talk: &mut Talk, token: &'static [u8], milliseconds: i64) -> Line
 
 fn logs_in_again(talk: &mut Talk, line: Line, token: &'static [u8], milliseconds: i64) {
     talk.ask(line, 1, &SaslHandshakeRequest::default().with_mechanism("PLAIN".into()));
-    talk.answer(line, &SaslHandshakeResponse::default().with_mechanisms(vec!["PLAIN".into()]));
-    talk.ask(line, 2, &SaslAuthenticateRequest::default().with_auth_bytes(token.into()));
-    talk.answer(line, &SaslAuthenticateResponse::default().with_session_lifetime_ms(milliseconds));
+    talk.answer(
+        line,
+        &SaslHandshakeResponse::default().with_mechanisms(vec!["PLAIN".into()]),
+    );
+    talk.ask(
+        line,
+        2,
+        &SaslAuthenticateRequest::default().with_auth_bytes(token.into()),
+    );
+    talk.answer(
+        line,
+        &SaslAuthenticateResponse::default().with_session_lifetime_ms(milliseconds),
+    );
 }
 
 fn spoken(talk: &Talk, rule: &str) -> Vec<String> {
     let told = talk.said.iter().flat_map(|said| talk.told(said));
-    told.filter(|told| told.rule.name == rule).map(|told| told.text).collect()
+    told.filter(|told| told.rule.name == rule)
+        .map(|told| told.text)
+        .collect()
 }
 
 #[test]
@@ -939,9 +1011,13 @@ fn repeated_findings_are_counted() {
 #[test]
 fn different_nodes_servers_and_ids_are_different_causes() {
     let mut talk = Talk::new();
-    for (server, node, cluster) in
-        [(0, 2, CLUSTER), (9, 2, CLUSTER), (0, 3, CLUSTER), (0, 2, OTHER_CLUSTER), (9, 2, CLUSTER)]
-    {
+    for (server, node, cluster) in [
+        (0, 2, CLUSTER),
+        (9, 2, CLUSTER),
+        (0, 3, CLUSTER),
+        (0, 2, OTHER_CLUSTER),
+        (9, 2, CLUSTER),
+    ] {
         let line = talk.connect_to(HOST_1, server);
         talk.ask(line, VERSION, &fetch(node, cluster, 3));
         talk.answer(line, &top(104));
@@ -956,10 +1032,17 @@ fn failed_logins_name_the_user_but_not_the_password() {
         let line = logs_in(&mut talk, "bob");
         talk.answer(
             line,
-            &SaslAuthenticateResponse::default().with_error_code(58).with_error_message(Some("no".into())),
+            &SaslAuthenticateResponse::default()
+                .with_error_code(58)
+                .with_error_message(Some("no".into())),
         );
     }
-    let all: Vec<String> = talk.said.iter().flat_map(|said| talk.told(said)).map(|told| told.text).collect();
+    let all: Vec<String> = talk
+        .said
+        .iter()
+        .flat_map(|said| talk.told(said))
+        .map(|told| told.text)
+        .collect();
     assert_eq!(
         all,
         ["SASL user bob was refused. Check user and password (sasl.jaas.config) on both sides. The server says: no"]

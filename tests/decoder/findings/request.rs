@@ -45,8 +45,18 @@ const LOG_DIRS: &[Pair] = &[
     },
     Pair {
         rule: "reserved_log_dir",
-        said: |talk| asks(talk, &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(99)])),
-        unsaid: |talk| asks(talk, &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(100)])),
+        said: |talk| {
+            asks(
+                talk,
+                &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(99)]),
+            )
+        },
+        unsaid: |talk| {
+            asks(
+                talk,
+                &registration(1).with_log_dirs(vec![directory(1), Uuid::from_u128(100)]),
+            )
+        },
         at: "LogDirs[1]",
         by: None,
         says: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved: check directory.id in meta.properties. Refused with \
@@ -103,12 +113,20 @@ const LOG_DIRS: &[Pair] = &[
 fn copied_directory(talk: &mut Talk, broker: i32, code: i16) {
     let answer = if code == 0 { accepted(7) } else { refused(code) };
     gets(talk, &registration(1), &answer);
-    asks(talk, &registration(broker).with_log_dirs([2, 1].map(directory).to_vec()));
+    asks(
+        talk,
+        &registration(broker).with_log_dirs([2, 1].map(directory).to_vec()),
+    );
 }
 
 /// A registration in some version, where a level is finalized.
 fn asks_in(talk: &mut Talk, version: i16, level: i16) {
-    asks_knowing(talk, &finalized(&[("metadata.version", level)]), version, &registration(1));
+    asks_knowing(
+        talk,
+        &finalized(&[("metadata.version", level)]),
+        version,
+        &registration(1),
+    );
 }
 
 fn two_directories_at(talk: &mut Talk, level: i16) {
@@ -136,7 +154,12 @@ const FEATURES: &[Pair] = &[
     },
     Pair {
         rule: "no_metadata_version",
-        said: |talk| asks(talk, &registration(1).with_features(vec![feature("kraft.version", 0, 1)])),
+        said: |talk| {
+            asks(
+                talk,
+                &registration(1).with_features(vec![feature("kraft.version", 0, 1)]),
+            )
+        },
         unsaid: |talk| asks(talk, &registration(1)),
         at: "Features",
         by: None,
@@ -230,7 +253,12 @@ fn offers(talk: &mut Talk, (name, min, max): (&'static str, i16, i16)) {
 /// The same, where a level is finalized.
 fn offers_where(talk: &mut Talk, (name, min, max): (&'static str, i16, i16), level: (&'static str, i16)) {
     let features = vec![feature("metadata.version", 1, 25), feature(name, min, max)];
-    asks_knowing(talk, &finalized(&[level]), NEWEST, &registration(1).with_features(features));
+    asks_knowing(
+        talk,
+        &finalized(&[level]),
+        NEWEST,
+        &registration(1).with_features(features),
+    );
 }
 
 /// The capture ends before a field.
@@ -356,19 +384,32 @@ const NAMES: &[Pair] = &[
 
 fn listens_on(talk: &mut Talk, client: u64, host: &'static str) {
     let line = talk.connect(client);
-    talk.ask(line, NEWEST, &registration(1).with_listeners(vec![listener("PLAINTEXT", host)]));
+    talk.ask(
+        line,
+        NEWEST,
+        &registration(1).with_listeners(vec![listener("PLAINTEXT", host)]),
+    );
 }
 
 fn advertises(talk: &mut Talk, hosts: [&'static str; 2]) {
-    asks(talk, &registration(1).with_listeners(hosts.map(|host| listener(host, host)).to_vec()));
+    asks(
+        talk,
+        &registration(1).with_listeners(hosts.map(|host| listener(host, host)).to_vec()),
+    );
 }
 
 fn has_port(talk: &mut Talk, port: u16) {
-    asks(talk, &registration(1).with_listeners(vec![listener("PLAINTEXT", "broker-1").with_port(port)]));
+    asks(
+        talk,
+        &registration(1).with_listeners(vec![listener("PLAINTEXT", "broker-1").with_port(port)]),
+    );
 }
 
 fn has_listeners(talk: &mut Talk, names: [&'static str; 2]) {
-    asks(talk, &registration(1).with_listeners(names.map(|name| listener(name, "broker-1")).to_vec()));
+    asks(
+        talk,
+        &registration(1).with_listeners(names.map(|name| listener(name, "broker-1")).to_vec()),
+    );
 }
 
 fn speaks(talk: &mut Talk, protocol: i16) {
@@ -529,8 +570,16 @@ const SEQUENCE: &[Pair] = &[
     },
     Pair {
         rule: "two_processes",
-        said: |talk| [registration(1), elsewhere("broker-2"), registration(1)].iter().for_each(|each| asks(talk, each)),
-        unsaid: |talk| [registration(1), elsewhere("broker-2")].iter().for_each(|each| asks(talk, each)),
+        said: |talk| {
+            [registration(1), elsewhere("broker-2"), registration(1)]
+                .iter()
+                .for_each(|each| asks(talk, each))
+        },
+        unsaid: |talk| {
+            [registration(1), elsewhere("broker-2")]
+                .iter()
+                .for_each(|each| asks(talk, each))
+        },
         at: "IncarnationId",
         by: Some(2),
         says: "Two brokers have node.id 1, change one: broker-1:9092 and broker-2:9092",
@@ -593,7 +642,9 @@ fn both_live(talk: &mut Talk, request: &BrokerRegistrationRequest) {
 
 /// What another process sends that has the same id and this listener.
 pub fn elsewhere(host: &'static str) -> BrokerRegistrationRequest {
-    registration(1).with_incarnation_id(incarnation(2)).with_listeners(vec![listener("PLAINTEXT", host)])
+    registration(1)
+        .with_incarnation_id(incarnation(2))
+        .with_listeners(vec![listener("PLAINTEXT", host)])
 }
 
 /// Process 1 is at work when another one with this listener comes.
@@ -614,7 +665,9 @@ fn restarts_after(talk: &mut Talk, shuts_down: bool, milliseconds: i64) {
 
 fn comes_back(talk: &mut Talk, version: i16, previous_epoch: i64) {
     let line = joins(talk, &registration(1), 7);
-    let second = registration(1).with_incarnation_id(incarnation(2)).with_previous_broker_epoch(previous_epoch);
+    let second = registration(1)
+        .with_incarnation_id(incarnation(2))
+        .with_previous_broker_epoch(previous_epoch);
     talk.ask(line, version, &second);
 }
 
@@ -641,7 +694,13 @@ fn moves(talk: &mut Talk, client: u64, silence_ms: i64) {
     beats(talk, line, &heartbeat(1, 7), &alive());
     talk.pause(silence_ms);
     let line = talk.connect(client);
-    talk.ask(line, NEWEST, &registration(1).with_incarnation_id(incarnation(2)).with_previous_broker_epoch(7));
+    talk.ask(
+        line,
+        NEWEST,
+        &registration(1)
+            .with_incarnation_id(incarnation(2))
+            .with_previous_broker_epoch(7),
+    );
 }
 
 #[test]

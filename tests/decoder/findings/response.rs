@@ -16,7 +16,15 @@ use crate::support::batches::{batch, record, register_at, unfence};
 use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_1, Line, Talk};
 
 /// All pairs.
-pub const PAIRS: &[&[Pair]] = &[PLAIN, UNSUPPORTED, DUPLICATE, MIGRATION, WRONG_CLUSTER, INVALID, ACCEPTED];
+pub const PAIRS: &[&[Pair]] = &[
+    PLAIN,
+    UNSUPPORTED,
+    DUPLICATE,
+    MIGRATION,
+    WRONG_CLUSTER,
+    INVALID,
+    ACCEPTED,
+];
 
 const PLAIN: &[Pair] = &[
     Pair {
@@ -286,7 +294,13 @@ fn second_process(talk: &mut Talk, given: Option<i64>, heartbeat_epoch: Option<i
         Some(epoch) => joins(talk, &registration(1), epoch),
         None => asking(talk, &registration(1)),
     };
-    comes_second(talk, first, &registration(1).with_incarnation_id(incarnation(2)), heartbeat_epoch, code);
+    comes_second(
+        talk,
+        first,
+        &registration(1).with_incarnation_id(incarnation(2)),
+        heartbeat_epoch,
+        code,
+    );
 }
 
 /// The same, and process 2 has another listener.
@@ -312,7 +326,10 @@ fn comes_second(
 
 /// A process reads in the metadata log that this one is registered as broker 1, and unfenced. Then it tries to register itself.
 fn reads_who_is_registered(talk: &mut Talk, process: u8, code: i16) {
-    let records = [register_at("broker-9", 1, incarnation(process).into_bytes(), 7), unfence(1, 7)];
+    let records = [
+        register_at("broker-9", 1, incarnation(process).into_bytes(), 7),
+        unfence(1, 7),
+    ];
     let records = batch(7, 0, &[record(0, &records[0]), record(1, &records[1])]);
     let line = talk.connect(HOST_1);
     talk.ask(line, 12, &fetch(1, 7));
@@ -330,7 +347,11 @@ fn registers_as_one_of_two(talk: &mut Talk, code: i16) {
 fn comes_back_soon(talk: &mut Talk, was_let_go: bool) {
     let line = joins(talk, &registration(1), 7);
     beats(talk, line, &heartbeat(1, 7), &alive().with_should_shut_down(was_let_go));
-    gets(talk, &registration(1).with_incarnation_id(incarnation(2)), &refused(101));
+    gets(
+        talk,
+        &registration(1).with_incarnation_id(incarnation(2)),
+        &refused(101),
+    );
 }
 
 /// Of the request nothing is captured from a field on.
@@ -505,7 +526,11 @@ const INVALID: &[Pair] = &[
 ];
 
 fn names(talk: &mut Talk, directories: &[Uuid], code: i16) {
-    gets(talk, &registration(1).with_log_dirs(directories.to_vec()), &refused(code));
+    gets(
+        talk,
+        &registration(1).with_log_dirs(directories.to_vec()),
+        &refused(code),
+    );
 }
 
 fn old_broker_gets(talk: &mut Talk, code: i16) {
@@ -517,7 +542,11 @@ fn old_broker_gets(talk: &mut Talk, code: i16) {
 /// Broker 2 comes with the directory of broker 1.
 fn copied_directory(talk: &mut Talk, code: i16) {
     joins(talk, &registration(1), 7);
-    gets(talk, &registration(2).with_log_dirs(vec![directory(2), directory(1)]), &refused(code));
+    gets(
+        talk,
+        &registration(2).with_log_dirs(vec![directory(2), directory(1)]),
+        &refused(code),
+    );
 }
 
 const ACCEPTED: &[Pair] = &[

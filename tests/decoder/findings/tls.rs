@@ -27,12 +27,32 @@ fn findings(failure: &TlsFailure) -> Vec<Told> {
     let mut analysis = Analysis::new();
     let Analysis { state, journal, .. } = &mut analysis;
     let server = state.names.endpoint(([10, 0, 0, 1], 9093).into());
-    let client = ClientKey { host: state.names.host([10, 0, 0, 9].into()), id: None };
-    let subject = Subject { who: Who::Client(client), scope: None, target: None, server };
+    let client = ClientKey {
+        host: state.names.host([10, 0, 0, 9].into()),
+        id: None,
+    };
+    let subject = Subject {
+        who: Who::Client(client),
+        scope: None,
+        target: None,
+        server,
+    };
     let event = &NetworkEvent::Tls(TlsEvent::Failed(failure.clone()));
     for day in 1..=3 {
-        let at = FrameRef { frame: day, time: Timestamp::from_secs(i64::from(day) * DAY_S) };
-        let case = EventContext { event, at, tcp: None, side: Side::A, client, server, connection: None, state };
+        let at = FrameRef {
+            frame: day,
+            time: Timestamp::from_secs(i64::from(day) * DAY_S),
+        };
+        let case = EventContext {
+            event,
+            at,
+            tcp: None,
+            side: Side::A,
+            client,
+            server,
+            connection: None,
+            state,
+        };
         let occasion = Trigger {
             at,
             site: Site::Frame(day),
@@ -50,14 +70,25 @@ fn findings(failure: &TlsFailure) -> Vec<Told> {
 /// The text of the warning.
 fn warning(failure: &TlsFailure) -> String {
     let mut all = findings(failure);
-    assert_eq!(all.iter().map(|told| told.rule.severity).collect::<Vec<_>>(), [Severity::Note, Severity::Warn]);
+    assert_eq!(
+        all.iter().map(|told| told.rule.severity).collect::<Vec<_>>(),
+        [Severity::Note, Severity::Warn]
+    );
     all.iter().for_each(|told| assert!(told.text.len() <= SHOWN, "{told}"));
     all.remove(1).text
 }
 
 fn refused(cause: TlsFailureCause, valid: Range<i64>, names: &[&str]) -> TlsFailure {
-    let certificate = Certificate { validity: valid, names: names.iter().map(|name| (*name).into()).collect() };
-    TlsFailure { cause, alert: Some(46), certificate: Some(certificate), host: Some("c1.example.test".into()) }
+    let certificate = Certificate {
+        validity: valid,
+        names: names.iter().map(|name| (*name).into()).collect(),
+    };
+    TlsFailure {
+        cause,
+        alert: Some(46),
+        certificate: Some(certificate),
+        host: Some("c1.example.test".into()),
+    }
 }
 
 #[test]
@@ -65,18 +96,31 @@ fn a_readable_certificate_tells_what_is_wrong_with_it() {
     let of_server = |valid, names: &[&str]| warning(&refused(TlsFailureCause::ServerCertificate, valid, names));
     assert!(of_server(0..DAY_S / 2, &[]).starts_with("The certificate of 10.0.0.1:9093 expired on 1970-01-01. "));
     let early = of_server(5 * DAY_S..9 * DAY_S, &[]);
-    assert!(early.starts_with("The certificate of 10.0.0.1:9093 is only valid from 1970-01-06 on. "), "{early}");
+    assert!(
+        early.starts_with("The certificate of 10.0.0.1:9093 is only valid from 1970-01-06 on. "),
+        "{early}"
+    );
     let other = of_server(0..9 * DAY_S, &["a", "b", "c"]);
     assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not for c1.example.test, only for a, b ..."));
     let fits = of_server(0..9 * DAY_S, &["*.example.test"]);
     assert!(fits.starts_with("10.0.0.9 refuses the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
     let of_client = warning(&refused(TlsFailureCause::ClientCertificate, 0..DAY_S / 2, &[]));
-    assert!(of_client.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "), "{of_client}");
+    assert!(
+        of_client.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "),
+        "{of_client}"
+    );
 }
 
 #[test]
 fn each_cause_has_its_own_text() {
-    let text = |cause, alert| warning(&TlsFailure { cause, alert, certificate: None, host: None });
+    let text = |cause, alert| {
+        warning(&TlsFailure {
+            cause,
+            alert,
+            certificate: None,
+            host: None,
+        })
+    };
     let texts = [
         text(TlsFailureCause::ServerCertificate, None),
         text(TlsFailureCause::ServerCertificate, Some(alert::UNKNOWN_CA)),
@@ -108,14 +152,31 @@ fn only_a_working_handshake_of_the_same_host_ends_a_row_of_failures() {
         let mut analysis = Analysis::new();
         for (frame, (host, answer)) in (1..).zip(answers) {
             let ends = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
-            let (connection, sighting) =
-                (analysis.state.add_connection(Some(ends)), FrameRef { frame, time: Timestamp(0) });
+            let (connection, sighting) = (
+                analysis.state.add_connection(Some(ends)),
+                FrameRef {
+                    frame,
+                    time: Timestamp(0),
+                },
+            );
             for (sender, captured) in [(Side::A, HELLO), (Side::B, answer)] {
-                let segment = Segment { captured, length: captured.len() as u32, sequence: None, max_size: 0 };
-                analysis.on_tls_segment(&TlsSegment { segment, connection, frame: sighting, sender });
+                let segment = Segment {
+                    captured,
+                    length: captured.len() as u32,
+                    sequence: None,
+                    max_size: 0,
+                };
+                analysis.on_tls_segment(&TlsSegment {
+                    segment,
+                    connection,
+                    frame: sighting,
+                    sender,
+                });
             }
         }
-        of_connections(&analysis).iter().any(|(_, told)| told.rule.severity == Severity::Warn)
+        of_connections(&analysis)
+            .iter()
+            .any(|(_, told)| told.rule.severity == Severity::Warn)
     };
     assert!(warns([(8, FAILS), (8, FAILS), (9, WORKS), (8, FAILS)]));
     assert!(!warns([(8, FAILS), (8, FAILS), (8, WORKS), (8, FAILS)]));

@@ -29,7 +29,11 @@ const REJECTED: &[Pair] = &[
     },
     Pair {
         rule: "varint_too_long",
-        said: |talk| asks_with(talk, |bytes| replaced(bytes, "Rack", &[0x80, 0x80, 0x80, 0x80, 0x80, 0x00])),
+        said: |talk| {
+            asks_with(talk, |bytes| {
+                replaced(bytes, "Rack", &[0x80, 0x80, 0x80, 0x80, 0x80, 0x00])
+            })
+        },
         unsaid: |talk| asks_with(talk, |bytes| replaced(bytes, "Rack", &[0x80, 0x80, 0x80, 0x80, 0x00])),
         at: "Undecoded",
         by: None,
@@ -141,8 +145,16 @@ const TOLERATED: &[Pair] = &[
 const UNDECODED: &[Pair] = &[
     Pair {
         rule: "unknown_version",
-        said: |talk| asks_with(talk, |bytes| replaced(bytes, "RequestHeader.RequestApiVersion", &[0, 5])),
-        unsaid: |talk| asks_with(talk, |bytes| replaced(bytes, "RequestHeader.RequestApiVersion", &[0, 4])),
+        said: |talk| {
+            asks_with(talk, |bytes| {
+                replaced(bytes, "RequestHeader.RequestApiVersion", &[0, 5])
+            })
+        },
+        unsaid: |talk| {
+            asks_with(talk, |bytes| {
+                replaced(bytes, "RequestHeader.RequestApiVersion", &[0, 4])
+            })
+        },
         at: "RequestHeader.RequestApiVersion",
         by: None,
         says: "v5 is unknown; this plugin decodes v0 to v4",
@@ -232,7 +244,9 @@ fn has_tags(talk: &mut Talk, count: usize) {
     let count_bytes = [count as u8 | 0x80, (count >> 7) as u8 | 0x80, (count >> 14) as u8];
     let tags = [&count_bytes[..], &vec![0; 2 * count]].concat();
     let line = talk.connect(HOST_1);
-    talk.ask_with(line, NEWEST, &registration(1), |bytes| replaced(bytes, "TaggedFields", &tags));
+    talk.ask_with(line, NEWEST, &registration(1), |bytes| {
+        replaced(bytes, "TaggedFields", &tags)
+    });
 }
 
 /// A broker asks to be registered, and the server answers with an alert of TLS.

@@ -33,7 +33,11 @@ impl Dumpcap {
         let mut command = Command::new("dumpcap");
         command.args(["-q", "-i", "any", "-B", BUFFER, "-f", filter, "-w", "-"]);
         // In a group of its own it does not get Ctrl+C, and captures how the program closes its connections.
-        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+            .process_group(0)
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         let mut process = Process(command.spawn().map_err(|error| match error.kind() {
             ErrorKind::NotFound => failure(INSTALL),
             ErrorKind::PermissionDenied => failure(RIGHTS),
@@ -52,7 +56,10 @@ impl Dumpcap {
 
     /// Writes the packets to `file` while `work` runs, and then stops dumpcap. Also returns whether the capture is complete.
     pub fn save_during<T>(self, mut file: File, work: impl FnOnce() -> T) -> (T, io::Result<()>) {
-        let Dumpcap { mut process, mut packets } = self;
+        let Dumpcap {
+            mut process,
+            mut packets,
+        } = self;
         let copy = thread::spawn(move || io::copy(&mut packets, &mut file));
         let result = work();
         thread::sleep(LINGER);
@@ -69,7 +76,10 @@ impl Process {
     /// Lets dumpcap write its last packets. Fails if it has ended by itself.
     fn stop(&mut self) -> io::Result<()> {
         if let Some(status) = self.0.try_wait()? {
-            return Err(failure(format_args!("dumpcap has ended early ({status}). It says: {}", self.last_words()?)));
+            return Err(failure(format_args!(
+                "dumpcap has ended early ({status}). It says: {}",
+                self.last_words()?
+            )));
         }
         send(&self.0, Signal::SIGTERM)?;
         self.last_words().map(drop)

@@ -38,7 +38,9 @@ pub fn record(file: &Path, arguments: &Arguments) -> io::Result<Option<PathBuf>>
     let capture = create_private(file)?;
     create_private(keys.path()).inspect_err(|_| remove(file))?;
     let mut interrupts = Interrupts::catch()?;
-    say(format_args!("Recording into {name} until the program ends. Ctrl+C ends the program"));
+    say(format_args!(
+        "Recording into {name} until the program ends. Ctrl+C ends the program"
+    ));
     let (ended, saved) = dumpcap.save_during(capture, || interrupts.run(&mut command));
 
     if let Err(error) = saved {
@@ -75,12 +77,18 @@ fn put_keys_into(file: &Path, keys: &KeyLog, has_run: bool) -> Option<PathBuf> {
 
 /// Makes a new file that only the user can read. It does not follow a symbolic link.
 fn create_private(path: &Path) -> io::Result<File> {
-    File::options().write(true).create_new(true).mode(0o600).open(path).map_err(|error| match error.kind() {
-        ErrorKind::AlreadyExists => {
-            failure(format_args!("{} exists. Remove it, or record into another file", path.display()))
-        }
-        _ => failure(format_args!("{} cannot be written: {error}", path.display())),
-    })
+    File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
+        .map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => failure(format_args!(
+                "{} exists. Remove it, or record into another file",
+                path.display()
+            )),
+            _ => failure(format_args!("{} cannot be written: {error}", path.display())),
+        })
 }
 
 /// Removes a file that was made here. It may contain secrets, so the user learns if it stays.
@@ -92,7 +100,10 @@ fn remove(path: &Path) {
 
 /// Sends a signal. The child must not have been waited for, or its id may be that of another process by now.
 fn send(child: &Child, signal: Signal) -> io::Result<()> {
-    Ok(kill(Pid::from_raw(child.id().try_into().map_err(io::Error::other)?), signal)?)
+    Ok(kill(
+        Pid::from_raw(child.id().try_into().map_err(io::Error::other)?),
+        signal,
+    )?)
 }
 
 fn failure(text: impl Display) -> io::Error {
@@ -101,5 +112,8 @@ fn failure(text: impl Display) -> io::Error {
 
 /// What a tool of Wireshark has written to standard error, in one line.
 fn one_line(said: &[u8]) -> String {
-    String::from_utf8_lossy(said).split_whitespace().collect::<Vec<_>>().join(" ")
+    String::from_utf8_lossy(said)
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
 }

@@ -43,7 +43,10 @@ impl Interrupts {
     /// Runs a program to its end. It gets the first interrupt, and may take its time to close. The next one kills it.
     pub fn run(&mut self, command: &mut Command) -> io::Result<ExitStatus> {
         let mut child = command.spawn().map_err(|error| {
-            failure(format_args!("{} cannot be started: {error}", Path::new(command.get_program()).display()))
+            failure(format_args!(
+                "{} cannot be started: {error}",
+                Path::new(command.get_program()).display()
+            ))
         })?;
         let mut first = None;
         loop {
