@@ -111,7 +111,8 @@ fn tape(criterion: &mut Criterion) {
 /// The same messages as structs of `kafka-protocol`: header and body, as its users do it.
 fn kafka_protocol(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("kafka-protocol");
-    let (request, response) = (Bytes::from(load::request()), Bytes::from(load::response()));
+    let request = Bytes::from(load::request());
+    let response = Bytes::from(load::response());
     group.throughput(Throughput::Bytes(REQUEST_BYTES as u64));
     group.bench_function("request", |bencher| {
         bencher.iter(|| decode::<RequestHeader, BrokerRegistrationRequest>(black_box(&request), REQUEST_HEADER));
@@ -158,7 +159,8 @@ fn write(group: &mut Group, name: &str, write: impl Fn(&mut String)) {
 /// read.
 fn records(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("records");
-    let (plain, log) = (fetched::records(), fetched::metadata_log());
+    let plain = fetched::records();
+    let log = fetched::metadata_log();
     let count = Throughput::Elements(fetched::RECORDS);
     for (name, bytes, wanted) in [
         (
@@ -203,7 +205,8 @@ fn conversation(criterion: &mut Criterion) {
     group.throughput(Throughput::Bytes(REQUEST_BYTES as u64));
     group.sample_size(100);
     let mut exchange = converse(exchange(), 1);
-    let (again, bytes) = (exchange.ask(PAIRS), load::request());
+    let again = exchange.ask(PAIRS);
+    let bytes = load::request();
     let pdu = Pdu {
         frame: exchange
             .analysis

@@ -74,7 +74,9 @@ impl Emitter {
         self.check_secrets(message, &message.fields);
         let configs = has(overlay::CONFIG_VALUES, message, &message.fields);
         let secret = configs || secrets().any(|rules| has(rules, message, &message.fields));
-        let (name, versions, flexible) = (&message.name, range(message.versions), range(message.flexible));
+        let name = &message.name;
+        let versions = range(message.versions);
+        let flexible = range(message.flexible);
         let key = message.key.unwrap_or(-1);
         let _ = write!(
             self.messages,
@@ -90,7 +92,8 @@ impl Emitter {
     /// `ord`s that it uses. `path` contains the names of the surrounding structs and elements, outermost first.
     fn structure(&mut self, message: &MessageFacts, fields: &[FieldFacts], path: &[String]) -> (String, usize) {
         let array = self.part("S");
-        let (mut text, mut total) = (String::new(), 0);
+        let mut text = String::new();
+        let mut total = 0;
         for (i, field) in fields.iter().enumerate() {
             let place = self.fields.len();
             self.fields.push(format!("&parts::{array}[{i}]"));
@@ -125,7 +128,8 @@ impl Emitter {
 
     /// Writes the element of an array. Returns the kind of the array and the number of `ord`s that the element uses.
     fn array(&mut self, message: &MessageFacts, field: &FieldFacts, path: &[String]) -> (String, usize) {
-        let (element, kind) = (self.part("E"), field.element().unwrap_or_default());
+        let element = self.part("E");
+        let kind = field.element().unwrap_or_default();
         self.fields.push(format!("&parts::{element}"));
         let name = naming::element(field);
         let (inner, below) = if is_plain(kind) {
@@ -422,7 +426,8 @@ fn apis(messages: &[MessageFacts]) -> Vec<String> {
             .map_or("ApiQuirks::NONE".to_owned(), |(_, fields)| {
                 format!("ApiQuirks {{ {fields}, ..ApiQuirks::NONE }}")
             });
-        let (asked, answered) = (constant(&request.name), constant(&response.name));
+        let asked = constant(&request.name);
+        let answered = constant(&response.name);
         format!(
             "Api {{ name: {name:?}, request: &messages::{asked}, response: &messages::{answered}, on_controllers: {on_controllers}, \
              quirks: {exceptions} }}"

@@ -41,7 +41,8 @@ fn seed_files(here: &Path, capture: &Path) {
     let Ok((mut rest, parser)) = pcap_file::pcap::PcapParser::new(&bytes) else {
         return;
     };
-    let (header, mut last) = (&bytes[..bytes.len() - rest.len()], rest.len());
+    let header = &bytes[..bytes.len() - rest.len()];
+    let mut last = rest.len();
     while let Ok((behind, _)) = parser.next_raw_packet(rest) {
         if last - rest.len() > SIZE.max(bytes.len() / 8) {
             last = rest.len();
@@ -64,7 +65,8 @@ fn seed(here: &Path, capture: &Path) {
         .to_string_lossy()
         .into_owned();
     let (pdus, mut analysis) = first_pass(Reader::new().file(capture));
-    let (mut tape, mut segments) = (Tape::new(), Vec::new());
+    let mut tape = Tape::new();
+    let mut segments = Vec::new();
     for (i, (read, id)) in pdus.iter().enumerate() {
         let summary = analysis.dissect(&as_sent(read), Pass::Again(*id), &mut tape);
         let (key, version) = summary.api.unwrap_or((62, 4));
@@ -138,7 +140,8 @@ fn of_codecs(pdu: &[u8], events: &[TapeEvent]) -> Vec<Vec<u8>> {
         BATCHES.id_of("RecordBatch.Compression"),
         MESSAGE_SETS.id_of("RecordSet.Compression"),
     ];
-    let (mut seeds, mut codec) = (Vec::new(), 0);
+    let mut seeds = Vec::new();
+    let mut codec = 0;
     for pair in events.windows(2) {
         if let TapeEvent::Leaf {
             field,

@@ -53,7 +53,9 @@ pub fn try_out(input: &[u8], shown: bool) {
         METADATA => vec![fetched(METADATA_TOPIC, records)],
         _ => chunks(records, usize::from(size) + 1),
     };
-    let (mut analysis, mut tape, mut text) = (Analysis::new(), Tape::new(), String::new());
+    let mut analysis = Analysis::new();
+    let mut tape = Tape::new();
+    let mut text = String::new();
     let connection = analysis.state.add_connection(None);
     let mut seen = Vec::new();
     for (number, Message { bytes, answers }) in messages.iter().enumerate() {

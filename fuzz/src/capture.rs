@@ -34,7 +34,8 @@ pub fn try_out(input: &[u8]) {
 }
 
 fn print(report: &Report) {
-    let (mut json, mut text) = (Vec::new(), Vec::new());
+    let mut json = Vec::new();
+    let mut text = Vec::new();
     let written = report
         .write_json(&mut json)
         .and_then(|()| {

@@ -54,7 +54,8 @@ pub fn try_out(input: &[u8], shown: bool) {
 
 /// No more comes out than may, the same each time, and of a larger bound what comes out of a smaller one, and then more.
 fn bounded(codec: Codec, payload: &[u8], legacy: bool) {
-    let (mut some, mut all) = (vec![0xaa; 100], Vec::new());
+    let mut some = vec![0xaa; 100];
+    let mut all = Vec::new();
     let large = decompress(codec, payload, legacy, &mut LARGE.clone(), &mut all);
     let small = decompress(codec, payload, legacy, &mut SMALL.clone(), &mut some);
     assert!(all.len() <= LARGE.size && some.len() <= SMALL.size, "more than may");

@@ -92,7 +92,8 @@ pub fn try_out(input: &[u8], shown: bool) {
             .state
             .add_connection(Some([([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 9], 9093).into()]))
     });
-    let (tape, flows) = (Tape::new(), Default::default());
+    let tape = Tape::new();
+    let flows = Default::default();
     let mut capture = Capture {
         analysis,
         tape,
@@ -116,7 +117,8 @@ impl Capture {
     fn segment(&mut self, flags: u8, bytes: &[u8]) {
         self.frame += 1;
         self.time_ns += if flags & LATER == 0 { 1_000_000 } else { PAUSE_NS };
-        let (connection, side) = (usize::from(flags & OTHER != 0), flags & FROM_SERVER);
+        let connection = usize::from(flags & OTHER != 0);
+        let side = flags & FROM_SERVER;
         let sender = if side == 0 { Side::A } else { Side::B };
         let flow = &mut self.flows[connection][usize::from(side)];
         if flags & (GIVE_UP | GAP) != 0 {

@@ -34,7 +34,9 @@ pub fn try_out(input: &[u8], shown: bool) {
     }
     captured.extend(rest);
     let length = captured.len() as u32 + missing;
-    let (mut analysis, mut tape, mut text) = (Analysis::new(), Tape::new(), String::new());
+    let mut analysis = Analysis::new();
+    let mut tape = Tape::new();
+    let mut text = String::new();
     let is_response = flags & RESPONSE != 0;
     let sender = if is_response { Side::B } else { Side::A };
     let pdu = Pdu {

@@ -24,7 +24,8 @@ const EVENTS_OVER_LIMIT: usize = 32;
 /// # Panics
 /// If it is not sound.
 pub fn sound(pdu: &Pdu, tape: &Tape) {
-    let (captured, events) = (pdu.captured.len() as u32, tape.events());
+    let captured = pdu.captured.len() as u32;
+    let events = tape.events();
     let end = tiled(events);
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {

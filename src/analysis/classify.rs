@@ -66,7 +66,9 @@ impl Analysis {
     }
 
     fn begins_with_request(&self, route: &Route, segment: &Segment, tape: &mut Tape) -> bool {
-        let (state, opener, receiver) = (&self.state, route.initiator(), route.sender.other() as usize);
+        let state = &self.state;
+        let opener = route.initiator();
+        let receiver = route.sender.other() as usize;
         let Some(rest) = segment.slice_from(proxy::header_length(segment.captured)) else {
             return false;
         };

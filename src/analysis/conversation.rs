@@ -37,12 +37,11 @@ pub(crate) fn identify(pdu: &Pdu, look: Pass, state: &mut State) -> (Summary, Op
     let nature = nature.unwrap_or_else(|| kind_of(pdu, direction, state.connection(pdu.connection)));
     let heading = heading(direction, nature, pdu);
     let placed = (look == Pass::First).then(|| record(pdu, &heading, state));
-    let (id, pdus) = (placed.as_ref().map(|placed| placed.id).or(known), &state.pdus);
+    let id = placed.as_ref().map(|placed| placed.id).or(known);
+    let pdus = &state.pdus;
     let other = id.and_then(|id| pdus.partner_id(id));
-    let (request, partner) = (
-        other.filter(|_| direction == Direction::Response),
-        other.and_then(|id| pdus.frame_ref(id)),
-    );
+    let request = other.filter(|_| direction == Direction::Response);
+    let partner = other.and_then(|id| pdus.frame_ref(id));
     let api = heading.api.or_else(|| pdus.api(request?));
     let time = request.and(partner).map(|asked| pdu.frame.time - asked.time);
     (
@@ -64,7 +63,8 @@ pub(crate) fn identify(pdu: &Pdu, look: Pass, state: &mut State) -> (Summary, Op
 
 /// Records a PDU, and pairs a response with its request.
 fn record(pdu: &Pdu, heading: &PduHeader, state: &mut State) -> NewPdu {
-    let (id, time) = (state.pdus.next_id(), pdu.frame.time);
+    let id = state.pdus.next_id();
+    let time = pdu.frame.time;
     state.now = time;
     if heading.direction == Direction::Request {
         state.pdus.record(pdu.frame, heading, None);
@@ -105,7 +105,8 @@ fn asks(pdu: &Pdu, id: PduId, api: (i16, i16), state: &mut State) {
     // A client that sends other requests has logged in, even if the last response of the login was not captured.
     connection.session.sasl_turn.take_if(|_| is_regular_api(api.0));
     let is_known = schema::api(api.0).is_some_and(|known| known.versions().contains(api.1));
-    let (last, is_at_work) = (connection.client_ids.last().flatten(), connection.activity.is_some());
+    let last = connection.client_ids.last().flatten();
+    let is_at_work = connection.activity.is_some();
     state.clients.is_any_at_work |= is_at_work;
     // A client that is newer than the schema asks for the versions once more in an older way, if the server is not.
     if !is_known && api.0 != API_VERSIONS_REQUEST.key {
@@ -132,7 +133,8 @@ fn answers(pdu: &Pdu, id: PduId, api: Option<(i16, i16)>, state: &mut State) {
     // correlation id.
     let tokens_follow = schema::api(key).is_some_and(|api| api.quirks.raw_tokens_follow.contains(version));
     connection.sasl_tokens |= tokens_follow && pdu.captured.get(8..10) == Some(&[0, 0]);
-    let (server, is_plain) = (connection.endpoints[pdu.sender as usize], connection.is_plaintext());
+    let server = connection.endpoints[pdu.sender as usize];
+    let is_plain = connection.is_plaintext();
     if connection.first_regular_response == Some(id) {
         let client = connection.client_key(pdu.sender.other(), id);
         state

@@ -87,10 +87,8 @@ pub(crate) fn diagnose(
                 forwarded,
                 ..message
             });
-            (pending.info, pending.forwarded) = (
-                inner.map(|inner| inner.judge(state, journal)).unwrap_or_default(),
-                forwarded,
-            );
+            pending.info = inner.map(|inner| inner.judge(state, journal)).unwrap_or_default();
+            pending.forwarded = forwarded;
         }
         is_awaited = !expects_no_response(kind, || view);
         if summary.direction == Direction::Request {
@@ -115,7 +113,8 @@ fn keep_time(
     (mut fact, is_awaited): (PendingRequest, bool),
     state: &mut State,
 ) {
-    let (seen, id) = (PduRef::new(placed.id, pdu.frame), pdu.connection);
+    let seen = PduRef::new(placed.id, pdu.frame);
+    let id = pdu.connection;
     match (summary.kind, &placed.exchange, placed.correlation_id.zip(summary.api)) {
         (PduKind::Stray, ..) => state.connection_mut(id).latency.wire.has_missing_bytes = true,
         (_, Some(call), _) => {
@@ -213,13 +212,11 @@ impl<'a> MessageContext<'a> {
         if let Some(broker) = broker.filter(|_| summary.direction == Direction::Request) {
             state.pdus.set_named_broker(placed.id, broker);
         }
-        let (connection, asked) = (
-            state.connection(pdu.connection),
-            placed
-                .exchange
-                .as_ref()
-                .map_or(&RequestInfo::Other, |call| &call.fact.info),
-        );
+        let connection = state.connection(pdu.connection);
+        let asked = placed
+            .exchange
+            .as_ref()
+            .map_or(&RequestInfo::Other, |call| &call.fact.info);
         let own = connection.client_key(self.side, summary.request.unwrap_or(placed.id));
         let client = self.forwarded.map_or(own, |forwarded| ClientKey {
             id: forwarded.client_id,
@@ -365,7 +362,8 @@ fn look(facts: &Facts, at: FrameRef, state: &State, journal: &mut Journal) {
         target: None,
         server: facts.server,
     };
-    let (api, library) = (Some(facts.kind.key), state.library_of(facts.client));
+    let api = Some(facts.kind.key);
+    let library = state.library_of(facts.client);
     let occasion = Trigger {
         at,
         site: Site::Pdu(facts.id),

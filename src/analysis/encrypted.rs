@@ -24,10 +24,8 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, jou
     let Some(exchange) = connection.undecrypted().filter(|exchange| exchange.has_short_record) else {
         return;
     };
-    let (host, server) = (
-        connection.endpoints[exchange.client as usize].host,
-        connection.endpoints[exchange.client.other() as usize],
-    );
+    let host = connection.endpoints[exchange.client as usize].host;
+    let server = connection.endpoints[exchange.client.other() as usize];
     let is_admitted = exchange.has_client_hello && exchange.responses == LOGIN_REQUESTS + 1;
     let purposes = [Goal::Served(server), Goal::Kafka]
         .into_iter()
@@ -59,7 +57,8 @@ pub(super) fn on_response(id: ConnectionId, at: FrameRef, state: &mut State, jou
 
 /// Records that a request is given up, or gets lost on an idle connection: TCP repeats it in vain, or it is answered with a reset.
 pub(super) fn on_tcp_event(event: TcpEvent, frame: &TcpFrame, id: ConnectionId, state: &mut State) {
-    let (connection, now) = (state.connection(id), frame.frame_ref.time);
+    let connection = state.connection(id);
+    let now = frame.frame_ref.time;
     let Some(exchange) = connection
         .undecrypted_without_gaps()
         .filter(|it| it.has_short_record && it.responses > 0)

@@ -64,11 +64,9 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
         {
             look(&case, id, Site::Frame(frame.frame_ref.frame), journal);
         }
-        let (client, server, has_failed) = (
-            case.client,
-            case.server,
-            case.is_unanswered() || case.pending_request().is_some(),
-        );
+        let client = case.client;
+        let server = case.server;
+        let has_failed = case.is_unanswered() || case.pending_request().is_some();
         learn(
             event,
             frame,
@@ -109,7 +107,8 @@ pub(crate) fn on_tcp_frame(frame: &TcpFrame, id: Option<ConnectionId>, state: &m
 /// Whether anything speaks for Kafka at the server of a connection on which nothing was read. All others are not even remembered.
 fn may_be_kafkas(frame: &TcpFrame, client: Side, state: &State) -> bool {
     let server = frame.addresses[client.other() as usize];
-    let (host, port) = (state.names.known_host(server.ip()), server.port());
+    let host = state.names.known_host(server.ip());
+    let port = server.port();
     is_common_broker_port(port)
         || state.ports.is_server_port(port)
         || state.ports.is_tls_only_port(port)
@@ -206,7 +205,8 @@ fn tell_of_tls(
     state: &mut State,
     journal: &mut Journal,
 ) {
-    let (connection, event) = (state.connection(id), NetworkEvent::Tls(news));
+    let connection = state.connection(id);
+    let event = NetworkEvent::Tls(news);
     let (client, server) = tell(&event, at, (connection.endpoints, side), Some(id), state, journal);
     match (event, connection.undecrypted()) {
         (NetworkEvent::Tls(TlsEvent::Established), _) => {
@@ -259,10 +259,8 @@ pub(crate) fn on_foreign_response(
     state: &State,
     journal: &mut Journal,
 ) {
-    let (ends, event) = (
-        state.connection(pdu.connection).endpoints,
-        NetworkEvent::ForeignResponse(protocol),
-    );
+    let ends = state.connection(pdu.connection).endpoints;
+    let event = NetworkEvent::ForeignResponse(protocol);
     let case = case(
         &event,
         pdu.frame,

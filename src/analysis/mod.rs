@@ -70,7 +70,9 @@ impl Analysis {
 
     /// A frame has passed, whatever is in it. `start` is the time of the first one in the file.
     pub fn on_frame(&mut self, at: FrameRef, start: Timestamp) {
-        (self.state.now, self.state.coverage.frames, self.state.coverage.start) = (at.time, at.frame, start);
+        self.state.now = at.time;
+        self.state.coverage.frames = at.frame;
+        self.state.coverage.start = start;
     }
 
     /// A frame of a connection has come in the first pass. The messages in it are not yet read.

@@ -111,7 +111,8 @@ fn chunk(
     if !is_snapshot {
         return None;
     }
-    let (events, mut peek) = (tape.len(), *reader);
+    let events = tape.len();
+    let mut peek = *reader;
     message(summary, &mut DecodeContext::default(), &mut peek, pdu, tape);
     let sent = snapshot::find_chunk(
         &StructView::new(&tape.events()[events..], pdu.captured, SNAPSHOT.id),
@@ -179,7 +180,8 @@ fn body(
     tape: &mut Tape,
 ) -> (Option<&'static MessageSpec>, i16) {
     tape.begin_body();
-    let (direction, version) = (summary.direction, summary.api.map_or(-1, |(_, version)| version));
+    let direction = summary.direction;
+    let version = summary.api.map_or(-1, |(_, version)| version);
     let message = api.message(direction);
     let known = message.versions.contains(version);
     let refused = direction == Direction::Response
@@ -213,7 +215,9 @@ const UNSUPPORTED_VERSION: i64 = error_codes::code("UNSUPPORTED_VERSION");
 /// error 35. The response is decoded like that if all bytes match.
 fn refusal(api: &'static Api, reader: &mut ByteReader, pdu: &Pdu, tape: &mut Tape) -> Result<(), Stopped> {
     let message = api.response;
-    let (events, at, oldest) = (tape.len(), reader.pos(), message.versions.first);
+    let events = tape.len();
+    let at = reader.pos();
+    let oldest = message.versions.first;
     let fits = decode(message, oldest, reader, tape).is_ok() && reader.remaining() == 0;
     let view = StructView::new(&tape.events()[events..], pdu.captured, message.id);
     let error = schema::error_code_ord(message).and_then(|code| view.int(code));

@@ -23,10 +23,8 @@ pub(crate) fn on_response(
     journal: &mut Journal,
 ) {
     let connection = state.connection(pdu.connection);
-    let (client, server) = (
-        connection.client_key(pdu.sender.other(), call.request),
-        connection.endpoints[pdu.sender as usize],
-    );
+    let client = connection.client_key(pdu.sender.other(), call.request);
+    let server = connection.endpoints[pdu.sender as usize];
     // A connection that fails early does not say whose it is. A new one from the same host that works is then the next attempt
     // of that party. An old one belongs to somebody else.
     let is_new = connection.first_regular_response == Some(response);
@@ -71,11 +69,13 @@ pub(crate) fn on_checked_response(
         group_or_transaction: aim,
         ..
     } = *occasion;
-    let (party, api) = (subject.who.party(), facts.kind.key);
+    let party = subject.who.party();
+    let api = facts.kind.key;
     if !journal.awaits(party) {
         return;
     }
-    let (who, at) = ((party, subject.scope.or(facts.user)), (at, Some(facts.id)));
+    let who = (party, subject.scope.or(facts.user));
+    let at = (at, Some(facts.id));
     let is_challenge = matches!(
         facts.content,
         MessageContent::Sasl(SaslStep::Response { is_challenge: true, .. })

@@ -226,10 +226,8 @@ impl NameTable {
     /// The name of a topic id. As long as that is unknown, the id stands for it.
     pub(crate) fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
         let stand_in = || {
-            let (key, known) = (
-                u128::from_be_bytes(id),
-                self.topic_placeholders.borrow().get(&u128::from_be_bytes(id)).copied(),
-            );
+            let key = u128::from_be_bytes(id);
+            let known = self.topic_placeholders.borrow().get(&u128::from_be_bytes(id)).copied();
             known.unwrap_or_else(|| {
                 let name = self.intern(NameKind::Id, kafka_uuid(id).as_bytes());
                 self.topic_placeholders
@@ -307,7 +305,8 @@ pub trait TextSink {
 
     /// Begins the next sentence. Returns where the last one has ended.
     fn end_sentence(&mut self) -> usize {
-        let (end, is_question) = (self.text().len(), self.text().ends_with('?'));
+        let end = self.text().len();
+        let is_question = self.text().ends_with('?');
         self.text().push_str(if is_question { " " } else { ". " });
         end
     }
@@ -432,7 +431,8 @@ mod tests {
 
     #[test]
     fn a_text_knows_where_its_names_are() {
-        let (names, mut prose) = (NameTable::default(), RedactableText::default());
+        let names = NameTable::default();
+        let mut prose = RedactableText::default();
         names.write_endpoint(names.endpoint("[::1]:9092".parse().unwrap()), &mut prose);
         assert_eq!(
             (&*prose.text, &prose.names[..]),

@@ -62,7 +62,8 @@ impl<T> NumberedList<T> {
 
     /// Forgets the values for which `keep` returns false.
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
-        let (first, next) = (self.first_recent, self.next_number());
+        let first = self.first_recent;
+        let next = self.next_number();
         self.retained.retain_mut(|(number, value)| keep(*number, value));
         let newer = (first..).zip(self.recent.drain(..));
         self.retained

@@ -189,13 +189,17 @@ impl Tape {
     pub fn clear(&mut self) {
         self.events.clear();
         self.events.shrink_to(MAX_EVENT_CAPACITY_KEPT);
-        (self.body_start, self.fault_count, self.stop) = (0, 0, None);
+        self.body_start = 0;
+        self.fault_count = 0;
+        self.stop = None;
         self.buffers.truncate(MAX_BUFFERS_KEPT);
         for buffer in self.buffers.iter_mut().take(self.buffers_in_use) {
             buffer.clear();
             buffer.shrink_to(MAX_BUFFER_CAPACITY_KEPT);
         }
-        (self.buffers_in_use, self.compressed_parts, self.event_limit) = (0, 0, BASE_EVENT_LIMIT);
+        self.buffers_in_use = 0;
+        self.compressed_parts = 0;
+        self.event_limit = BASE_EVENT_LIMIT;
     }
 
     /// Returns an empty buffer for decompressed bytes. Pass it to [`keep`](Tape::keep) afterwards.
@@ -641,7 +645,8 @@ impl<'a> StructView<'a> {
     /// All values in the array `ord`, including those in its structs, in wire order. Each has its `ord`.
     #[inline]
     pub(crate) fn all_values(&self, ord: u16) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
-        let (view, events) = (*self, self.events_from(ord).map(node_events).unwrap_or_default());
+        let view = *self;
+        let events = self.events_from(ord).map(node_events).unwrap_or_default();
         events.iter().filter_map(move |event| match event {
             TapeEvent::Leaf { field, .. } => Some((field.ord, view.value_of(event)?)),
             _ => None,

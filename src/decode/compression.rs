@@ -522,7 +522,8 @@ mod tests {
 
     #[test]
     fn every_prefix_and_every_flipped_byte_ends_within_the_bound() {
-        let (plain, mut out) = (text(), Vec::new());
+        let plain = text();
+        let mut out = Vec::new();
         for codec in ALL {
             let whole = packed(codec, &plain);
             for end in 0..whole.len() {
@@ -551,7 +552,8 @@ mod tests {
         let zeros = vec![0; 10 << 20];
         for codec in ALL {
             let bomb = packed(codec, &zeros);
-            let (mut ended, mut length) = (DecompressOutcome::Complete, 0);
+            let mut ended = DecompressOutcome::Complete;
+            let mut length = 0;
             let mut limit = DecompressLimits {
                 size: 1 << 20,
                 ..DecompressLimits::default()

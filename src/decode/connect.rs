@@ -23,7 +23,9 @@ const SESSION: &[u8] = br#"{"key":"#;
 pub(super) fn hide_secrets(tape: &mut Tape, start: usize, pdu: &[u8]) {
     // For each open node: the buffer that its offsets refer to.
     let mut buffers: SmallVec<[Option<u32>; 16]> = SmallVec::new();
-    let (mut buffer, mut mark, mut is_config_topic) = (None, None, false);
+    let mut buffer = None;
+    let mut mark = None;
+    let mut is_config_topic = false;
     for position in start..tape.len() {
         match tape.events()[position] {
             TapeEvent::Open { .. } => {

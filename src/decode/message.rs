@@ -311,7 +311,8 @@ impl MessageDecoder<'_, '_> {
     /// Decodes bytes after their length. As a part of [`MessageDecoder::value`], it would make all other values slower.
     #[inline(never)]
     fn bytes(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
-        let (id, at) = (step.id, self.reader.pos());
+        let id = step.id;
+        let at = self.reader.pos();
         let (len, prefix) = match self.length(step, length)? {
             (Some(len), prefix) => (len, prefix),
             (None, prefix) => return self.null(step, at, prefix),
@@ -394,7 +395,8 @@ impl MessageDecoder<'_, '_> {
     /// Adds notes for a string that is too long or not valid UTF-8.
     #[cold]
     fn add_text_faults(&mut self, id: FieldId, at: u32, prefix: u8, text: &[u8]) {
-        let (prefix, len) = (u32::from(prefix), text.len() as u32);
+        let prefix = u32::from(prefix);
+        let len = text.len() as u32;
         if text.len() > MAX_STRING {
             self.tape.add_fault(id, at, prefix, Fault::StringTooLong { len });
         }
@@ -405,7 +407,8 @@ impl MessageDecoder<'_, '_> {
 
     #[inline(never)]
     fn rest(&mut self, id: FieldId) -> Result<(), Stopped> {
-        let (at, len) = (self.reader.pos(), self.reader.remaining());
+        let at = self.reader.pos();
+        let len = self.reader.remaining();
         match self.reader.bytes(u64::from(len)) {
             Ok(_) => self
                 .tape
@@ -416,7 +419,8 @@ impl MessageDecoder<'_, '_> {
     }
 
     fn array(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
-        let (id, at) = (step.id, self.reader.pos());
+        let id = step.id;
+        let at = self.reader.pos();
         let (count, prefix) = match self.length(step, length)? {
             (Some(count), prefix) => (count, prefix),
             (None, prefix) => return self.null(step, at, prefix),
@@ -462,7 +466,8 @@ impl MessageDecoder<'_, '_> {
 
     /// Decodes a tagged field section (KIP-482): a count, then tag, size and value of each field.
     fn tagged_fields(&mut self, known: &[DecodeStep]) -> Result<(), Stopped> {
-        let (id, at) = (header::TAGGED_FIELDS, self.reader.pos());
+        let id = header::TAGGED_FIELDS;
+        let at = self.reader.pos();
         let count = self.varint(id)?;
         let mark = self.tape.open(id, at, (self.reader.pos() - at) as u8, count);
         let done = self.each_tagged_field(known, count);
@@ -685,7 +690,9 @@ pub(crate) fn add_undecoded(
     may_be_secret: bool,
     records: fn() -> RecordsWanted,
 ) {
-    let (at, captured, rest) = (reader.pos(), reader.captured_remaining(), reader.rest());
+    let at = reader.pos();
+    let captured = reader.captured_remaining();
+    let rest = reader.rest();
     if captured > 0 && reader.bytes(u64::from(captured)).is_ok() {
         let may_be_secret = may_be_secret || records() == RecordsWanted::All && connect::may_contain_secret(rest);
         tape.leaf(header::UNDECODED, at, captured, FieldValue::raw(0, may_be_secret));

@@ -84,7 +84,8 @@ impl NestedMessage<'_, '_> {
         let Some(version) = self.version(message) else {
             return false;
         };
-        let (start, events) = (*self.reader, self.tape.len());
+        let start = *self.reader;
+        let events = self.tape.len();
         self.read(message, version) || {
             *self.reader = start;
             self.tape.rewind(events);
@@ -104,7 +105,8 @@ impl NestedMessage<'_, '_> {
     fn request(mut self) -> Option<ForwardedMessage> {
         let mut peek = *self.reader;
         let [k0, k1, v0, v1] = peek.array().ok()?;
-        let (key, version) = (i16::from_be_bytes([k0, k1]), i16::from_be_bytes([v0, v1]));
+        let key = i16::from_be_bytes([k0, k1]);
+        let version = i16::from_be_bytes([v0, v1]);
         let message = schema::api(key)?.request;
         let known =
             message.versions.contains(version) && self.read(&REQUEST_HEADER, header::request_version(key, version));

@@ -111,7 +111,9 @@ impl Planner {
 
     /// The fields of the struct with this ordinal. The tagged field section is the last one.
     fn structure(&self, fields: &'static [FieldSpec], ord: u16) -> Box<[DecodeStep]> {
-        let (mut next, mut steps, mut tagged) = (ord + 1, Vec::new(), Vec::new());
+        let mut next = ord + 1;
+        let mut steps = Vec::new();
+        let mut tagged = Vec::new();
         for field in fields {
             if field.versions.contains(self.version) {
                 let section = if field.tag.is_some() { &mut tagged } else { &mut steps };
@@ -120,13 +122,11 @@ impl Planner {
             next += field.span;
         }
         if self.flexible {
-            let (id, inside) = (
-                FieldId {
-                    message: self.message,
-                    ord,
-                },
-                tagged.into(),
-            );
+            let id = FieldId {
+                message: self.message,
+                ord,
+            };
+            let inside = tagged.into();
             steps.push(DecodeStep {
                 id,
                 encoding: Encoding::Tags,
@@ -146,13 +146,11 @@ impl Planner {
             FieldType::Array(element) => [self.step(element, ord + 1)].into(),
             _ => Box::default(),
         };
-        let (id, read) = (
-            FieldId {
-                message: self.message,
-                ord,
-            },
-            self.encoding(field, ord, nullable),
-        );
+        let id = FieldId {
+            message: self.message,
+            ord,
+        };
+        let read = self.encoding(field, ord, nullable);
         DecodeStep {
             id,
             encoding: read,

@@ -185,7 +185,8 @@ impl MessageDecoder<'_, '_> {
             RecordsWanted::Metadata if !self.is_metadata_log => return false,
             RecordsWanted::Metadata | RecordsWanted::Faults | RecordsWanted::All => {}
         }
-        let (inside, start) = (self.reader.limited(len), self.tape.len());
+        let inside = self.reader.limited(len);
+        let start = self.tape.len();
         let mark = self.tape.open(id, at, prefix, 0);
         // Without information about the chunk, assume that the start of the first batch is missing.
         let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
@@ -239,10 +240,8 @@ pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i6
             return Some(1);
         }
         let count = u32::try_from(i32::from_be_bytes(*batch.get(TO_COUNT..)?.first_chunk()?)).ok()?;
-        let (base, producer) = (
-            i64::from_be_bytes(*batch.first_chunk()?),
-            i64::from_be_bytes(*batch[TO_PRODUCER..].first_chunk()?),
-        );
+        let base = i64::from_be_bytes(*batch.first_chunk()?);
+        let producer = i64::from_be_bytes(*batch[TO_PRODUCER..].first_chunk()?);
         let transaction = aborted.range((producer, i64::MIN)..=(producer, base)).next().copied();
         let is_marker = i64::from(u16::from_be_bytes(*batch[TO_ATTRIBUTES..].first_chunk()?)) & CONTROL_BIT != 0;
         transaction
@@ -251,7 +250,8 @@ pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i6
             .for_each(|ended| _ = aborted.remove(&ended));
         (!is_marker && transaction.is_none()).then_some(count)
     };
-    let (mut at, mut count) = (0, 0_u32);
+    let mut at = 0;
+    let mut count = 0_u32;
     while let Some(size) = bytes
         .get(at..)
         .and_then(batch_size)
@@ -361,7 +361,9 @@ impl BatchHeader<'_> {
         }
         while !records.is_empty() {
             let (_attributes, mut record) = sized(&mut records)??.split_first()?;
-            let (_timestamp, delta, _key) = (varint(&mut record)?, varint(&mut record)?, sized(&mut record)?);
+            let _timestamp = varint(&mut record)?;
+            let delta = varint(&mut record)?;
+            let _key = sized(&mut record)?;
             sized(&mut record)?
                 .is_none_or(|value| each(self.base_offset.saturating_add(delta), value))
                 .then_some(())?;
@@ -541,7 +543,8 @@ impl BatchDecoder<'_, '_> {
 
     /// Decodes one batch or message, up to its declared length or to where it was cut off.
     fn one(&mut self, id: FieldId, index: u32, least: i32, read: fn(&mut Self, bool) -> Result<(), StopReason>) {
-        let (at, left) = (self.reader.pos(), self.reader.remaining());
+        let at = self.reader.pos();
+        let left = self.reader.remaining();
         let length = self
             .reader
             .rest()
@@ -665,7 +668,8 @@ impl BatchDecoder<'_, '_> {
         legacy: bool,
         read: impl FnOnce(&mut BatchDecoder) -> Result<(), StopReason>,
     ) -> Result<(), StopReason> {
-        let (at, payload) = (self.reader.pos(), self.reader.rest());
+        let at = self.reader.pos();
+        let payload = self.reader.rest();
         let (number, outcome) = match self.decompress(codec, legacy, payload) {
             Ok(decompressed) => decompressed,
             Err(fault) => {
@@ -854,7 +858,8 @@ impl BatchDecoder<'_, '_> {
         };
         self.with_limit(length, |part| {
             let done = part.record_fields(batch);
-            let (at, left) = (part.reader.pos(), part.reader.remaining());
+            let at = part.reader.pos();
+            let left = part.reader.remaining();
             match done {
                 Err(StopReason::Fault(fault)) => part.tape.add_fault(REST, at, left, fault),
                 _ if left > 0 => part
@@ -923,7 +928,8 @@ impl BatchDecoder<'_, '_> {
         let Some((prefix, len)) = self.sized(VALUE)? else {
             return Ok(());
         };
-        let (is_metadata, left) = (control.is_none() && self.of_metadata, self.reader.remaining());
+        let is_metadata = control.is_none() && self.of_metadata;
+        let left = self.reader.remaining();
         let read = match control {
             Some(kind) => self.inside(at, prefix, len, |batches| batches.control_value(kind)),
             None => is_metadata && self.inside(at, prefix, len, BatchDecoder::metadata_value),
@@ -940,7 +946,8 @@ impl BatchDecoder<'_, '_> {
 
     /// Decodes the content of a value with `read`. If that fails, nothing has changed.
     fn inside(&mut self, at: u32, prefix: u8, len: u32, read: impl FnOnce(&mut Self) -> bool) -> bool {
-        let (events, before) = (self.tape.len(), self.reader.pos());
+        let events = self.tape.len();
+        let before = self.reader.pos();
         if len > self.reader.remaining() {
             return false;
         }
@@ -988,7 +995,8 @@ impl BatchDecoder<'_, '_> {
         match known {
             Some((message, version)) => self.fields(message, version),
             None => {
-                let (at, left) = (self.reader.pos(), self.reader.remaining());
+                let at = self.reader.pos();
+                let left = self.reader.remaining();
                 self.tape
                     .add_fault(RECORD_TYPE, at, left, Fault::UnknownRecord { kind, version });
             }
@@ -1032,7 +1040,8 @@ impl BatchDecoder<'_, '_> {
     fn version_that_fits(&mut self, message: &'static MessageSpec) -> i16 {
         let mut peek = self.reader;
         let named = peek.array().map_or(-1, i16::from_be_bytes);
-        let (events, last) = (self.tape.len(), message.versions.last);
+        let events = self.tape.len();
+        let last = message.versions.last;
         let mut candidates = std::iter::once(named).chain((message.versions.first..=last).rev());
         let fits = |version: &i16| {
             let mut reader = self.reader;
@@ -1154,7 +1163,8 @@ impl BatchDecoder<'_, '_> {
 
     /// Shows the remaining bytes undecoded.
     fn rest(&mut self, id: FieldId) {
-        let (at, left) = (self.reader.pos(), self.reader.remaining());
+        let at = self.reader.pos();
+        let left = self.reader.remaining();
         if left > 0 && self.reader.bytes(u64::from(left)).is_ok() {
             self.tape.leaf(id, at, left, self.raw(0));
         }

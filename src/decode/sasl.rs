@@ -55,7 +55,9 @@ fn is_name(name: &[u8]) -> bool {
 fn plain(token: &[u8]) -> Option<TokenInfo<'_>> {
     std::str::from_utf8(token).ok()?;
     let mut parts = token.split(|byte| *byte == 0);
-    let (_, user, password) = (parts.next()?, parts.next()?, parts.next()?);
+    let _ = parts.next()?;
+    let user = parts.next()?;
+    let password = parts.next()?;
     (parts.next().is_none() && !password.is_empty()).then_some(TokenInfo::User(user))
 }
 
@@ -130,7 +132,8 @@ mod tests {
     #[test]
     fn only_a_nonce_that_comes_twice_is_repeated() {
         let last = |nonces: &[&str]| repeats_nonce(format!("c=biws,r={},p=v0X8", nonces.concat()).as_bytes());
-        let (own, servers) = ("11KQFF?-[Zat1cdzEr0eRB}n0e9UX<RC", "rhqp6v2ni925ymcpizu5ufvq9rhqp6v2ni");
+        let own = "11KQFF?-[Zat1cdzEr0eRB}n0e9UX<RC";
+        let servers = "rhqp6v2ni925ymcpizu5ufvq9rhqp6v2ni";
         assert!(last(&[own, own, servers]));
         assert!(!last(&[own, servers]) && !last(&[own]));
     }

@@ -91,7 +91,9 @@ extern "C" fn kraft_see(sight: *const sys::kraft_sight, tcp: *const sys::kraft_t
             plugin(),
         )
     };
-    let (stream, bits, is_tls) = (tcp.stream, tcp.bits, tcp.is_tls != 0);
+    let stream = tcp.stream;
+    let bits = tcp.bits;
+    let is_tls = tcp.is_tls != 0;
     let fit = SeqAnalysis {
         previous_not_captured: tcp.skips != 0,
         acks_unseen: tcp.acknowledges_unseen != 0,

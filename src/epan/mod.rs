@@ -89,7 +89,8 @@ unsafe fn plugin() -> &'static mut Plugin {
 extern "C" fn kraft_file_opened(ranges: *const sys::range_admin_t, count: u32) {
     // SAFETY: epan calls this between dissections.
     let plugin = unsafe { plugin() };
-    (plugin.analysis, plugin.trees) = (Analysis::new(), tap::StatsTrees::default());
+    plugin.analysis = Analysis::new();
+    plugin.trees = tap::StatsTrees::default();
     plugin.listeners = Taps::default();
     // SAFETY: the shim passes the ranges of the preference.
     let ranges = (0..count as usize).map(|place| unsafe { &*ranges.add(place) });
@@ -342,7 +343,8 @@ impl sys::kraft_pdu {
             reason: StopReason::NotCaptured { needs },
         }) = tape.stop()
         {
-            (self.missing_at, self.missing_length) = (at, needs);
+            self.missing_at = at;
+            self.missing_length = needs;
         }
     }
 }

@@ -300,10 +300,12 @@ const PROTOCOL: &str = "Apache Kafka (KRaft), ";
 unsafe fn protocol_tree(packet: &sys::kraft_pdu, registered: &Registry, label: &str) -> *mut sys::proto_tree {
     // SAFETY: as for `paint`. `label` ends with NUL if it is needed.
     unsafe {
-        let (proto, length) = (sys::proto_kraft, packet.captured_length as c_int);
+        let proto = sys::proto_kraft;
+        let length = packet.captured_length as c_int;
         let item = if packet.is_labelled != 0 && packet.is_visible == 0 {
             // Here, the text is not a label but the value of a field.
-            let (format, label) = (c"%s".as_ptr(), label.as_ptr());
+            let format = c"%s".as_ptr();
+            let label = label.as_ptr();
             sys::proto_tree_add_protocol_format(packet.tree, proto, packet.tvb, 0, length, format, label)
         } else {
             sys::proto_tree_add_item(packet.tree, proto, packet.tvb, 0, length, sys::ENC_NA)
@@ -535,7 +537,8 @@ impl<'p> Painter<'p> {
     fn close(&mut self) {
         self.depth = self.depth.saturating_sub(1);
         let TreeLevel { tvb, bytes, .. } = self.level();
-        (self.tvb, self.pdu) = (tvb, bytes);
+        self.tvb = tvb;
+        self.pdu = bytes;
     }
 
     /// Switches to a buffer of the tape. Wireshark shows it as an additional data source.
@@ -547,7 +550,8 @@ impl<'p> Painter<'p> {
             }) => c"Reassembled record batch",
             _ => c"Decompressed records",
         };
-        let (start, len) = (bytes.as_ptr(), bytes.len() as u32);
+        let start = bytes.as_ptr();
+        let len = bytes.len() as u32;
         // SAFETY: as the caller promises. The shim copies the bytes, because the tape is reused for the next PDU.
         self.tvb = unsafe { sys::kraft_add_source(self.tvb, self.pinfo, start, len, name.as_ptr()) };
         self.pdu = bytes;
@@ -561,13 +565,17 @@ impl<'p> Painter<'p> {
 
     /// Adds the number of elements in an array or section, with a unit if that is useful: `2 directories`.
     unsafe fn count_of(&self, field: &FieldSpec, hf: c_int, at: u32, len: u32, count: u32) -> *mut sys::proto_item {
-        let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
+        let tree = self.tree();
+        let tvb = self.tvb;
+        let start = at as c_int;
+        let length = len as c_int;
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
             let Some((one, many)) = field.filter().and_then(|filter| filter.unit) else {
                 return sys::proto_tree_add_uint(tree, hf, tvb, start, length, count);
             };
-            let (format, unit) = (c"%u %s".as_ptr(), if count == 1 { one } else { many });
+            let format = c"%u %s".as_ptr();
+            let unit = if count == 1 { one } else { many };
             sys::proto_tree_add_uint_format_value(tree, hf, tvb, start, length, count, format, count, unit.as_ptr())
         }
     }
@@ -585,7 +593,9 @@ impl<'p> Painter<'p> {
             let ByteRange { at, len } = view.range();
             // A derived node has no bytes of its own.
             let len = if field.style == FieldStyle::Derived { 0 } else { len };
-            let (tree, start, length) = (self.tree(), at as c_int, len as c_int);
+            let tree = self.tree();
+            let start = at as c_int;
+            let length = len as c_int;
             if !self.visible {
                 return sys::proto_tree_add_item(tree, hf, self.tvb, start, length, sys::ENC_NA);
             }
@@ -671,7 +681,10 @@ impl<'p> Painter<'p> {
         len: u32,
         value: FieldValue,
     ) -> *mut sys::proto_item {
-        let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
+        let tree = self.tree();
+        let tvb = self.tvb;
+        let start = at as c_int;
+        let length = len as c_int;
         // SAFETY: as the caller promises. Ranges on the tape are within the captured bytes.
         unsafe {
             match value {
@@ -693,7 +706,8 @@ impl<'p> Painter<'p> {
                     } else {
                         length
                     };
-                    let (format, name) = (c"%s: null".as_ptr(), title(field).as_ptr());
+                    let format = c"%s: null".as_ptr();
+                    let name = title(field).as_ptr();
                     sys::proto_tree_add_none_format(tree, hf, tvb, start, length, format, name)
                 }
             }
@@ -702,7 +716,10 @@ impl<'p> Painter<'p> {
 
     unsafe fn bytes(&mut self, hf: c_int, at: u32, len: u32, prefix: u8) -> *mut sys::proto_item {
         let bytes = payload(self.pdu, at, len, prefix);
-        let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
+        let tree = self.tree();
+        let tvb = self.tvb;
+        let start = at as c_int;
+        let length = len as c_int;
         // SAFETY: as the caller promises; epan copies the bytes.
         unsafe {
             sys::proto_tree_add_bytes_with_length(tree, hf, tvb, start, length, bytes.as_ptr(), bytes.len() as c_int)
@@ -718,7 +735,8 @@ impl<'p> Painter<'p> {
         length: c_int,
         n: i64,
     ) -> *mut sys::proto_item {
-        let (tree, tvb) = (self.tree(), self.tvb);
+        let tree = self.tree();
+        let tvb = self.tvb;
         // SAFETY: as the caller promises.
         unsafe {
             let added = match field.kind {
@@ -759,7 +777,10 @@ impl<'p> Painter<'p> {
     /// Adds an item for a secret. It covers the bytes and shows their number, but has no value to print, filter or export. `hf` is
     /// a field without a type, or one of bytes, which is then empty.
     unsafe fn hidden(&mut self, field: &FieldSpec, hf: c_int, at: u32, len: u32, prefix: u8) -> *mut sys::proto_item {
-        let (tree, tvb, start, length) = (self.tree(), self.tvb, at as c_int, len as c_int);
+        let tree = self.tree();
+        let tvb = self.tvb;
+        let start = at as c_int;
+        let length = len as c_int;
         self.text.clear();
         let _ = write!(
             self.text,
@@ -854,10 +875,8 @@ impl<'p> Painter<'p> {
         if !self.needs_text(expert) {
             return;
         }
-        let (proof, times) = (
-            self.analysis.evidence_frame(finding),
-            self.analysis.occurrences(finding),
-        );
+        let proof = self.analysis.evidence_frame(finding);
+        let times = self.analysis.occurrences(finding);
         self.text.clear();
         self.analysis.write_finding(finding, self.text);
         self.end_text();
@@ -933,7 +952,8 @@ impl<'p> Painter<'p> {
 
     /// Adds a UUID. Its value has the RFC 4122 form. Kafka's form is in the text, and in a separate field for filters.
     unsafe fn uuid(&mut self, field: &FieldSpec, hf: c_int, at: u32) -> *mut sys::proto_item {
-        let (mut added, mut below) = (self.tree(), self.tree());
+        let mut added = self.tree();
+        let mut below = self.tree();
         let Some(&id) = self.pdu.get(at as usize..).and_then(|bytes| bytes.first_chunk()) else {
             return added;
         };
@@ -1053,7 +1073,8 @@ impl<'p> Painter<'p> {
                     sys::expert_add_info_format(self.pinfo, item, expert, format, text);
                 }
                 _ => {
-                    let (tree, tvb) = (self.tree(), self.tvb);
+                    let tree = self.tree();
+                    let tvb = self.tvb;
                     sys::proto_tree_add_expert_format(
                         tree,
                         self.pinfo,
@@ -1071,7 +1092,9 @@ impl<'p> Painter<'p> {
 
     /// Adds what is known from the conversation: the API, the request or response, and the response time.
     unsafe fn conversation(&mut self, summary: &Summary) {
-        let (tree, tvb, registered) = (self.root, self.tvb, self.registered);
+        let tree = self.root;
+        let tvb = self.tvb;
+        let registered = self.registered;
         // SAFETY: as the caller promises.
         unsafe {
             if let Some(api) = summary.api_of_request() {
@@ -1099,7 +1122,9 @@ impl<'p> Painter<'p> {
 
     /// Adds the response time and its parts.
     unsafe fn times(&mut self, time: TimeDelta, summary: &Summary) {
-        let (tree, tvb, registered) = (self.root, self.tvb, self.registered);
+        let tree = self.root;
+        let tvb = self.tvb;
+        let registered = self.registered;
         let is_wanted = self.shows(registered.queue_time) || self.shows(registered.service_time);
         let inside = is_wanted
             .then(|| self.analysis.timing_of(summary)?.queue_and_service)
@@ -1177,7 +1202,8 @@ impl<'p> Painter<'p> {
         if let Some(lag) = response.and_then(|response| self.analysis.state.lags.get(response, at)) {
             // SAFETY: as the caller promises.
             unsafe {
-                let (tree, hf) = (self.tree(), self.registered.lag.id());
+                let tree = self.tree();
+                let hf = self.registered.lag.id();
                 generated(sys::proto_tree_add_int64(tree, hf, self.tvb, at as c_int, 0, lag));
             }
         }
@@ -1210,7 +1236,8 @@ fn append_label(title: &str, text: &mut String) {
     // Wireshark shows no more of a label.
     const MOST: usize = sys::ITEM_LABEL_LENGTH as usize;
     let value = text::truncate_utf8(&text.as_bytes()[..text.len() - 1], MOST);
-    let (mut copy, len) = ([0; MOST], value.len());
+    let mut copy = [0; MOST];
+    let len = value.len();
     copy[..len].copy_from_slice(value);
     text.extend([title, ": "]);
     text::write_text(&copy[..len], text);
@@ -1230,7 +1257,8 @@ const NO_BATCHES: u32 = 0;
 fn is_plain(id: FieldId) -> bool {
     /// For each field in [`FIELDS`].
     static PLAIN: [bool; FIELDS.len()] = {
-        let (mut all, mut i) = ([false; FIELDS.len()], 0);
+        let mut all = [false; FIELDS.len()];
+        let mut i = 0;
         while i < all.len() {
             let is_told = matches!(
                 FIELDS[i].style,

@@ -665,7 +665,8 @@ unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, ExpertItem>
         }
     }
     let infos = rules.iter().copied().map(expert_info).collect::<Vec<_>>().leak();
-    let (first, count) = (infos.as_mut_ptr(), infos.len());
+    let first = infos.as_mut_ptr();
+    let count = infos.len();
     // SAFETY: the array and everything in it are leaked, and the indexes are valid.
     unsafe {
         sys::expert_register_field_array(sys::expert_register_protocol(protocol), first, count as c_int);

@@ -52,7 +52,8 @@ fn described(mut table: Tap) -> sys::kraft_table {
         ColumnType::Total => sys::KRAFT_TOTAL,
         ColumnType::Seconds => sys::KRAFT_SECONDS,
     };
-    let ((name, title), sections) = (table.names(), table.sections(&Analysis::new()));
+    let (name, title) = table.names();
+    let sections = table.sections(&Analysis::new());
     let columns = all_columns(&sections).into_iter().map(|(name, of)| sys::kraft_column {
         name: text(name),
         kind: kind(of),

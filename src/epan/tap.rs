@@ -216,7 +216,10 @@ extern "C" fn kraft_srt_init(_: *mut sys::register_srt, tables: *mut sys::GArray
     let text = unsafe { &mut plugin().text };
     // SAFETY: epan has created the array. It copies the names of the rows; the other texts are static.
     unsafe {
-        let (name, short, column, filter) = (c"Kafka KRaft", c"KRaft", c"API", c"kraft.api_key");
+        let name = c"Kafka KRaft";
+        let short = c"KRaft";
+        let column = c"API";
+        let filter = c"kraft.api_key";
         let table = sys::init_srt_table(
             name.as_ptr(),
             short.as_ptr(),

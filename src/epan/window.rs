@@ -33,7 +33,8 @@ impl DiagnosisWindow {
     }
 
     fn view(&mut self, chosen: usize, is_masked: bool) -> Option<sys::kraft_view> {
-        let (report, mut text) = (self.report(is_masked)?, Vec::new());
+        let report = self.report(is_masked)?;
+        let mut text = Vec::new();
         report
             .write_text_with_selection(Style::PLAIN, Some(chosen), &mut text)
             .ok()?;
@@ -41,10 +42,8 @@ impl DiagnosisWindow {
             .numbered_entries()
             .nth(chosen)
             .map(|(list, place)| &list.entries[place]);
-        let (entries, frame) = (
-            report.numbered_entries().count() as u32,
-            entry.map_or(0, |entry| entry.first_frame),
-        );
+        let entries = report.numbered_entries().count() as u32;
+        let frame = entry.map_or(0, |entry| entry.first_frame);
         // Control characters were replaced, so there is no zero byte.
         (self.text, self.filter) = (
             CString::new(text).ok()?,

@@ -145,7 +145,9 @@ impl<'a> ResponseErrors<'a> {
         };
         let failing: HashSet<Name> = refused.iter().map(|target| target.topic).collect();
         // A topic may have been refused before its name was known.
-        let (mut topic, mut id, mut served) = (None, None, Vec::new());
+        let mut topic = None;
+        let mut id = None;
+        let mut served = Vec::new();
         for (field, value, bytes) in response
             .events()
             .iter()
@@ -248,10 +250,8 @@ fn about<'a>(message: &MessageSpec, events: &[TapeEvent], pdu: &'a [u8], names: 
 fn children(events: &[TapeEvent]) -> impl Iterator<Item = (usize, &TapeEvent)> {
     let mut next = 1;
     std::iter::from_fn(move || {
-        let (at, event) = (
-            next,
-            events.get(next).filter(|event| !matches!(event, TapeEvent::Close))?,
-        );
+        let at = next;
+        let event = events.get(next).filter(|event| !matches!(event, TapeEvent::Close))?;
         next += if let TapeEvent::Open { events: count, .. } = event {
             *count as usize
         } else {

@@ -69,7 +69,8 @@ pub(crate) fn partitions<'a>(
         .filter_map(|of| Some((of.find(fields.id).or_else(|| of.find(fields.name))?, of)));
     topics.flat_map(move |(topic, of)| {
         of.structs(fields.partitions).filter_map(move |view| {
-            let (number, found) = (view.int(fields.number)?, view.find(fields.offset)?);
+            let number = view.int(fields.number)?;
+            let found = view.find(fields.offset)?;
             Some(FetchPartition {
                 topic,
                 index: number,
@@ -216,11 +217,10 @@ impl<'a> FetchPartition<'a> {
 
         let view = Some(self.view).filter(|view| view.int(ERROR) == Some(0))?;
         let unstable = view.int(STABLE).filter(|stable| (0..self.offset).contains(stable));
-        let (batches, has_aborted) = (
-            self.batches(),
-            reads_committed && view.structs(ABORTED).next().is_some(),
-        );
-        let (mut next, mut data_end) = (asked, None);
+        let batches = self.batches();
+        let has_aborted = reads_committed && view.structs(ABORTED).next().is_some();
+        let mut next = asked;
+        let mut data_end = None;
         for batch in records::batch_headers(batches).filter(|batch| batch.next_offset > asked) {
             next = batch.next_offset;
             data_end = if batch.is_control || (has_aborted && batch.is_transactional) {

@@ -167,10 +167,8 @@ impl<'a> GroupRequest<'a> {
         const BYTES: u16 = SYNC_GROUP_REQUEST.ord("Assignments.Assignment.Assignment");
         const TOPIC: u16 = CONSUMER_PROTOCOL_ASSIGNMENT.ord("AssignedPartitions.AssignedPartition.Topic");
         let view = self.as_a(SYNC_GROUP_REQUEST.id).next()?;
-        let (members, mut all) = (
-            view.structs(const { SYNC_GROUP_REQUEST.ord("Assignments") }),
-            HashSet::default(),
-        );
+        let members = view.structs(const { SYNC_GROUP_REQUEST.ord("Assignments") });
+        let mut all = HashSet::default();
         members.clone().next()?;
         for member in members.filter(|member| member.find(BYTES).is_none_or(|bytes| bytes.size() > 0)) {
             for of in

@@ -137,7 +137,10 @@ pub(crate) fn entries(tape: &Tape, captured: &[u8], names: &NameTable) -> Vec<Lo
         return found;
     }
     let mut sources = vec![captured];
-    let (mut epoch, mut offset, mut time_ms, mut end) = (-1, -1, -1, None);
+    let mut epoch = -1;
+    let mut offset = -1;
+    let mut time_ms = -1;
+    let mut end = None;
     for (i, event) in tape.events().iter().enumerate() {
         match *event {
             TapeEvent::Open { field, .. } => {

@@ -51,7 +51,8 @@ pub(crate) fn topics<'a>(
     message: u16,
     view: &StructView<'a>,
 ) -> impl Iterator<Item = (&'a [u8], Option<[u8; 16]>)> + use<'a> {
-    let (view, teller) = (*view, TELLERS.into_iter().find(|(teller, ..)| *teller == message));
+    let view = *view;
+    let teller = TELLERS.into_iter().find(|(teller, ..)| *teller == message);
     teller.into_iter().flat_map(move |(_, topics, name, id)| {
         view.structs(topics)
             .filter_map(move |topic| Some((topic.text(name)?, topic.uuid(id))))

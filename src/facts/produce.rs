@@ -35,17 +35,22 @@ impl ProduceInfo {
     pub(crate) fn read(view: &StructView, (length, now): (u32, Timestamp), names: &NameTable) -> ProduceInfo {
         const PARTITIONS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData");
         const RECORDS: u16 = REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
-        let (mut records, mut largest, mut first) = (0_u32, (0, 0), None);
+        let mut records = 0_u32;
+        let mut largest = (0, 0);
+        let mut first = None;
         for partition in view
             .structs(const { REQUEST.ord("TopicData") })
             .flat_map(|topic| topic.structs(PARTITIONS))
         {
-            let (batches, size) = (partition.content(RECORDS), partition.content_length(RECORDS));
+            let batches = partition.content(RECORDS);
+            let size = partition.content_length(RECORDS);
             let count = count_records(batches, size, Default::default());
-            (records, largest) = (records.saturating_add(count), largest.max((size, count)));
+            records = records.saturating_add(count);
+            largest = largest.max((size, count));
             first.get_or_insert_with(|| batch_headers(batches).next());
         }
-        let (first, moment) = (first.flatten(), |ms: i64| (ms > 0).then(|| Timestamp::from_millis(ms)));
+        let first = first.flatten();
+        let moment = |ms: i64| (ms > 0).then(|| Timestamp::from_millis(ms));
         let transaction = view
             .text(const { REQUEST.ord("TransactionalId") })
             .filter(|id| !id.is_empty());

@@ -261,7 +261,8 @@ fn voters<'a>(message: u16, view: &StructView<'a>) -> Option<QuorumMessage<'a>> 
             )
         }
         id if id == UPDATE.id => {
-            let (directory, epoch) = (UPDATE.ord("VoterDirectoryId"), Some(UPDATE.ord("CurrentLeaderEpoch")));
+            let directory = UPDATE.ord("VoterDirectoryId");
+            let epoch = Some(UPDATE.ord("CurrentLeaderEpoch"));
             change(
                 VoterChange::Update,
                 UPDATE.ord("ClusterId"),
@@ -478,7 +479,8 @@ fn fetch<'a>(view: &StructView<'a>) -> Option<QuorumMessage<'a>> {
         .next()
         .filter(|topic| is_metadata_topic(topic, NAME, ID))?;
     let partition = topic.structs(PARTITIONS).next()?;
-    let (offset, epoch) = (partition.int(OFFSET)?, partition.int(EPOCH));
+    let offset = partition.int(OFFSET)?;
+    let epoch = partition.int(EPOCH);
     let replica = node(view, REPLICA).or_else(|| node(&view.nested_struct(STATE)?, STATE_REPLICA));
     let details = QuorumRequestDetails { directory: None, epoch };
     let epoch = epoch.and_then(|epoch| epoch.try_into().ok()).unwrap_or(-1);

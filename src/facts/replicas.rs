@@ -56,7 +56,8 @@ impl IsrUpdate {
     pub(crate) fn for_each_in_log(batches: &[u8], from: i64, mut each: impl FnMut(IsrUpdate)) -> i64 {
         /// A record starts with the version of its frame, and its type.
         const START: [u8; 2] = [1, CHANGE.key as u8];
-        let (mut tape, mut next) = (Tape::new(), from);
+        let mut tape = Tape::new();
+        let mut next = from;
         let mut read = |value: &[u8]| {
             let (version, body) = value.strip_prefix(&START)?.split_first()?;
             let version = Some(i16::from(*version)).filter(|version| CHANGE.versions.contains(*version))?;

@@ -48,7 +48,8 @@ pub(crate) struct RuleContext<'a> {
 impl<'a> RuleContext<'a> {
     /// Combines a message with what was known about its subject.
     pub(crate) fn new(facts: &'a Facts<'a>, state: &'a State) -> RuleContext<'a> {
-        let (subject, session) = (facts.broker(), &state.connection(facts.connection).session);
+        let subject = facts.broker();
+        let session = &state.connection(facts.connection).session;
         RuleContext {
             facts,
             state,

@@ -194,14 +194,12 @@ impl Journal {
                 .is_some()
         });
         let (id, room) = repeated.unwrap_or_else(|| {
-            let (id, streak) = (
-                ProblemId(self.next),
-                Streak {
-                    first: at,
-                    last: at,
-                    count: 1,
-                },
-            );
+            let id = ProblemId(self.next);
+            let streak = Streak {
+                first: at,
+                last: at,
+                count: 1,
+            };
             self.next += 1;
             self.open.insert(key, (id, Pool::Notes));
             (id, self.keep(id, Box::new(Problem::new(*subject, streak, key))))
@@ -211,7 +209,8 @@ impl Journal {
 
     /// Puts a trouble into its room.
     fn keep(&mut self, id: ProblemId, trouble: Box<Problem>) -> Pool {
-        let (room, key) = (Pool::of(&trouble), trouble.key);
+        let room = Pool::of(&trouble);
+        let key = trouble.key;
         // One of several purposes has ended it. While the others wait, each response is compared with them.
         if trouble.resolved_at.is_some() && trouble.awaits.len() > 1 {
             self.stop_waiting(id, &trouble);

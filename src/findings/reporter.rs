@@ -86,7 +86,10 @@ impl<'a> Reporter<'a> {
     /// Sets the rule that is checked.
     #[inline]
     pub(super) fn check(&mut self, rule: &'static Rule) {
-        (self.rule, self.subject, self.voter, self.has_spoken) = (rule, self.trigger.subject, None, false);
+        self.rule = rule;
+        self.subject = self.trigger.subject;
+        self.voter = None;
+        self.has_spoken = false;
     }
 
     /// What the rule has said, if anything, explains these errors of the response.
@@ -220,7 +223,8 @@ impl<'a> Reporter<'a> {
     pub(crate) fn count(&mut self, key: impl Hash, until: &[Goal], goes_on: impl Fn(&Streak) -> bool) -> Streak {
         let key = self.key_of_path(self.rule, key);
         let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, &goes_on);
-        let (streak, who) = (trouble.occurrences, self.subject.who);
+        let streak = trouble.occurrences;
+        let who = self.subject.who;
         let is_named = matches!(who, Who::Client(client) if client.id.is_some());
         if is_named && trouble.subject.who != who && !trouble.others.iter().rev().take(RECENT).any(|it| *it == who) {
             self.journal.hit(id, who);
@@ -262,7 +266,8 @@ impl<'a> Reporter<'a> {
             .explanation()
             .is_none_or(|said| said.rule.severity < rule.severity)
         {
-            let (checked, (cause, remedy)) = (std::mem::replace(&mut self.rule, rule), words());
+            let checked = std::mem::replace(&mut self.rule, rule);
+            let (cause, remedy) = words();
             self.say(place, None, cause, remedy);
             self.rule = checked;
         } else {
@@ -297,7 +302,8 @@ impl<'a> Reporter<'a> {
     /// Counts a cause. Returns its trouble, how often it has happened, and whether something was said of it before.
     fn count_key(&mut self, key: u64, goes_on: &dyn Fn(&Streak) -> bool) -> (ProblemId, Streak, bool) {
         let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, goes_on);
-        let (streak, is_said) = (trouble.occurrences, !trouble.explanations.is_empty());
+        let streak = trouble.occurrences;
+        let is_said = !trouble.explanations.is_empty();
         self.counted = Some(id);
         if let (Until::Succeeds, Some(api)) = (self.rule.until, self.trigger.api) {
             self.is_rejected |= self.subject.target.is_none();
@@ -326,7 +332,8 @@ impl<'a> Reporter<'a> {
         } else {
             None
         };
-        let (remedy, basis) = (remedy.for_library(library), sign.map(Basis::Event).or(message));
+        let remedy = remedy.for_library(library);
+        let basis = sign.map(Basis::Event).or(message);
         self.journal.explain(
             id,
             Explanation {
@@ -347,11 +354,13 @@ impl<'a> Reporter<'a> {
     }
 
     fn show(&mut self, trouble: ProblemId, place: ByteRange, evidence: Option<PduId>, counts_repetitions: bool) {
-        let (rule, (count, last)) = (self.rule, self.shown);
+        let rule = self.rule;
+        let (count, last) = self.shown;
         if count >= MAX_FINDINGS && last.is_some_and(|last| last == rule) {
             return self.repeat(trouble);
         }
-        (self.shown, self.has_spoken) = ((count + 1, Some(rule)), true);
+        self.shown = (count + 1, Some(rule));
+        self.has_spoken = true;
         self.journal.show(Finding {
             rule,
             problem: trouble,

@@ -175,7 +175,8 @@ impl Rule {
 
     /// Says that the texts only repeat the error of a response, which the Info column shows anyway.
     pub(crate) const fn repeats_error(mut self) -> Rule {
-        (self.repeats_error, self.certainty) = (true, Certainty::Symptom);
+        self.repeats_error = true;
+        self.certainty = Certainty::Symptom;
         self
     }
 

@@ -324,7 +324,8 @@ impl Sentence {
 
     /// Writes it behind another sentence. One without words adds nothing.
     pub(crate) fn write_next(&self, names: &NameTable, out: &mut impl TextSink) {
-        let (end, start) = (out.end_sentence(), out.text().len());
+        let end = out.end_sentence();
+        let start = out.text().len();
         self.write(names, out);
         if out.text().len() == start {
             out.text().truncate(end);
@@ -357,7 +358,8 @@ mod tests {
 
     #[test]
     fn a_name_is_only_a_value() {
-        let (names, mut text) = (NameTable::default(), String::new());
+        let names = NameTable::default();
+        let mut text = String::new();
         let sentence = say!(
             "{host} refuses node {id}",
             host = names.intern(NameKind::Host, b"unlikely{id}\n"),
@@ -378,10 +380,8 @@ mod tests {
     fn a_cause_is_the_same_for_each_client_that_it_hits() {
         let names = NameTable::default();
         let hash = |client: &[u8], topic: &[u8]| {
-            let (client, topic) = (
-                Argument::Party(names.intern(NameKind::Client, client)),
-                names.intern(NameKind::Topic, topic),
-            );
+            let client = Argument::Party(names.intern(NameKind::Client, client));
+            let topic = names.intern(NameKind::Topic, topic);
             foldhash::fast::FixedState::default().hash_one(say!("{client} cannot write to {topic}", client, topic))
         };
         assert_eq!(hash(b"shop", b"orders"), hash(b"till", b"orders"));

@@ -212,7 +212,9 @@ mod tests {
     /// Plays requests (positive ids) and responses (negative ids). Returns the place of the request of each response, and of the call
     /// that is next.
     fn paired(ids: &[i32]) -> (Vec<Option<u32>>, Option<u32>) {
-        let (mut calls, mut paired, time) = (InFlightRequests::default(), Vec::new(), Timestamp(0));
+        let mut calls = InFlightRequests::default();
+        let mut paired = Vec::new();
+        let time = Timestamp(0);
         for (pdu, id) in (0..).map(PduId).zip(ids) {
             match *id > 0 {
                 true => calls.add_request(

@@ -20,7 +20,8 @@ impl DnsResponse {
     /// Reads a response that has an address, or says that the name does not exist.
     pub(crate) fn parse(message: &[u8]) -> Option<DnsResponse> {
         let (header, mut rest) = message.split_first_chunk::<HEADER>()?;
-        let (is_response, has_answers) = (header[2] & 0x80 != 0, header[6..8] != [0, 0]);
+        let is_response = header[2] & 0x80 != 0;
+        let has_answers = header[6..8] != [0, 0];
         let exists = match header[3] & 0x0f {
             0 if is_response && has_answers => true,
             NAME_ERROR if is_response => false,

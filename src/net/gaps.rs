@@ -31,7 +31,8 @@ pub(crate) struct CaptureGaps {
 impl CaptureGaps {
     /// Looks at a frame.
     pub(crate) fn on_frame(&mut self, frame: &TcpFrame) {
-        let (own, other) = (frame.sender as usize, frame.sender.other() as usize);
+        let own = frame.sender as usize;
+        let other = frame.sender.other() as usize;
         self.has_recent_gap |= frame.seq_analysis.follows_gap();
         (self.has_frames, self.captured_sides[own]) = (true, true);
         self.captured_sides[other] |= frame.sent[other].is_some() || frame.has(seen::SYN) && frame.has(seen::SYN_ACK);
@@ -153,7 +154,8 @@ mod tests {
             acks_unseen: true,
             is_retransmission: false,
         };
-        let (unseen, skips) = ((Side::B, UNSEEN, 10, 10), (Side::A, SKIPS, 50, 30));
+        let unseen = (Side::B, UNSEEN, 10, 10);
+        let skips = (Side::A, SKIPS, 50, 30);
         assert_eq!(missing(&[unseen]), 1);
         assert_eq!(missing(&[unseen, skips]), 1);
         assert_eq!(missing(&[unseen, skips, (Side::B, FITS, 50, 50)]), 1);

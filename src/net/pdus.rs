@@ -116,8 +116,9 @@ impl PduIndex {
     /// count as stray, so decoding continues after it.
     pub(crate) fn record_undissected(&mut self, id: PduId, sighting: FrameRef) {
         if self.next_id() == id {
-            let (direction, nature, id_beginning) =
-                (Direction::Request, PduKind::Message, CorrelationIdPrefix::default());
+            let direction = Direction::Request;
+            let nature = PduKind::Message;
+            let id_beginning = CorrelationIdPrefix::default();
             self.record(
                 sighting,
                 &PduHeader {
@@ -139,15 +140,13 @@ impl PduIndex {
         heading: &PduHeader,
         request: Option<PduId>,
     ) -> PduId {
-        let (
-            id,
-            PduHeader {
-                direction,
-                kind: nature,
-                api,
-                ..
-            },
-        ) = (self.next_id(), *heading);
+        let id = self.next_id();
+        let PduHeader {
+            direction,
+            kind: nature,
+            api,
+            ..
+        } = *heading;
         let mut record = PduRecord {
             time,
             frame,
@@ -160,7 +159,9 @@ impl PduIndex {
         if let Some((request, asked)) =
             request.and_then(|PduId(request)| Some((request, self.records.get_mut(request)?)))
         {
-            (asked.partner, record.partner, record.api) = (id.0, request, asked.api);
+            asked.partner = id.0;
+            record.partner = request;
+            record.api = asked.api;
         }
         self.records.push(record);
         id

@@ -70,7 +70,8 @@ pub fn request_likelihood(captured: &[u8], length: u32) -> RequestLikelihood {
     let Some(&[_, _, _, _, k0, k1, v0, v1, _, _, _, _]) = captured.first_chunk::<12>() else {
         return RequestLikelihood::None;
     };
-    let (key, version) = (i16::from_be_bytes([k0, k1]), i16::from_be_bytes([v0, v1]));
+    let key = i16::from_be_bytes([k0, k1]);
+    let version = i16::from_be_bytes([v0, v1]);
     match api(key) {
         Some(api) if 0 <= version && version <= api.versions().last.saturating_add(FUTURE_VERSIONS) => {}
         _ => return RequestLikelihood::None,
@@ -162,7 +163,8 @@ fn opening_request(rest: &[u8], left: u32, max_size: u32, sender: SenderRole, ta
     let mut reader = ByteReader::new(rest, length);
     reader.array::<4>().ok()?;
     let [k0, k1, v0, v1] = *rest.get(4..)?.first_chunk()?;
-    let (key, version) = (i16::from_be_bytes([k0, k1]), i16::from_be_bytes([v0, v1]));
+    let key = i16::from_be_bytes([k0, k1]);
+    let version = i16::from_be_bytes([v0, v1]);
     // Requests that only brokers support (Produce, ListGroups) start with key 0 or 16, like many messages of other protocols.
     let is_usual = api(key).is_some_and(|api| api.on_controllers);
     if !is_usual && (sender == SenderRole::Unknown || left < length || likeness != RequestLikelihood::Strong) {
@@ -240,7 +242,8 @@ fn is_produce(rest: &[u8], max_size: u32, tape: &mut Tape) -> bool {
     let Some(&[s0, s1, s2, s3, 0, 0, 0, version @ (FIRST_WITH_BATCHES..)]) = rest.first_chunk() else {
         return false;
     };
-    let (size, version) = (u32::from_be_bytes([s0, s1, s2, s3]), i16::from(version));
+    let size = u32::from_be_bytes([s0, s1, s2, s3]);
+    let version = i16::from(version);
     let length = size.saturating_add(4);
     let beginning = &rest[..rest.len().min(length as usize).min(PRODUCE_BEGINNING)];
     size <= max_size && PRODUCE_REQUEST.versions.contains(version) && leads_to_batch(beginning, length, version, tape)
@@ -248,10 +251,8 @@ fn is_produce(rest: &[u8], max_size: u32, tape: &mut Tape) -> bool {
 
 /// Whether a Produce request is valid up to its first batch. If the bytes end before the version of that batch, it needs a client id.
 fn leads_to_batch(beginning: &[u8], length: u32, version: i16, tape: &mut Tape) -> bool {
-    let (likeness, mut reader) = (
-        request_likelihood(beginning, length),
-        ByteReader::new(beginning, length),
-    );
+    let likeness = request_likelihood(beginning, length);
+    let mut reader = ByteReader::new(beginning, length);
     let header_version = header::request_version(PRODUCE_REQUEST.key, version);
     tape.clear();
     if likeness == RequestLikelihood::None

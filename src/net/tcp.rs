@@ -251,7 +251,8 @@ impl TcpStreams {
         (self.known.next_number()..=frame.stream).for_each(|_| _ = self.known.push((0, false, false)));
         let (known, is_tls, _) = self.known.get_mut(frame.stream)?;
         let before = std::mem::replace(known, frame.completeness);
-        let (new, by_client) = (frame.completeness & !before, frame.client == Some(frame.sender));
+        let new = frame.completeness & !before;
+        let by_client = frame.client == Some(frame.sender);
         *is_tls |= frame.is_tls && by_client && new & seen::DATA != 0;
         if frame.completeness == seen::SYN {
             let time = frame.frame_ref.time;

@@ -162,10 +162,8 @@ impl TcpTiming {
     pub(crate) fn on_segment(&mut self, tick: &TcpHeader, is_inside: bool) -> Option<TimeDelta> {
         // A keep-alive or a probe of the window has one byte at most.
         if let Some((begin, end)) = tick.seq_range.filter(|(begin, end)| seq_distance(*end, *begin) > 1) {
-            let (lane, delays) = (
-                &mut self.halves[tick.sender as usize],
-                self.round_trips.map(Option::unwrap_or_default),
-            );
+            let lane = &mut self.halves[tick.sender as usize];
+            let delays = self.round_trips.map(Option::unwrap_or_default);
             if lane.next.is_some_and(|next| seq_distance(begin, next) < 0) {
                 let since = lane.repeats((begin, end), tick.time);
                 since
@@ -181,7 +179,8 @@ impl TcpTiming {
             }
             self.halves[tick.sender as usize].sends((begin, end), tick.time);
         }
-        let (number, lane) = (tick.ack?, &mut self.halves[tick.sender.other() as usize]);
+        let number = tick.ack?;
+        let lane = &mut self.halves[tick.sender.other() as usize];
         lane.traffic.max_window = (lane.traffic.max_window.0.max(tick.window), tick.scale);
         let (delay, has_hole) = lane.acknowledge(number, tick.time);
         self.has_missing_bytes |= has_hole;
@@ -195,10 +194,8 @@ impl TcpTiming {
 
     /// Whether a frame has a large segment that leaves right when earlier ones are acknowledged. Its sender has then likely waited for that.
     pub(crate) fn is_released_by_ack(&self, tick: &TcpHeader) -> bool {
-        let (lane, delay) = (
-            &self.halves[tick.sender as usize],
-            self.round_trips[tick.sender as usize].unwrap_or_default(),
-        );
+        let lane = &self.halves[tick.sender as usize];
+        let delay = self.round_trips[tick.sender as usize].unwrap_or_default();
         let is_large = tick
             .seq_range
             .is_some_and(|(begin, end)| end.wrapping_sub(begin) >= LARGE_SEGMENT);
@@ -206,10 +203,8 @@ impl TcpTiming {
     }
 
     fn stall(&mut self, why: StallCause, from: Timestamp, to: Timestamp) {
-        let (from, is_full) = (
-            self.stalls.last().map_or(from, |last| last.to.max(from)),
-            self.stalls.len() == MAX_STALLS,
-        );
+        let from = self.stalls.last().map_or(from, |last| last.to.max(from));
+        let is_full = self.stalls.len() == MAX_STALLS;
         match self.stalls.last_mut() {
             _ if to <= from => {}
             Some(last) if is_full || (last.cause, last.to) == (why, from) => last.to = last.to + (to - from),
@@ -256,10 +251,8 @@ impl HalfStream {
         traffic.segments = traffic.segments.saturating_add(1);
         if is_inside {
             let pause = (now - self.last_data).max(TimeDelta::ZERO);
-            (traffic.continuation_bytes, traffic.transfer_time) = (
-                traffic.continuation_bytes.saturating_add(length.into()),
-                traffic.transfer_time + pause,
-            );
+            traffic.continuation_bytes = traffic.continuation_bytes.saturating_add(length.into());
+            traffic.transfer_time = traffic.transfer_time + pause;
             traffic.ack_wait_time = traffic.ack_wait_time
                 + if pause * 4 >= round_trip {
                     pause
@@ -326,7 +319,8 @@ impl HalfStream {
 
     /// Returns how long the acknowledgment of the newest of these segments has taken, and whether the capture lacks any of them.
     fn acknowledge(&mut self, number: u32, now: Timestamp) -> (Option<TimeDelta>, bool) {
-        let (mut delay, mut has_hole) = (None, false);
+        let mut delay = None;
+        let mut has_hole = false;
         self.acknowledged = self
             .acknowledged
             .filter(|known| seq_distance(*known, number) > 0)
@@ -403,7 +397,8 @@ mod tests {
     fn play(frames: &[(i64, u32, u32)]) -> (Vec<i32>, Vec<i32>, bool) {
         let mut wire = TcpTiming::default();
         let see = |&(ms, begin, end): &(i64, u32, u32)| {
-            let (time, data) = (Timestamp::from_millis(ms), (begin != end).then_some((begin, end)));
+            let time = Timestamp::from_millis(ms);
+            let data = (begin != end).then_some((begin, end));
             let (sender, acknowledges) = if data.is_some() {
                 (Side::A, None)
             } else {

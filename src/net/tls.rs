@@ -100,7 +100,9 @@ impl<'a> TlsRecord<'a> {
 
     /// The complete records of a segment. One that continues in the next segment comes again as a whole.
     fn all(segment: &Segment<'a>) -> impl Iterator<Item = TlsRecord<'a>> + use<'a> {
-        let (captured, mut left, mut at) = (segment.captured, segment.length as usize, 0);
+        let captured = segment.captured;
+        let mut left = segment.length as usize;
+        let mut at = 0;
         std::iter::from_fn(move || {
             let &[kind, 3, _, high, low] = captured.get(at..at + TlsRecord::HEADER)?.first_chunk()? else {
                 return None;
@@ -433,10 +435,8 @@ impl TlsHandshake {
         let continues = &mut self.continues[sender as usize];
         let skipped = (*continues).min(length);
         *continues -= skipped;
-        let (mut rest, mut left) = (
-            HandshakeReader(body.get(skipped..).unwrap_or_default()),
-            length - skipped,
-        );
+        let mut rest = HandshakeReader(body.get(skipped..).unwrap_or_default());
+        let mut left = length - skipped;
         while let (Some(kind), Some(size)) = (rest.number(1), rest.number(3)) {
             left = left.saturating_sub(4);
             let message = rest.take(size.min(rest.0.len())).unwrap_or_default();
@@ -507,7 +507,8 @@ impl<'a> HandshakeReader<'a> {
     fn extension(&mut self, wanted: usize) -> Option<HandshakeReader<'a>> {
         let mut all = HandshakeReader(self.list(2)?);
         loop {
-            let (kind, content) = (all.number(2)?, all.list(2)?);
+            let kind = all.number(2)?;
+            let content = all.list(2)?;
             if kind == wanted {
                 return Some(HandshakeReader(content));
             }
@@ -693,7 +694,8 @@ mod tests {
     #[test]
     fn alerts_before_tls_1_3_tell_who_refuses_what() {
         let certificate = |list: &[u8]| message(message::CERTIFICATE, list);
-        let (empty, full) = (certificate(&[0, 0, 0]), certificate(&[0, 0, 4, 0, 0, 1, 9]));
+        let empty = certificate(&[0, 0, 0]);
+        let full = certificate(&[0, 0, 4, 0, 0, 1, 9]);
         let finished = |sender| {
             (
                 sender,
@@ -724,7 +726,9 @@ mod tests {
 
     #[test]
     fn answers_that_nobody_can_read_are_noticed() {
-        let (request, answer, bye) = ((CLIENT, sealed(200)), (SERVER, sealed(300)), sealed(19));
+        let request = (CLIENT, sealed(200));
+        let answer = (SERVER, sealed(300));
+        let bye = sealed(19);
         let last = |segments: &[(Side, Vec<u8>)], is_readable| {
             let mut reader = TlsReader::default();
             let read = |(sender, bytes): &(Side, Vec<u8>)| {

@@ -220,7 +220,9 @@ impl<W: PduObserver> PduSplitter<'_, W> {
     /// Whose a segment is. A connection that its port has lost can still be found by its content.
     fn owner(&mut self, chunk: StreamChunk, found_by_port: Option<u16>) -> (u32, SegmentProtocol) {
         let PduSink { analysis, tape, .. } = &mut *self.sink;
-        let (segment, connection, sender) = (segment(chunk), self.connection, self.route.sender);
+        let segment = segment(chunk);
+        let connection = self.connection;
+        let sender = self.route.sender;
         let arrival = IncomingSegment {
             segment,
             connection,
@@ -279,7 +281,9 @@ impl<W: PduObserver> PduSplitter<'_, W> {
     }
 
     fn read_records(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let (connection, sighting, sender) = (self.connection, chunk.frame_ref, self.route.sender);
+        let connection = self.connection;
+        let sighting = chunk.frame_ref;
+        let sender = self.route.sender;
         let needs_more = self.sink.analysis.on_tls_segment(&TlsSegment {
             segment: segment(chunk),
             connection,

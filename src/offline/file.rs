@@ -43,7 +43,8 @@ impl<'a> CaptureFile<'a> {
     pub(crate) fn open(mut source: impl Read + 'a) -> io::Result<CaptureFile<'a>> {
         let mut magic = Vec::new();
         patiently(|| source.by_ref().take(4 - magic.len() as u64).read_to_end(&mut magic))?;
-        let (what, source) = (describe(&magic), io::Cursor::new(magic.clone()).chain(source));
+        let what = describe(&magic);
+        let source = io::Cursor::new(magic.clone()).chain(source);
         let source: Box<dyn Read> = match magic[..] {
             [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(source)),
             _ => Box::new(source),
@@ -54,7 +55,9 @@ impl<'a> CaptureFile<'a> {
             captured: &[],
             length: 0,
         };
-        let (buffer, format, current) = (vec![0; CHUNK], FileFormat::Unknown, (nothing, 0..0));
+        let buffer = vec![0; CHUNK];
+        let format = FileFormat::Unknown;
+        let current = (nothing, 0..0);
         let mut file = CaptureFile {
             source,
             buffer,
@@ -187,7 +190,8 @@ impl FileFormat {
 
 /// The crate's checked packet refuses one that a snap length has cut, so the raw one is taken.
 fn pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
-    let ((rest, packet), header) = (parser.next_raw_packet(bytes)?, parser.header());
+    let (rest, packet) = parser.next_raw_packet(bytes)?;
+    let header = parser.header();
     let unit = if header.ts_resolution == TsResolution::MicroSecond {
         1_000
     } else {

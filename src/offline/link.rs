@@ -112,7 +112,8 @@ fn receiver(net: &LaxNetSlice) -> Option<IpAddr> {
 fn segment<'a>(net: &LaxNetSlice, tcp: TcpSlice<'a>, cut: usize) -> Option<TcpSegment<'a>> {
     let (source, destination, said): (IpAddr, IpAddr, _) = match net {
         LaxNetSlice::Ipv4(ip) => {
-            let (header, auth) = (ip.header(), ip.extensions().auth.map_or(0, |auth| auth.slice().len()));
+            let header = ip.header();
+            let auth = ip.extensions().auth.map_or(0, |auth| auth.slice().len());
             let said = usize::from(header.total_len()).saturating_sub(header.slice().len() + auth);
             (header.source_addr().into(), header.destination_addr().into(), said)
         }

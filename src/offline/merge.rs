@@ -73,13 +73,11 @@ impl<'a> MergedCaptures<'a> {
     /// # Errors
     /// One is not, or cannot be read. The text names it.
     pub(crate) fn new(inputs: Vec<CaptureSource<'a>>) -> io::Result<MergedCaptures<'a>> {
-        let (mut merge, is_alone) = (
-            MergedCaptures {
-                size: Some(0),
-                ..MergedCaptures::default()
-            },
-            inputs.len() == 1,
-        );
+        let mut merge = MergedCaptures {
+            size: Some(0),
+            ..MergedCaptures::default()
+        };
+        let is_alone = inputs.len() == 1;
         for input in inputs {
             let size = match &input {
                 CaptureSource::Path(path) => fs::metadata(path)
@@ -92,7 +90,8 @@ impl<'a> MergedCaptures<'a> {
             match input {
                 // The newest file of a ring buffer that still runs may have nothing yet.
                 CaptureSource::Path(path) if size == Some(0) && !is_alone => {
-                    let (name, error) = (path.display().to_string(), io::Error::other("it is empty"));
+                    let name = path.display().to_string();
+                    let error = io::Error::other("it is empty");
                     merge.damaged_files.push(DamagedFile {
                         name,
                         packets: 0,

@@ -73,7 +73,8 @@ impl PcapNgSection {
             ENHANCED_PACKET_BLOCK => self.packet(self.word(body, 0)?, body),
             PACKET_BLOCK => self.packet(self.half(body, 0)?.into(), body),
             SIMPLE_PACKET_BLOCK => {
-                let (Interface { link, snap_length, .. }, length) = (*self.interfaces.first()?, self.word(body, 0)?);
+                let Interface { link, snap_length, .. } = *self.interfaces.first()?;
+                let length = self.word(body, 0)?;
                 let captured = if snap_length == 0 {
                     length
                 } else {
@@ -93,16 +94,15 @@ impl PcapNgSection {
     }
 
     fn interface(&self, body: &[u8]) -> Option<Interface> {
-        let (link, snap_length) = (u32::from(self.half(body, 0)?).into(), self.word(body, 1)?);
-        let (mut interface, mut options) = (
-            Interface {
-                link,
-                snap_length,
-                ticks_per_second: 1_000_000,
-                offset: 0,
-            },
-            &body[8..],
-        );
+        let link = u32::from(self.half(body, 0)?).into();
+        let snap_length = self.word(body, 1)?;
+        let mut interface = Interface {
+            link,
+            snap_length,
+            ticks_per_second: 1_000_000,
+            offset: 0,
+        };
+        let mut options = &body[8..];
         while let Some((code @ 1.., length)) = self.half(options, 0).zip(self.half(options, 1).map(usize::from)) {
             match (code, options[4..].get(..length)?) {
                 // A negative power of 10, or of 2 if the highest bit is set.

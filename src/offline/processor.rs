@@ -54,13 +54,11 @@ impl<W: PduObserver> FrameProcessor<W> {
         let (start, frame) = self
             .span
             .map_or((packet.time, 1), |(start, last)| (start, last.frame + 1));
-        let (at, before) = (
-            FrameRef {
-                frame,
-                time: packet.time,
-            },
-            self.kept(),
-        );
+        let at = FrameRef {
+            frame,
+            time: packet.time,
+        };
+        let before = self.kept();
         self.span = Some((start, at));
         match parse_packet(packet) {
             PacketPayload::Tcp(segment) => self.streams.read(&segment, at, &mut self.sink),

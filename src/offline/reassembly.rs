@@ -74,7 +74,8 @@ impl Reassembler {
                     length,
                     ..chunk
                 });
-                (self.open, was_shortened) = (None, self.is_shortened);
+                self.open = None;
+                was_shortened = self.is_shortened;
                 chunk.skip(length - at)
             }
             _ => Some(chunk),
@@ -101,7 +102,8 @@ impl Reassembler {
 
     /// Reads a segment that continues nothing.
     fn begin(&mut self, chunk: StreamChunk, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
-        (self.open, self.is_shortened) = (None, false);
+        self.open = None;
+        self.is_shortened = false;
         self.bytes.clear();
         if let Some((rest, length)) = read(chunk).and_then(|it| Some((chunk.skip(it.offset)?, it.length))) {
             self.open = Some((rest.sequence, length));
@@ -112,7 +114,8 @@ impl Reassembler {
     /// Adds the bytes at an offset, unless some before them are missing. The memory follows the bytes, not what a size prefix promises.
     fn append(&mut self, at: u32, captured: &[u8], length: u32) {
         if at as usize == self.bytes.len() {
-            let (left, known) = ((length - at) as usize, self.bytes.len());
+            let left = (length - at) as usize;
+            let known = self.bytes.len();
             let captured = &captured[..captured.len().min(left)];
             if self.bytes.capacity() - known < captured.len() {
                 self.bytes.reserve_exact(known.clamp(captured.len(), left));
@@ -148,7 +151,8 @@ mod tests {
 
     /// Plays segments of words that begin with their length in two digits. A dot is a byte that was not captured.
     fn words(segments: &[(u32, &str)]) -> Vec<String> {
-        let (mut reassembly, mut words) = (Reassembler::default(), Vec::new());
+        let mut reassembly = Reassembler::default();
+        let mut words = Vec::new();
         let mut read = |chunk: StreamChunk| {
             let mut at = 0;
             while let Some(rest) = chunk.skip(at) {
@@ -169,13 +173,11 @@ mod tests {
             None
         };
         for (sequence, text) in segments {
-            let (captured, sighting) = (
-                text.trim_end_matches('.').as_bytes(),
-                FrameRef {
-                    frame: 1,
-                    time: Timestamp(0),
-                },
-            );
+            let captured = text.trim_end_matches('.').as_bytes();
+            let sighting = FrameRef {
+                frame: 1,
+                time: Timestamp(0),
+            };
             reassembly.add(
                 StreamChunk {
                     sequence: *sequence,
@@ -211,13 +213,11 @@ mod tests {
 
     #[test]
     fn a_size_prefix_reserves_no_memory() {
-        let (mut reassembly, sighting) = (
-            Reassembler::default(),
-            FrameRef {
-                frame: 1,
-                time: Timestamp(0),
-            },
-        );
+        let mut reassembly = Reassembler::default();
+        let sighting = FrameRef {
+            frame: 1,
+            time: Timestamp(0),
+        };
         for sequence in [0, 100] {
             let chunk = StreamChunk {
                 sequence,

@@ -169,7 +169,8 @@ impl ReorderBuffer {
                 .latest
                 .filter(|latest| latest.frame > new.frame_ref.frame)
                 .unwrap_or(new.frame_ref);
-            (self.next, self.latest) = (Some(new.end()), Some(sighting));
+            self.next = Some(new.end());
+            self.latest = Some(sighting);
             take(StreamChunk {
                 frame_ref: sighting,
                 ..new
@@ -186,7 +187,8 @@ mod tests {
     /// Plays segments, a second apart: where each begins, its text, and what is acknowledged. Returns what is read, with its frames.
     fn read(segments: &[(u32, &str, Option<u32>)]) -> String {
         // The numbers wrap around after the third byte.
-        let (shifted, mut all) = (|number: u32| number.wrapping_sub(3), Vec::new());
+        let shifted = |number: u32| number.wrapping_sub(3);
+        let mut all = Vec::new();
         let mut order = ReorderBuffer::starting_at(Some(shifted(0)));
         for (frame, (begin, text, acknowledged)) in (1..).zip(segments) {
             let sighting = FrameRef {

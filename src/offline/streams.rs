@@ -122,7 +122,8 @@ impl StreamTable {
                 early: Vec::new(),
             })
         });
-        let (hosts, ports) = (Some(ends.map(|end| end.ip())), ends.map(|end| end.port()));
+        let hosts = Some(ends.map(|end| end.ip()));
+        let ports = ends.map(|end| end.port());
         stream.last = sighting;
         stream.read(
             segment,
@@ -201,7 +202,8 @@ impl StreamTable {
             self.all.values_mut().for_each(|stream| stream.early = Vec::new());
         }
         let feeds = self.feeds();
-        let (largest, mut taken) = (feeds.iter().map(|(_, feed)| feed.memory_usage()).max().unwrap_or(0), 0);
+        let largest = feeds.iter().map(|(_, feed)| feed.memory_usage()).max().unwrap_or(0);
+        let mut taken = 0;
         for (last, feed) in feeds {
             if taken + feed.memory_usage() > MAX_SPARE {
                 feed.shrink();
@@ -232,14 +234,16 @@ impl StreamTable {
 
 impl TrackedStream {
     fn read(&mut self, segment: &TcpSegment, route: Route, sink: &mut PduSink<impl PduObserver>) {
-        let (tcp, sighting) = (&segment.tcp, self.last);
+        let tcp = &segment.tcp;
+        let sighting = self.last;
         let remarks = self.counters.on_segment(segment, route.sender);
         let route = Route {
             server_port: self.counters.server_port,
             ..route
         };
         // What a reset carries is no part of the stream.
-        let (sequence, length) = (tcp.sequence_number().wrapping_add(tcp.syn().into()), segment.length);
+        let sequence = tcp.sequence_number().wrapping_add(tcp.syn().into());
+        let length = segment.length;
         let data = (length > 0 && !tcp.rst()).then(|| StreamChunk {
             sequence,
             captured: tcp.payload(),
@@ -266,13 +270,16 @@ impl TrackedStream {
             _ => {}
         }
         data.into_iter().for_each(|chunk| self.read_data(chunk, route, sink));
-        let (stream, bits, analysis) = (self.number, self.counters.completeness, &mut sink.analysis);
+        let stream = self.number;
+        let bits = self.counters.completeness;
+        let analysis = &mut sink.analysis;
         if analysis.state.streams.is_relevant(stream, bits)
             || remarks.repeats_previous
             || remarks.seq_analysis != SeqAnalysis::default()
         {
             let is_tls = detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls);
-            let (fit, sides) = (remarks.seq_analysis, self.counters.sequences());
+            let fit = remarks.seq_analysis;
+            let sides = self.counters.sequences();
             let values = TcpValues {
                 route,
                 frame_ref: sighting,

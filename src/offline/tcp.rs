@@ -60,7 +60,8 @@ impl TcpTracker {
 
     /// Counts a segment.
     pub(crate) fn on_segment(&mut self, segment: &TcpSegment, sender: Side) -> SegmentAnalysis {
-        let (tcp, [own, other]) = (&segment.tcp, [sender as usize, sender.other() as usize]);
+        let tcp = &segment.tcp;
+        let [own, other] = [sender as usize, sender.other() as usize];
         let begin = tcp.sequence_number();
         let end = begin.wrapping_add(segment.length + u32::from(tcp.syn() || tcp.fin()));
         self.note_flags(segment, own);
@@ -137,7 +138,8 @@ impl TcpTracker {
         sender: Side,
         time: Timestamp,
     ) -> TcpHeader {
-        let (begin, length) = (tcp.sequence_number(), length + u32::from(tcp.syn() || tcp.fin()));
+        let begin = tcp.sequence_number();
+        let length = length + u32::from(tcp.syn() || tcp.fin());
         TcpHeader {
             time,
             sender,

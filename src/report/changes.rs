@@ -70,10 +70,8 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
             voter,
             granted,
         } => {
-            let (voter, does) = (
-                voter.map_or(say!("A node"), |voter| say!("Node {voter}", voter)),
-                if granted { "granted" } else { "refused" },
-            );
+            let voter = voter.map_or(say!("A node"), |voter| say!("Node {voter}", voter));
+            let does = if granted { "granted" } else { "refused" };
             say!(
                 "{voter} {does} node {candidate} a {kind} in epoch {epoch}",
                 voter,

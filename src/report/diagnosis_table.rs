@@ -91,7 +91,8 @@ fn with_remedy(mut text: RedactableText, remedy: &RedactableText) -> RedactableT
 
 /// `No trouble found: 3 controllers, 2 brokers, 18 s`.
 fn head(report: &Report) -> Option<String> {
-    let (answer, CaptureSummary { start, end, .. }) = (verdict_text(report.verdict)?, report.capture);
+    let answer = verdict_text(report.verdict)?;
+    let CaptureSummary { start, end, .. } = report.capture;
     if report.verdict == Verdict::NoKafka {
         return Some(answer.to_owned());
     }

@@ -100,7 +100,8 @@ impl Entry {
             .flat_map(|it| it.problem.who())
             .filter(|who| parties.insert(who.party()))
             .collect();
-        let (mut text, mut remedy) = (RedactableText::default(), RedactableText::default());
+        let mut text = RedactableText::default();
+        let mut remedy = RedactableText::default();
         if who.len() == 1 {
             write_label(trouble.subject.who, said, &mut text);
         }

@@ -96,8 +96,10 @@ pub(crate) struct EventLog {
 impl EventLog {
     /// Counts a PDU.
     pub(crate) fn add_pdu(&mut self, seen: &TappedPdu, Analysis { state, journal, .. }: &Analysis) {
-        let (pdu, at) = (seen.id, seen.frame_ref);
-        let (findings, mut reason) = (journal.findings_of(pdu), None);
+        let pdu = seen.id;
+        let at = seen.frame_ref;
+        let findings = journal.findings_of(pdu);
+        let mut reason = None;
         for (number, change) in state.changes.caused_by(pdu) {
             if let Change::RegistrationRejected { error, .. } = change {
                 reason = findings.iter().find(|finding| finding.is_reason());
@@ -134,7 +136,8 @@ impl EventLog {
 
     /// The events, with those of the connections that have passed the filter, and the number of those for which there was no room.
     pub(crate) fn events(&self, analysis: &Analysis, selection: &Selection) -> (Vec<Event>, u64) {
-        let (mut of_connections, mut last_lines) = (EventLog::default(), HashMap::default());
+        let mut of_connections = EventLog::default();
+        let mut last_lines = HashMap::default();
         for finding in selection.connection_findings(&analysis.journal) {
             of_connections.tell_connection(finding.into(), &mut last_lines, &analysis.journal);
         }
@@ -172,7 +175,8 @@ impl EventLog {
         let line = self
             .lines
             .get_or_insert_with(key.unwrap_or(EventKey::Single(self.singles)), new);
-        (line.streak.count, line.streak.last) = (line.streak.count.saturating_add(1), at);
+        line.streak.count = line.streak.count.saturating_add(1);
+        line.streak.last = at;
         line
     }
 
@@ -291,7 +295,8 @@ fn key(said: &Explanation, who: Who) -> EventKey {
 }
 
 fn write(told: EventSource, Analysis { state, journal, .. }: &Analysis) -> Option<RedactableText> {
-    let (names, mut out) = (&state.names, RedactableText::default());
+    let names = &state.names;
+    let mut out = RedactableText::default();
     match told {
         EventSource::Change(change, reason) => {
             changes::sentence(change, state)?.write(names, &mut out);

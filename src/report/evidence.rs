@@ -83,7 +83,8 @@ impl EvidenceLog {
             .iter()
             .filter(|it| it.records > 0 && !seen.is_replica)
             .find_map(|it| Some((it.topic?, it.records)));
-        let (is_request, requester) = (seen.direction == Direction::Request, seen.requester(state));
+        let is_request = seen.direction == Direction::Request;
+        let requester = seen.requester(state);
         let kind = MessageClass {
             client,
             requester,
@@ -113,7 +114,8 @@ impl EvidenceLog {
 
     /// Keeps the newest ones, those that troubles name, and the last and the first of each kind: these are what rules remember.
     fn thin_out(&mut self, journal: &Journal) {
-        let (mut frames, mut evidence) = (HashSet::default(), HashSet::default());
+        let mut frames = HashSet::default();
+        let mut evidence = HashSet::default();
         for (_, trouble) in journal.problems() {
             let Some(said) = trouble.explanation() else { continue };
             let ended = trouble.resolved_at.map(|(at, _)| at);
@@ -130,7 +132,8 @@ impl EvidenceLog {
             });
         }
         let (earlier, recent) = self.0.split_at(MOST - RECENT);
-        let (mut last_kinds, mut first_kinds) = (HashSet::default(), HashSet::default());
+        let mut last_kinds = HashSet::default();
+        let mut first_kinds = HashSet::default();
         let named = earlier
             .iter()
             .filter(|it| frames.contains(&it.at.frame) || evidence.contains(&it.id));
@@ -202,7 +205,8 @@ impl EvidenceLog {
 
     /// The last records that a client has written to the topic of a trouble, or read from it.
     fn records_for(&self, Subject { who, target, .. }: Subject, at: FrameRef) -> Option<&MessageDigest> {
-        let (client, topic) = (who.client()?, target?.topic);
+        let client = who.client()?;
+        let topic = target?.topic;
         self.up_to(at)
             .find(|it| it.kind.client == client && it.load.is_some_and(|(of, _)| of == topic))
     }
@@ -261,10 +265,8 @@ impl MessageDigest {
             .into_iter()
             .flatten()
             .for_each(|detail| detail.write(&state.names, &mut text));
-        let (client, server) = (
-            self.client(state),
-            build_text(|out| state.names.write_endpoint(server, out)),
-        );
+        let client = self.client(state);
+        let server = build_text(|out| state.names.write_endpoint(server, out));
         let FrameRef { frame, time } = self.at;
         EvidenceItem {
             time,
@@ -315,10 +317,8 @@ fn event(
         || build_text(|out| write_who(subject.who, &state.names, out)),
         |it| it.client(state),
     );
-    let (server, text) = (
-        build_text(|out| state.names.write_endpoint(subject.server, out)),
-        sign.text.to_owned().into(),
-    );
+    let server = build_text(|out| state.names.write_endpoint(subject.server, out));
+    let text = sign.text.to_owned().into();
     EvidenceItem {
         time: at.time,
         frame: at.frame,

@@ -90,7 +90,8 @@ impl NameMasker {
     }
 
     fn prose(&mut self, prose: &mut RedactableText) {
-        let (mut masked, mut end) = (String::new(), 0);
+        let mut masked = String::new();
+        let mut end = 0;
         for (bytes, kind) in &prose.names {
             masked += &prose.text[end..bytes.start];
             masked += &self.name(&prose.text[bytes.clone()], *kind);

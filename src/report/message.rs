@@ -312,7 +312,8 @@ impl FieldCollector<'_> {
     /// Adds what is in the bytes, and the faults in them.
     fn bytes(&mut self) {
         // Offsets refer to the PDU, or to a buffer until the end of its node.
-        let (mut bytes, mut outside) = (self.pdu.captured, Vec::new());
+        let mut bytes = self.pdu.captured;
+        let mut outside = Vec::new();
         let events = self.tape.events();
         for (i, event) in events.iter().enumerate() {
             match *event {
@@ -408,7 +409,8 @@ impl FieldCollector<'_> {
 
     /// Adds what a response gets from its request.
     fn conversation(&mut self) {
-        let (summary, analysis) = (self.summary, self.analysis);
+        let summary = self.summary;
+        let analysis = self.analysis;
         for (id, number) in summary.api_of_request().into_iter().flatten() {
             self.add_as(id, |field| named(number.into(), field.names));
         }

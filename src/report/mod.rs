@@ -153,10 +153,8 @@ impl Report {
             (true, 0) => Verdict::NoKafka,
             (true, _) => Verdict::Healthy,
         };
-        let (version, capture) = (
-            env!("CARGO_PKG_VERSION").to_owned(),
-            CaptureSummary::of(&analysis.state, selection),
-        );
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        let capture = CaptureSummary::of(&analysis.state, selection);
         let tables = tables
             .into_iter()
             .map(|(name, section)| (name.to_owned(), section.into_rows()))

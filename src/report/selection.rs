@@ -59,7 +59,8 @@ pub struct TappedPdu {
 impl TappedPdu {
     /// The PDU that was dissected last; `None` if it has no id.
     pub fn new(summary: &Summary, pdu: &Pdu, tape: &Tape, state: &State) -> Option<TappedPdu> {
-        let (id, connection) = (summary.id?, state.connection(pdu.connection));
+        let id = summary.id?;
+        let connection = state.connection(pdu.connection);
         let cargo = summary.body.map(|message| {
             MessageTraffic::read(
                 message,

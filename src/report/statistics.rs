@@ -275,10 +275,8 @@ impl PduStats {
         let Some((key, version)) = self.api else {
             return raise(&[MESSAGES, Text("Responses without request")], 2);
         };
-        let (api, refused) = (
-            RowLabel::api(key),
-            self.error.filter(|code| *code != 0).map(RowLabel::error),
-        );
+        let api = RowLabel::api(key);
+        let refused = self.error.filter(|code| *code != 0).map(RowLabel::error);
         raise(&[MESSAGES, api, RowLabel::version(key, version), Text("Responses")], 4);
         for code in self.errors.into_iter().filter(|code| *code != 0) {
             raise(&[ERRORS, RowLabel::error(code), api], 3);

@@ -37,10 +37,8 @@ impl Tap {
             .enumerate()
             .filter(|(of, _)| *of == number || number >= JSON_TAP);
         let history = (number >= REPORT_TAP).then(EventLog::default);
-        let (tables, pictures) = (
-            tables.map(|(_, new)| new()).collect(),
-            (number >= JSON_TAP).then(DetailCollectors::default),
-        );
+        let tables = tables.map(|(_, new)| new()).collect();
+        let pictures = (number >= JSON_TAP).then(DetailCollectors::default);
         Tap {
             selection: Selection::default(),
             events: history,

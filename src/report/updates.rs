@@ -33,7 +33,8 @@ type OngoingCauses = HashMap<u64, u32>;
 impl ProblemTracker {
     /// What has changed since the last call, in the order of the capture. A trouble may have begun and ended in between.
     pub(crate) fn updates(&mut self, analysis: &Analysis) -> Vec<ProblemUpdate> {
-        let (state, all) = (&analysis.state, Selection::all());
+        let state = &analysis.state;
+        let all = Selection::all();
         let concluded = concluded(analysis, &all);
         let [mut open, over, _] = sorted(analysis, &all, &concluded);
         // A trouble that another one hides is not over.
@@ -80,7 +81,8 @@ impl ProblemTracker {
         lasting: &OngoingCauses,
         state: &State,
     ) -> Vec<ProblemUpdate> {
-        let (since, mut news) = (self.frame, Vec::new());
+        let since = self.frame;
+        let mut news = Vec::new();
         over.retain(|it| {
             it.problem.occurrences.last.frame > since || self.open.contains_key(&it.explanation.cause_key())
         });

@@ -154,7 +154,8 @@ impl Deepest {
             ..
         } in open
         {
-            let (topic, depth) = (trouble.subject.target.map(|target| target.topic), said.rule.depth);
+            let topic = trouble.subject.target.map(|target| target.topic);
+            let depth = said.rule.depth;
             for client in trouble.who().filter_map(Who::client) {
                 for known in [
                     deepest.by_topic.entry((client, topic)).or_insert(depth),
@@ -187,7 +188,8 @@ impl Deepest {
 
 /// The troubles of a broker or node follow from each other. So it is only named with its worst rule, and with those that stand alone.
 fn keep_worst_of_nodes(open: &mut Vec<ExplainedProblem>, state: &State) {
-    let (mut worst, has_several_clusters) = (HashMap::default(), state.has_several_clusters());
+    let mut worst = HashMap::default();
+    let has_several_clusters = state.has_several_clusters();
     open.retain(
         |ExplainedProblem {
              problem: trouble,
@@ -211,7 +213,8 @@ pub(crate) fn by_cause<'a>(
     section: Vec<ExplainedProblem<'a>>,
     told: &mut HashSet<u64>,
 ) -> Vec<Vec<ExplainedProblem<'a>>> {
-    let (mut causes, mut places) = (Vec::<Vec<ExplainedProblem>>::new(), HashMap::default());
+    let mut causes = Vec::<Vec<ExplainedProblem>>::new();
+    let mut places = HashMap::default();
     for it in section {
         let key = it.explanation.cause_key();
         if told.insert(key) {

@@ -166,7 +166,8 @@ pub(crate) fn message_rules() -> impl Iterator<Item = &'static Rule> {
 
 /// The rules for a message. Those for responses that refuse something are the last ones.
 pub(crate) fn rules_for(message: u16) -> &'static [&'static Rules] {
-    let (place, (sorted, starts)) = (usize::from(message), &BY_MESSAGE);
+    let place = usize::from(message);
+    let (sorted, starts) = &BY_MESSAGE;
     match starts.get(place..=place + 1) {
         Some(&[start, end]) => &sorted[start..end],
         _ => &[],
@@ -185,7 +186,8 @@ pub(crate) fn has_error_rules(message: u16) -> bool {
 
 /// The number of entries in [`BY_MESSAGE`].
 const ENTRIES: usize = {
-    let (mut all, mut i) = (0, 0);
+    let mut all = 0;
+    let mut i = 0;
     while i < RULES.len() {
         all += RULES[i].messages.len();
         i += 1;
@@ -196,12 +198,15 @@ const ENTRIES: usize = {
 /// The entries of [`RULES`] for the first message, those for the second one, and so on; and for each message, where its entries start. This
 /// table is fast, and it is used for every PDU.
 static BY_MESSAGE: ([&Rules; ENTRIES], [usize; MESSAGES.len() + 1]) = {
-    let (mut sorted, mut starts) = ([RULES[0]; ENTRIES], [0; MESSAGES.len() + 1]);
-    let (mut next, mut message) = (0, 0);
+    let mut sorted = [RULES[0]; ENTRIES];
+    let mut starts = [0; MESSAGES.len() + 1];
+    let mut next = 0;
+    let mut message = 0;
     while message < MESSAGES.len() {
         let mut i = 0;
         while i < 2 * RULES.len() {
-            let (rules, of_refusals) = (RULES[i % RULES.len()], i >= RULES.len());
+            let rules = RULES[i % RULES.len()];
+            let of_refusals = i >= RULES.len();
             if rules.only_on_errors == of_refusals && contains(rules.messages, message as u16) {
                 sorted[next] = rules;
                 next += 1;

@@ -20,14 +20,12 @@ pub(crate) fn error_codes<'a>(
     message: &'static MessageSpec,
     view: &StructView<'a>,
 ) -> impl Iterator<Item = ErrorCodeField> + use<'a> {
-    let (fields, events) = (
-        message.fields(),
-        if view.has_error_or_throttle() {
-            view.events()
-        } else {
-            &[]
-        },
-    );
+    let fields = message.fields();
+    let events = if view.has_error_or_throttle() {
+        view.events()
+    } else {
+        &[]
+    };
     events.iter().filter_map(move |event| match *event {
         TapeEvent::Leaf {
             field,

@@ -34,7 +34,8 @@ static THROTTLE_TIMES: [Option<u16>; MESSAGES.len()] = top_level("ThrottleTimeMs
 
 /// For each message id, the `ord` of its top-level field with this name.
 const fn top_level(name: &str) -> [Option<u16>; MESSAGES.len()] {
-    let (mut all, mut id) = ([None; MESSAGES.len()], 0);
+    let mut all = [None; MESSAGES.len()];
+    let mut id = 0;
     while id < all.len() {
         all[id] = MESSAGES[id].top_level(name);
         id += 1;
@@ -66,7 +67,9 @@ pub(crate) static FILTER_NAMES: [&str; FILTERS.len()] = TEXTS.0;
 static TITLES: [&str; FILTERS.len()] = TEXTS.1;
 
 const TEXTS: ([&str; FILTERS.len()], [&str; FILTERS.len()]) = {
-    let (mut names, mut titles, mut i) = ([""; FILTERS.len()], [""; FILTERS.len()], 0);
+    let mut names = [""; FILTERS.len()];
+    let mut titles = [""; FILTERS.len()];
+    let mut i = 0;
     while i < FILTERS.len() {
         (names[i], titles[i]) = match (FILTERS[i].name.to_str(), FILTERS[i].title.to_str()) {
             (Ok(name), Ok(title)) => (name, title),
@@ -115,7 +118,8 @@ pub(crate) const fn field_index(id: FieldId) -> usize {
 
 /// The ids of the responses of all APIs.
 pub(crate) const RESPONSE_IDS: [u16; APIS.len()] = {
-    let (mut all, mut i) = ([0; APIS.len()], 0);
+    let mut all = [0; APIS.len()];
+    let mut i = 0;
     while i < all.len() {
         all[i] = APIS[i].response.id;
         i += 1;

@@ -273,7 +273,9 @@ impl MessageSpec {
 
     /// The `ord` of the top-level field with this name, if there is one.
     pub const fn top_level(&self, name: &str) -> Option<u16> {
-        let (fields, mut next, mut i) = (self.root.children(), 1, 0);
+        let fields = self.root.children();
+        let mut next = 1;
+        let mut i = 0;
         while i < fields.len() {
             if bytes_equal(fields[i].name.as_bytes(), name.as_bytes()) {
                 return Some(next);
@@ -335,7 +337,9 @@ const fn find(parent: &FieldSpec, path: &[u8], ord: u16) -> u16 {
         end += 1;
     }
     let (head, rest) = path.split_at(end);
-    let (below, mut next, mut i) = (parent.children(), ord + 1, 0);
+    let below = parent.children();
+    let mut next = ord + 1;
+    let mut i = 0;
     while i < below.len() {
         if bytes_equal(below[i].name.as_bytes(), head) {
             return match rest.split_first() {

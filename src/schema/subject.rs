@@ -112,7 +112,8 @@ const BY_FULL_NAME: &[(&str, FieldSubject)] = &[
 
 /// The subject of each filter in [`FILTERS`].
 static SUBJECTS: [Option<FieldSubject>; FILTERS.len()] = {
-    let (mut all, mut i) = ([None; FILTERS.len()], 0);
+    let mut all = [None; FILTERS.len()];
+    let mut i = 0;
     while i < all.len() {
         all[i] = subject_of_filter(&FILTERS[i]);
         i += 1;

@@ -96,7 +96,8 @@ impl AdvertisedListeners {
                 is_certain: false,
             });
         };
-        let (address, is_certain) = (Endpoint { host, ..server }, is_loopback(&names.bytes(host)));
+        let address = Endpoint { host, ..server };
+        let is_certain = is_loopback(&names.bytes(host));
         let is_possible = !is_certain || is_loopback(&names.bytes(server.host));
         is_possible.then(|| AdvertisedBroker {
             address,
@@ -117,7 +118,8 @@ mod tests {
 
     /// Who advertises a server if brokers 1, 2 and so on advertise these hosts with port 9092, and whether that is certain.
     fn found(hosts: &[&str], server: &str) -> Option<(Option<i32>, bool)> {
-        let (names, mut advertised) = (NameTable::default(), AdvertisedListeners::default());
+        let names = NameTable::default();
+        let mut advertised = AdvertisedListeners::default();
         (1..)
             .zip(hosts)
             .for_each(|(id, host)| advertised.record(id, host.as_bytes(), 9092, &names));

@@ -150,7 +150,8 @@ impl Broker {
     /// The last heartbeat of the registered process, if it was sent after another process had tried to use the same broker id.
     /// In that case, both processes are running.
     pub(crate) fn heartbeat_despite_duplicate(&self) -> Option<LastHeartbeat> {
-        let (accepted, last) = (self.accepted?, self.last_attempt?);
+        let accepted = self.accepted?;
+        let last = self.last_attempt?;
         let is_other = accepted.incarnation != last.incarnation;
         self.heartbeat.filter(|beat| {
             let last_beat = beat.history.last;

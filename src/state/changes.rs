@@ -264,7 +264,8 @@ mod tests {
 
     #[test]
     fn only_a_change_of_a_broker_is_new_each_time() {
-        let (mut changes, fetches) = (Changes::default(), Change::FetchStarted { node: 1, offset: 0 });
+        let mut changes = Changes::default();
+        let fetches = Change::FetchStarted { node: 1, offset: 0 };
         let fenced = Change::Broker(1, BrokerChange::Fenced);
         (0..)
             .zip([fetches, fenced, fetches, fenced])

@@ -218,7 +218,8 @@ impl Membership {
     /// Records whether its group lacks something that it needs.
     pub(crate) fn set_waiting(&mut self, waits: bool, now: Timestamp) {
         if self.is_waiting != waits {
-            (self.is_waiting, self.settles_at) = (waits, (!waits).then_some(now));
+            self.is_waiting = waits;
+            self.settles_at = (!waits).then_some(now);
         }
     }
 
@@ -285,13 +286,11 @@ mod tests {
 
     #[test]
     fn a_member_is_settled_when_it_has_stayed_for_longer_than_poll_may_take() {
-        let (at, limits) = (
-            Timestamp::from_millis,
-            MemberTimeouts {
-                session: None,
-                max_poll_interval: Some(TimeDelta::from_millis(20)),
-            },
-        );
+        let at = Timestamp::from_millis;
+        let limits = MemberTimeouts {
+            session: None,
+            max_poll_interval: Some(TimeDelta::from_millis(20)),
+        };
         let mut member = Membership::after_request(None, Name::MIN);
         member.on_joined(limits, at(0));
         assert!(!member.is_stable(at(39)) && member.is_stable(at(40)));

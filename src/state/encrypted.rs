@@ -139,10 +139,8 @@ mod tests {
     #[test]
     fn a_name_that_is_found_with_the_next_search_domain_is_no_suspect() {
         let is_suspect_after = |found: &[u8], millis| {
-            let (mut known, name) = (
-                EncryptedClients::default(),
-                NameTable::default().intern(NameKind::Host, b"kafka-0.hl.shop"),
-            );
+            let mut known = EncryptedClients::default();
+            let name = NameTable::default().intern(NameKind::Host, b"kafka-0.hl.shop");
             known.record_nxdomain(b"kafka-0.hl.shop", Timestamp(0), |_| Some((name, name)));
             known.record_resolved(found, Timestamp::from_millis(millis), |_| false);
             known

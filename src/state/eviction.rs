@@ -39,7 +39,8 @@ impl State {
     /// protocol tree shows.
     pub(crate) fn referenced_pdus(&self) -> impl Iterator<Item = PduId> {
         let of_brokers = self.brokers.values().flat_map(|broker| {
-            let (attempt, heartbeat) = (broker.last_attempt, broker.heartbeat.map(|beat| beat.request));
+            let attempt = broker.last_attempt;
+            let heartbeat = broker.heartbeat.map(|beat| beat.request);
             let answers = [
                 broker.last_heartbeat_response.map(|(answer, _)| answer),
                 broker.shutdown_granted.map(|(_, answer)| answer),

@@ -106,7 +106,8 @@ impl LagTrend {
         /// For how long the consumer has to work on what was added. That is more than a batch in its hands.
         const SOME: TimeDelta = TimeDelta::from_secs(3);
         let LagTrend { best, last, peak } = *self;
-        let (since, read) = (last.time - best.time, last.offset.saturating_sub(best.offset).max(1));
+        let since = last.time - best.time;
+        let read = last.offset.saturating_sub(best.offset).max(1);
         let has_grown = i128::from(last.lag - best.lag) * i128::from(since.0) >= i128::from(read) * i128::from(SOME.0);
         last.lag >= peak - peak / 10 && ((since >= LONG && has_grown) || self.is_behind(last))
     }
@@ -117,10 +118,8 @@ impl LagTrend {
         const LONG: TimeDelta = TimeDelta::from_secs(2);
         /// How long it would need to catch up, if nothing were written any more.
         const MUCH: TimeDelta = TimeDelta::from_secs(10);
-        let (since, read) = (
-            now.time - self.best.time,
-            now.offset.saturating_sub(self.best.offset).max(1),
-        );
+        let since = now.time - self.best.time;
+        let read = now.offset.saturating_sub(self.best.offset).max(1);
         let is_much = i128::from(now.lag) * i128::from(since.0) >= i128::from(read) * i128::from(MUCH.0);
         now.lag > self.best.lag && since >= LONG && is_much
     }

@@ -67,7 +67,8 @@ impl HeartbeatHistory {
             self.interval = Some(self.interval.map_or(pause, |known| known.min(pause)));
             timeout.record_survived(timeout.unfenced_since(answered_at));
         }
-        (self.last, self.fenced_at) = (beat, None);
+        self.last = beat;
+        self.fenced_at = None;
     }
 
     /// Adds a response without an error.

@@ -115,7 +115,8 @@ impl MetadataLog {
                 }
             }
             LogRecord::Fenced { broker, fenced } if is_new => self.change(*broker, entry.offset, seen, |known| {
-                (known.fenced, known.shutting_down) = (*fenced, known.shutting_down && *fenced);
+                known.fenced = *fenced;
+                known.shutting_down = known.shutting_down && *fenced;
             }),
             LogRecord::ShuttingDown { broker } if is_new => {
                 self.change(*broker, entry.offset, seen, |known| known.shutting_down = true);
@@ -133,7 +134,8 @@ impl MetadataLog {
     fn change(&mut self, broker: i32, offset: i64, seen: PduId, change: impl FnOnce(&mut LoggedBroker)) {
         if let Some(known) = self.brokers.get_mut(&broker) {
             change(known);
-            (known.offset, known.pdu) = (offset, seen);
+            known.offset = offset;
+            known.pdu = seen;
         }
     }
 }

@@ -142,7 +142,8 @@ pub(crate) struct ConsumedPartition {
 impl ConsumedPartition {
     /// A response brings something of the partition, if only its end.
     pub(crate) fn record_fetch(&mut self, fetched: &FetchedPartition, connection: ConnectionId, seen: PduRef) {
-        let (asked, resuming) = (fetched.fetch_offset, self.resuming.take());
+        let asked = fetched.fetch_offset;
+        let resuming = self.resuming.take();
         let starts = resuming.is_some();
         self.first_end_offset = if self.last.is_some() {
             self.first_end_offset
@@ -221,7 +222,8 @@ impl ConsumedPartition {
         if !is_start && (!self.has_schemas || self.without_schema.is_some()) {
             return;
         }
-        let (mut buffer, mut found) = (Vec::new(), None);
+        let mut buffer = Vec::new();
+        let mut found = None;
         for (place, batch) in records::batch_headers(fetched.batches).enumerate() {
             batch.visit_values((is_start && place < FEW).then_some(&mut buffer), |offset, value| {
                 self.has_schemas = self.has_schemas || schema_registry::schema_id(value).is_some();

@@ -136,7 +136,8 @@ impl BrokerProcesses {
         };
         match answer {
             Ok(epoch) => {
-                (process.registration, process.epoch) = (RegistrationStatus::Accepted, Some(epoch));
+                process.registration = RegistrationStatus::Accepted;
+                process.epoch = Some(epoch);
                 process.accepted.get_or_insert((response, epoch));
             }
             // A running process may only fail to update its registration.
@@ -187,7 +188,9 @@ impl BrokerProcesses {
             .map(|(number, _)| number)
             .unwrap_or_else(|| self.add(cluster, broker, request));
         let process = self.all.get_mut(&number)?;
-        (process.cluster, process.incarnation, process.listener) = (cluster, incarnation, listener);
+        process.cluster = cluster;
+        process.incarnation = incarnation;
+        process.listener = listener;
         if !std::mem::replace(&mut process.has_spoken, true) {
             process.registration = RegistrationStatus::Requested;
         }
@@ -215,7 +218,8 @@ impl BrokerProcesses {
         if !std::mem::replace(&mut process.has_spoken, true) {
             // The registration was not captured. What the metadata log says of another epoch is about an earlier process.
             process.incarnation = process.incarnation.filter(|_| process.epoch == Some(epoch));
-            (process.registration, process.epoch) = (RegistrationStatus::NotCaptured, Some(epoch));
+            process.registration = RegistrationStatus::NotCaptured;
+            process.epoch = Some(epoch);
         }
         Some(number)
     }
@@ -238,7 +242,9 @@ impl BrokerProcesses {
         };
         let is_newer = process.epoch.is_none_or(|known| known <= epoch);
         if !is_known && is_newer && process.registration == RegistrationStatus::NotCaptured {
-            (process.incarnation, process.epoch, process.listener) = (Some(incarnation), Some(epoch), listener);
+            process.incarnation = Some(incarnation);
+            process.epoch = Some(epoch);
+            process.listener = listener;
         }
     }
 

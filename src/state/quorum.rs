@@ -360,7 +360,8 @@ impl Quorum {
 
     /// Processes a message that names a leader.
     pub(crate) fn record_leader(&mut self, leader: Leader) -> LeaderUpdate {
-        let (news, newest) = (self.compare_leader(leader), self.leader());
+        let news = self.compare_leader(leader);
+        let newest = self.leader();
         if news == LeaderUpdate::New {
             self.changes += u32::from(newest.is_some_and(|newest| newest.node != leader.node));
             self.end_leaderless(leader.epoch);
@@ -514,7 +515,8 @@ impl Quorums {
         seen_at: Timestamp,
     ) -> &mut NodeState {
         let known = self.node_mut(cluster, node, seen, seen_at);
-        (known.last_pdu, known.last_seen_at) = (seen, seen_at);
+        known.last_pdu = seen;
+        known.last_seen_at = seen_at;
         known
     }
 
@@ -568,7 +570,8 @@ impl Quorums {
         let Some(quorum) = self.get(cluster) else {
             return QuorumRole::Replica;
         };
-        let (known, has_leader) = (self.node(cluster, node), quorum.leaderless.is_none());
+        let known = self.node(cluster, node);
+        let has_leader = quorum.leaderless.is_none();
         match quorum.leader().filter(|leader| leader.node == node) {
             Some(_) if has_leader => return QuorumRole::Leader,
             Some(led) if known.is_some_and(|known| known.has_resigned(led.epoch)) => return QuorumRole::Resigned,
@@ -703,7 +706,8 @@ impl Quorums {
         let end_then = self.get_or_insert(cluster).end;
         let known = self.record_message(cluster, node, seen, seen_at);
         let is_first = known.log_end_offset.is_none();
-        (known.is_candidate, known.log_end_offset) = (false, Some(offset));
+        known.is_candidate = false;
+        known.log_end_offset = Some(offset);
         known.reach_epoch(epoch);
 
         let is_behind = end_then.is_some_and(|end| end > offset);
@@ -722,10 +726,13 @@ impl Quorums {
             *reading = new;
         }
         if is_behind && reading.behind.is_none() {
-            (reading.behind, reading.responses) = (Some((seen, seen_at)), 0);
+            reading.behind = Some((seen, seen_at));
+            reading.responses = 0;
         }
-        (reading.last, reading.last_at) = (seen, seen_at);
-        (reading.response_at, reading.end_then) = (None, end_then);
+        reading.last = seen;
+        reading.last_at = seen_at;
+        reading.response_at = None;
+        reading.end_then = end_then;
         is_first.then_some(Change::FetchStarted { node, offset })
     }
 
@@ -931,7 +938,8 @@ mod tests {
 
     #[test]
     fn the_first_named_cluster_gets_earlier_facts() {
-        let (mut quorums, unnamed) = (Quorums::default(), Name::cluster(3));
+        let mut quorums = Quorums::default();
+        let unnamed = Name::cluster(3);
         quorums.get_or_insert(unnamed).record_leader(leader(3, 1));
         quorums.record_message(unnamed, 1, PduId(0), Timestamp(0));
         quorums.assign_cluster_id(unnamed, CLUSTER);

@@ -151,7 +151,9 @@ mod tests {
 
     #[test]
     fn a_member_keeps_its_number_when_its_cluster_gets_a_name() {
-        let (mut members, unnamed, cluster) = (QuorumNodes::default(), Name::cluster(0), Name::cluster(7));
+        let mut members = QuorumNodes::default();
+        let unnamed = Name::cluster(0);
+        let cluster = Name::cluster(7);
         let of = |cluster, node| QuorumNode {
             cluster,
             node,
@@ -168,7 +170,8 @@ mod tests {
 
     #[test]
     fn members_have_a_limit() {
-        let (mut members, cluster) = (QuorumNodes::default(), Name::cluster(0));
+        let mut members = QuorumNodes::default();
+        let cluster = Name::cluster(0);
         (0..MAX_MEMBERS as i32 + 5).for_each(|node| {
             _ = members.get_or_insert(QuorumNode {
                 cluster,

@@ -89,7 +89,9 @@ impl Servers {
     /// A server has answered a request for the first time on a connection.
     pub fn record_first_response(&mut self, server: Endpoint, is_plain: bool) {
         let known = self.all.entry(server);
-        (known.is_kafka, known.is_plaintext, known.is_up) = (true, known.is_plaintext | is_plain, true);
+        known.is_kafka = true;
+        known.is_plaintext = known.is_plaintext | is_plain;
+        known.is_up = true;
         self.is_any_served = true;
     }
 
@@ -113,7 +115,9 @@ impl Servers {
             self.accepted_over_ipv4.insert(server.port, time);
         }
         let known = self.all.entry(server);
-        (known.is_up, known.accepted_frame, known.accepted) = (true, frame, known.accepted.saturating_add(1));
+        known.is_up = true;
+        known.accepted_frame = frame;
+        known.accepted = known.accepted.saturating_add(1);
     }
 
     /// Whether a server has an IPv6 address, and its port has worked over IPv4 since a time. Clients try all addresses of a name in turn.

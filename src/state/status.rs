@@ -164,7 +164,8 @@ impl State {
                 lag: None,
             };
         };
-        let (role, known) = (self.quorums.role(cluster, node), self.quorums.node(cluster, node));
+        let role = self.quorums.role(cluster, node);
+        let known = self.quorums.node(cluster, node);
         let fetches = !matches!(role, QuorumRole::Leader | QuorumRole::Resigned);
         QuorumNodeStatus {
             role,
@@ -216,7 +217,8 @@ mod tests {
             request: PduId(20),
             history: pulse,
         });
-        (broker.status, broker.last_heartbeat_response) = (BrokerStatus::Running, Some((PduId(21), at(20))));
+        broker.status = BrokerStatus::Running;
+        broker.last_heartbeat_response = Some((PduId(21), at(20)));
     }
 
     #[test]
@@ -242,7 +244,8 @@ mod tests {
         let cluster = state.names.intern(NameKind::Cluster, b"a");
         runs(&mut state, cluster);
         let standing = |state: &mut State| standing(state, Some(cluster));
-        (state.servers.cut_off_at, state.now) = (Some(at(21)), at(22));
+        state.servers.cut_off_at = Some(at(21));
+        state.now = at(22);
         assert_eq!(
             standing(&mut state),
             ProcessStatus::Known(BrokerStatus::Running),

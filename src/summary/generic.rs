@@ -41,9 +41,11 @@ const IDENTITIES: &[(&str, &str)] = &[
 /// For each field in [`schema::FIELDS`], the index of its name in [`IDENTITIES`], or an invalid index (also for secrets). This table
 /// is fast, and it is used for each value of each message.
 static IDENTITY: [u8; schema::FIELDS.len()] = {
-    let (mut places, mut field) = ([IDENTITIES.len() as u8; schema::FIELDS.len()], 0);
+    let mut places = [IDENTITIES.len() as u8; schema::FIELDS.len()];
+    let mut field = 0;
     while field < places.len() {
-        let (name, mut i) = (schema::FIELDS[field].name.as_bytes(), 0);
+        let name = schema::FIELDS[field].name.as_bytes();
+        let mut i = 0;
         while i < IDENTITIES.len() {
             if bytes_equal(IDENTITIES[i].0.as_bytes(), name) && matches!(schema::FIELDS[field].style, FieldStyle::Plain)
             {
@@ -298,7 +300,8 @@ const NAMED_BY: usize = 4;
 
 /// For each field in [`schema::FIELDS`], whether its name is in [`TOPIC_NAMES`].
 static IS_TOPIC: [bool; schema::FIELDS.len()] = {
-    let (mut all, mut field) = ([false; schema::FIELDS.len()], 0);
+    let mut all = [false; schema::FIELDS.len()];
+    let mut field = 0;
     while field < all.len() {
         let mut i = 0;
         while i < TOPIC_NAMES.len() {

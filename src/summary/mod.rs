@@ -132,7 +132,8 @@ fn acls(request: &StructView, out: &mut String) {
 
 /// The functions in `LINES`, by message id.
 static LINE_OF: [Option<SummaryFn>; schema::MESSAGES.len()] = {
-    let (mut all, mut i) = ([None; schema::MESSAGES.len()], 0);
+    let mut all = [None; schema::MESSAGES.len()];
+    let mut i = 0;
     while i < LINES.len() {
         all[LINES[i].0.id as usize] = Some(LINES[i].1);
         i += 1;
@@ -142,7 +143,8 @@ static LINE_OF: [Option<SummaryFn>; schema::MESSAGES.len()] = {
 
 /// The functions in `LABELS`, by field index.
 static LABEL_OF: [Option<SummaryFn>; schema::FIELDS.len()] = {
-    let (mut all, mut i) = ([None; schema::FIELDS.len()], 0);
+    let mut all = [None; schema::FIELDS.len()];
+    let mut i = 0;
     while i < LABELS.len() {
         let (id, label) = LABELS[i];
         all[schema::field_index(id)] = Some(label);
@@ -226,7 +228,8 @@ fn write_time(ms: i64, out: &mut String) {
     let Some(time) = time.ok().filter(|_| ms >= 0) else {
         return;
     };
-    let (date, clock) = (time.date(), time.time());
+    let date = time.date();
+    let clock = time.time();
     let _ = write!(
         out,
         " ({date} {:02}:{:02}:{:02}.{:03} UTC)",

@@ -24,7 +24,8 @@ fn every_registration_is_decoded_as_kafka_logged_it() {
         let Ok(log) = fs::read(capture.with_extension("log.json")) else {
             continue;
         };
-        let (logged, decoded) = (logged(&log), decoded(&capture));
+        let logged = logged(&log);
+        let decoded = decoded(&capture);
         for (call, registration) in &logged {
             assert_eq!(decoded.get(call), Some(registration), "{}: {call:?}", name(&capture));
         }

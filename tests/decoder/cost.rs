@@ -31,7 +31,8 @@ fn decoding_into_a_used_tape_allocates_nothing() {
 #[test]
 fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits() {
     let mut exchange = Exchange::new(10, &load::request(), &load::response());
-    (exchange.shares_directories, exchange.refused_of_ten) = (false, 0);
+    exchange.shares_directories = false;
+    exchange.refused_of_ten = 0;
     let mut converse = |numbers: std::ops::Range<i32>| {
         numbers.for_each(|number| {
             exchange.ask(number);
@@ -53,7 +54,8 @@ fn a_conversation_allocates_only_as_it_grows_and_for_a_registration_that_waits()
 fn a_pdu_needs_no_more_than_110_bytes() {
     // So many records fill their list without reserve.
     const PAIRS: i32 = 1 << 16;
-    let (request, response) = (load::request(), load::response());
+    let request = load::request();
+    let response = load::response();
     let mut exchange = None;
     let info = allocation_counter::measure(|| {
         let exchange = exchange.insert(Exchange::new(10, &request, &response));

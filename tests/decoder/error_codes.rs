@@ -29,7 +29,8 @@ fn is_refused(talk: &mut Talk, line: Line, (api, version): (&'static Api, i16), 
         FieldType::Int16 if other.name == "Acks" => Some(vec![0, 1]),
         _ => None,
     };
-    let (key, id) = (api.request.key, (talk.said.len() as i32).to_be_bytes());
+    let key = api.request.key;
+    let id = (talk.said.len() as i32).to_be_bytes();
     let client: &[u8] = [&b""[..], b"\0\x04shop", b"\0\x04shop\0"][header::request_version(key, version) as usize];
     let request = encoded(api.request, version, &choose, &[]);
     talk.hear(
@@ -74,7 +75,8 @@ fn is_part_of_protocol(api: &Api, code: i64) -> bool {
 
 #[test]
 fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
-    let (mut missed, mut tried) = (Vec::new(), 0);
+    let mut missed = Vec::new();
+    let mut tried = 0;
     for (api, version, field) in places().filter(|(.., field)| field.name != "TopicConfigErrorCode") {
         let codes = ValueNames::ErrorCodes.all().map(|(code, _)| code).chain([UNKNOWN]);
         let is_missed = |code: &i64| {

@@ -12,7 +12,8 @@ use kraft::internals::schema::{FILTERS, FilterType};
 
 #[test]
 fn every_name_keeps_its_type() {
-    let (promised, is_bless) = (promised(), env::var_os("UPDATE_EXPECT").is_some());
+    let promised = promised();
+    let is_bless = env::var_os("UPDATE_EXPECT").is_some();
     let now = names();
     for (name, class) in &promised {
         match now.get(name) {
@@ -54,10 +55,8 @@ fn promised() -> BTreeMap<String, String> {
 fn names() -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     for filter in &FILTERS {
-        let (name, class) = (
-            filter.name.to_str().expect("a name is ASCII"),
-            type_of(filter.filter_type),
-        );
+        let name = filter.name.to_str().expect("a name is ASCII");
+        let class = type_of(filter.filter_type);
         let before = names.insert(name.to_owned(), class.clone());
         assert!(before.is_none_or(|before| before == class), "{name} has two types");
     }

@@ -127,7 +127,8 @@ const BODY: usize = 200;
 #[test]
 fn no_message_gives_more_events_than_its_bytes_allow() {
     let patterns: Vec<Vec<u8>> = (1..=3).flat_map(words).collect();
-    let (mut tried, mut most) = (0, 0.0);
+    let mut tried = 0;
+    let mut most = 0.0;
     for ((key, version, is_answer), (bytes, places)) in longest_of_each_kind() {
         let answers = is_answer.then_some([key as u8, version as u8]);
         for (number, at) in places.into_iter().enumerate() {
@@ -250,7 +251,8 @@ fn name(i: u16) -> [u8; 4] {
 /// Dissects a message on its own, twice: a request, or an answer to a request of this key and version. Gives the number of its
 /// events.
 fn dissected(answers: Option<[u8; 2]>, bytes: &[u8]) -> usize {
-    let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
+    let mut analysis = Analysis::new();
+    let mut tape = Tape::new();
     let pdu = pdu(
         bytes,
         analysis.state.add_connection(None),

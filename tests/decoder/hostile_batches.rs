@@ -203,7 +203,8 @@ fn fetched(holder: u8, records: &[u8]) -> Tape {
 
 /// A message, read on its own.
 fn dissected(bytes: &[u8], answers: Option<[u8; 2]>) -> Tape {
-    let (mut analysis, mut tape) = (Analysis::new(), Tape::new());
+    let mut analysis = Analysis::new();
+    let mut tape = Tape::new();
     let pdu = pdu(
         bytes,
         analysis.state.add_connection(None),
@@ -345,7 +346,8 @@ fn compression_bombs_are_limited_and_do_not_affect_the_next_message() {
             counted(0, form.number().into(), 1, &form.packed(&record(0, b"v"))),
         ]
         .concat();
-        let (mut tape, mut peak) = (Tape::new(), 0);
+        let mut tape = Tape::new();
+        let mut peak = 0;
         let (cost, took) = timed(|| {
             allocation_counter::measure(|| {
                 tape = fetched(batches::FETCHED, &records);
@@ -451,7 +453,8 @@ const COPIES: usize = 4;
 #[test]
 fn damaged_batches_do_not_affect_the_next_message() {
     let mut random = Random::new();
-    let (mut copies, mut answers) = (0, 0);
+    let mut copies = 0;
+    let mut answers = 0;
     for capture in captures() {
         let talk = pdus_of(&capture);
         for number in (0..talk.len())

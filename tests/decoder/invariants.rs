@@ -152,7 +152,8 @@ fn a_flood_of_elements_gives_a_limited_number_of_events() {
 
 /// Checks all that must hold for the tape of a PDU on its own.
 fn sound(pdu: &Pdu, tape: &Tape) {
-    let (captured, events) = (pdu.captured.len() as u32, tape.events());
+    let captured = pdu.captured.len() as u32;
+    let events = tape.events();
     let end = tiled(events);
     match tape.stop().map(|stop| (stop.at, stop.reason)) {
         Some((at, StopReason::NotCaptured { needs })) => {
@@ -252,7 +253,8 @@ fn lengthless(event: &TapeEvent) -> TapeEvent {
 
 /// Dissects a PDU as if nothing else had been captured but, for a response, the header of its request.
 fn alone(read: &Captured, original: &Summary) -> (Tape, Summary) {
-    let (mut analysis, mut tape) = (remembering_nothing_of([read]), Tape::new());
+    let mut analysis = remembering_nothing_of([read]);
+    let mut tape = Tape::new();
     if let (Direction::Response, Some((key, version)), Some(id)) =
         (original.direction, original.api, read.bytes.get(4..8))
     {
@@ -264,7 +266,9 @@ fn alone(read: &Captured, original: &Summary) -> (Tape, Summary) {
             &[0, 0],
         ]
         .concat();
-        let (source, destination, length) = (read.destination, read.source, bytes.len() as u32);
+        let source = read.destination;
+        let destination = read.source;
+        let length = bytes.len() as u32;
         let request = Captured {
             bytes,
             length,

@@ -37,7 +37,8 @@ const MASKS: [u8; 5] = [0xff, 0x01, 0x80, 0x7f, 0x02];
 fn every_message_is_read_as_kafka_reads_it() {
     let mut wrong = Vec::new();
     for set in SETS {
-        let (told, conversation) = (told(set), conversation(&file(set, "pcap")));
+        let told = told(set);
+        let conversation = conversation(&file(set, "pcap"));
         assert_eq!(told.len(), conversation.talk.len(), "{set}: messages");
         for (told, said) in iter::zip(&told, &conversation.talk) {
             assert_eq!(told["frame"], said.read.frame, "{set}");
@@ -60,7 +61,8 @@ fn every_message_is_read_as_kafka_reads_it() {
 /// Nothing is right only because nobody asked.
 #[test]
 fn every_version_of_every_message_is_among_them() {
-    let (mut messages, mut records) = (BTreeSet::new(), BTreeSet::new());
+    let mut messages = BTreeSet::new();
+    let mut records = BTreeSet::new();
     let number = |value: &Value| {
         value
             .as_i64()

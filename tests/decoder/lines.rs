@@ -19,7 +19,8 @@ struct Read {
 }
 
 fn read(message: &'static MessageSpec, version: i16, body: &impl Encodable) -> Read {
-    let (mut bytes, mut tape) = (BytesMut::new(), Tape::new());
+    let mut bytes = BytesMut::new();
+    let mut tape = Tape::new();
     body.encode(&mut bytes, version).expect("a message that can be encoded");
     let mut reader = ByteReader::new(&bytes, bytes.len() as u32);
     assert!(
@@ -47,7 +48,8 @@ fn labels(message: &'static MessageSpec, version: i16, body: &impl Encodable) ->
         match *event {
             TapeEvent::Open { field: id, .. } => {
                 let field = tables::field(id).expect("a field of the schema");
-                let (mut name, view) = (names.last().copied().flatten(), view_of(&read, i));
+                let mut name = names.last().copied().flatten();
+                let view = view_of(&read, i);
                 if let (FieldType::Struct(_), 1..) = (field.kind, id.ord) {
                     let mut label = field.title().to_owned();
                     summary::write_label(id, &view, name, &mut label);

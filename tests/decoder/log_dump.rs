@@ -64,7 +64,8 @@ fn all_dumps_are_compared() {
 #[test]
 fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
     for (name, batches, records) in DUMPS.iter().filter(|(name, ..)| !is_converted(name)) {
-        let (told, shown) = (dumped(name), shown(name));
+        let told = dumped(name);
+        let shown = shown(name);
         let mut differences = Vec::new();
         let mut values = 0;
         for batch in &told {
@@ -103,7 +104,8 @@ fn every_batch_of_a_dump_is_shown_as_kafka_tells_it() {
 #[test]
 fn every_record_of_a_dump_is_in_the_messages_that_old_clients_fetched() {
     for (name, batches, records) in DUMPS.iter().filter(|(name, ..)| is_converted(name)) {
-        let (told, shown) = (dumped(name), messages(name));
+        let told = dumped(name);
+        let shown = messages(name);
         let each = told
             .iter()
             .flat_map(|batch| batch.records.iter().map(|record| record.as_message(batch)));
@@ -119,7 +121,8 @@ fn wrong(pairs: Vec<Pair>, batch: &Batch) -> Vec<String> {
     let differ = pairs.into_iter().filter(|pair| pair.told != pair.shown);
     differ
         .map(|pair| {
-            let (topic, offset) = (&batch.topic, &batch.fields["baseOffset"]);
+            let topic = &batch.topic;
+            let offset = &batch.fields["baseOffset"];
             format!(
                 "{topic}, batch at {offset}: {} is told as {} and shown as {}",
                 pair.what, pair.told, pair.shown
@@ -243,7 +246,8 @@ impl Record {
             Some((key, value)) => (key, Some(value.to_owned())),
             None => (said, None),
         };
-        (record.key, record.value) = (key.strip_prefix(" key: ").map(str::to_owned), value);
+        record.key = key.strip_prefix(" key: ").map(str::to_owned);
+        record.value = value;
         record
     }
 

@@ -60,7 +60,8 @@ impl Talk {
         let pdu = pdu(captured, self.connection, sender, self.frame);
         let mut tape = Tape::new();
         let first: Summary = self.analysis.dissect(&pdu, Pass::First, &mut tape);
-        let (mut info, mut dump) = (String::new(), String::new());
+        let mut info = String::new();
+        let mut dump = String::new();
         // A later look says the same.
         let again = self.analysis.dissect(&pdu, Pass::Again(first.id), &mut tape);
         assert_eq!(again.inner, first.inner);

@@ -271,7 +271,8 @@ fn assert_none(claims: Vec<(&str, Vec<Vec<u8>>)>) {
 
 /// Those of `count` openings that are claimed.
 fn claimed(count: usize, make: impl Fn(&mut Random) -> Vec<u8>) -> Vec<Vec<u8>> {
-    let (mut random, mut tape) = (Random::new(), Tape::new());
+    let mut random = Random::new();
+    let mut tape = Tape::new();
     let claims =
         |opening: &Vec<u8>| is_kafka_connection(opening, opening.len() as u32, MAX_SIZE, SenderRole::Client, &mut tape);
     (0..count).map(|_| make(&mut random)).filter(claims).collect()

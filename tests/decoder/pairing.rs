@@ -11,7 +11,8 @@ use crate::support::floods::sized;
 
 /// Dissects a message in a frame of its own.
 fn say(analysis: &mut Analysis, connection: ConnectionId, sender: Side, message: &[u8]) -> PduId {
-    let (bytes, id) = (sized(message.to_vec()), analysis.state.pdus.next_id());
+    let bytes = sized(message.to_vec());
+    let id = analysis.state.pdus.next_id();
     analysis.dissect(
         &pdu(&bytes, connection, sender, id.0 + 1),
         Pass::First,

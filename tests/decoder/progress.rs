@@ -250,7 +250,8 @@ fn an_open_transaction_holds_back_those_who_read_committed_records() {
             .into_iter()
             .for_each(|offset| writes(&mut talk, Some("pay-1"), now, [0, offset, 0], 0));
         let mut consumer = Consumer::joins(&mut talk, 1);
-        (consumer.reads_committed, consumer.unstable) = (reads_committed, Some(20));
+        consumer.reads_committed = reads_committed;
+        consumer.unstable = Some(20);
         consumer.repeats(times, 5, |it, time| {
             it.fetches(if reads_committed { 20 } else { 30 + time }, Vec::new(), 30 + time)
         });
@@ -399,7 +400,8 @@ fn a_new_leader_that_gives_an_offset_again_has_lost_records() {
 
 #[test]
 fn a_wrong_checksum_at_which_a_consumer_stands_is_named() {
-    let (mut talk, mut batches) = (Talk::new(), records(5..9));
+    let mut talk = Talk::new();
+    let mut batches = records(5..9);
     *batches.last_mut().expect("it has bytes") ^= 1;
     Consumer::joins(&mut talk, 1).repeats(3, 2, |it, _| it.resumes(Some(5)).fetches(5, batches.clone(), 9));
     assert!(

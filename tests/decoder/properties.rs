@@ -95,7 +95,8 @@ fn every_api_has_the_header_versions_that_kafka_gives_it() {
 #[test]
 fn every_api_has_its_name_and_the_versions_that_kafka_gives_it() {
     for api in ApiKey::iter() {
-        let (known, kafka) = (schema::api(api as i16).expect("a known key"), api.valid_versions());
+        let known = schema::api(api as i16).expect("a known key");
+        let kafka = api.valid_versions();
         assert_eq!(known.name, format!("{api:?}"));
         assert!(
             known.versions().contains(kafka.min) && known.versions().contains(kafka.max),
@@ -201,7 +202,8 @@ fn filled_api_versions(version: i16) -> ApiVersionsResponse {
     if version < 3 {
         return response;
     }
-    let (supported, finalized) = (SupportedFeatureKey::default(), FinalizedFeatureKey::default());
+    let supported = SupportedFeatureKey::default();
+    let finalized = FinalizedFeatureKey::default();
     response
         .with_supported_features(vec![
             supported
@@ -403,10 +405,8 @@ fn tag_rows(above: &str, tags: &Tags) -> Expected {
     let field = |(i, (tag, data)): (usize, (&i32, &Bytes))| {
         let path = format!("{above}TaggedFields[{i}]");
         let value = (format!("{path}.Data"), Is::Bytes(data.to_vec()));
-        let (tag, size) = (
-            int(&format!("{path}.Tag"), *tag),
-            int(&format!("{path}.Size"), data.len() as i64),
-        );
+        let tag = int(&format!("{path}.Tag"), *tag);
+        let size = int(&format!("{path}.Size"), data.len() as i64);
         [(path, Is::Struct), tag, size, value]
     };
     section

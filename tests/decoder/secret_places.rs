@@ -281,7 +281,8 @@ fn damaged_batches() -> Vec<Vec<u8>> {
         .enumerate()
         .map(|(i, value)| batches::record(i as i32, value))
         .collect();
-    let (count, plain) = (records.len() as i32, records.concat());
+    let count = records.len() as i32;
+    let plain = records.concat();
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&plain).expect("a vector takes all");
     let gzip = gzip.finish().expect("a vector takes all");
@@ -399,7 +400,9 @@ fn pdu(bytes: &[u8], length: usize, sender: Side, frame: u32, records: fn() -> R
 /// All texts about a message: the object tree, the Info column, the labels and values in the tree, the findings, and
 /// the message of the library.
 fn texts(case: &Case, captured: usize, records: fn() -> RecordsWanted) -> String {
-    let (mut analysis, mut tape, mut out) = (Analysis::new(), Tape::new(), String::new());
+    let mut analysis = Analysis::new();
+    let mut tape = Tape::new();
+    let mut out = String::new();
     assert_eq!(analysis.state.add_connection(None), CONNECTION);
     analysis.state.connection_mut(CONNECTION).expected_client = Some(Side::A);
     if let Some(asked) = &case.asked {

@@ -81,7 +81,9 @@ fn pdu(bytes: &[u8]) -> Pdu<'_> {
 }
 
 fn dumped(pdu: &Pdu) -> String {
-    let (mut analysis, mut tape, mut out) = (Analysis::new(), Tape::new(), String::new());
+    let mut analysis = Analysis::new();
+    let mut tape = Tape::new();
+    let mut out = String::new();
     analysis.state.add_connection(None);
     let summary = analysis.dissect(pdu, Pass::First, &mut tape);
     dump::tree(pdu, &tape, &summary, &mut out);
@@ -106,7 +108,8 @@ fn the_text_of_a_message_has_no_password() {
 #[test]
 fn bytes_of_no_known_message_are_not_shown() {
     let behind = |beginning: &[u8]| [beginning, PASSWORD.as_bytes()].concat();
-    let (rest, unframed) = (behind(b"r\0"), behind(&[0x7f; 8]));
+    let rest = behind(b"r\0");
+    let unframed = behind(&[0x7f; 8]);
     let answer = behind(&[0, 0, 0, 4 + PASSWORD.len() as u8, 0, 0, 0, 1]);
     for pdu in [
         Pdu {

@@ -39,7 +39,8 @@ fn every_pdu_is_read_at_its_place_with_its_bytes() {
 #[test]
 fn every_field_is_decoded_at_its_place_with_its_value() {
     hold(|&Case { want, said, .. }| {
-        let (wanted, decoded) = (wanted_rows(want, said), decoded_rows(said));
+        let wanted = wanted_rows(want, said);
+        let decoded = decoded_rows(said);
         for (want, got) in iter::zip(&wanted, &decoded) {
             same_row(want, got)?;
         }
@@ -63,7 +64,8 @@ fn decoding_stops_where_an_independent_decoder_stops() {
         if severity(want) != Some("error") || is_unknown_version(said) {
             return Ok(());
         }
-        let (path, offset) = (text(&want["stopped"]["path"]), number(&want["stopped"]["offset"]));
+        let path = text(&want["stopped"]["path"]);
+        let offset = number(&want["stopped"]["offset"]);
         let fault = *errors(said).first().ok_or("no error is noted")?;
         // Of a value with a fault inside, what comes before the fault is decoded: tag and size of a tagged field, a count.
         let is_between = |row: &&Row| offset <= row.at && row.at < fault && row.len > 0 && row.is != Is::Struct;
@@ -256,14 +258,16 @@ fn wanted_rows(want: &Value, said: &Dissected) -> Vec<Wanted> {
 fn as_captured(mut wanted: Wanted, said: &Dissected) -> Wanted {
     let captured = said.read.bytes.len() as u32;
     if matches!(wanted.row.is, Is::Array(_) | Is::Tags(_) | Is::Struct) && wanted.row.at + wanted.row.len > captured {
-        (wanted.row.len, wanted.is_whole) = (0, false);
+        wanted.row.len = 0;
+        wanted.is_whole = false;
     }
     wanted
 }
 
 fn wanted(row: &Value) -> Wanted {
     let prefix = row.get(5).and_then(Value::as_u64).unwrap_or(0) as u8;
-    let (at, len) = (number(&row[2]), row[3].as_u64());
+    let at = number(&row[2]);
+    let len = row[3].as_u64();
     let row = Row {
         path: text(&row[0]).to_owned(),
         at,
@@ -278,7 +282,8 @@ fn wanted(row: &Value) -> Wanted {
 }
 
 fn is(row: &Value) -> Is {
-    let (kind, value) = (text(&row[1]), &row[4]);
+    let kind = text(&row[1]);
+    let value = &row[4];
     let hex = row[6].get("value_hex").map(bytes);
     match kind.trim_start_matches("compact_").trim_start_matches("nullable_") {
         "struct" => Is::Struct,
@@ -294,7 +299,9 @@ fn is(row: &Value) -> Is {
 
 /// One row of the sidecar for what are four rows here, or two if the schema knows the field, whose value has its own rows.
 fn tagged_field(row: &Value) -> Vec<Wanted> {
-    let (path, at, more) = (text(&row[0]), number(&row[2]), &row[6]);
+    let path = text(&row[0]);
+    let at = number(&row[2]);
+    let more = &row[6];
     let part = |name: &str, at, len, is| Wanted {
         row: Row {
             path: format!("{path}{name}"),
@@ -306,7 +313,8 @@ fn tagged_field(row: &Value) -> Vec<Wanted> {
         is_whole: true,
     };
     let int = |key: &str| Is::Int(number(&more[key]).into());
-    let (tag_length, size_length) = (number(&more["tag_length"]), number(&more["size_length"]));
+    let tag_length = number(&more["tag_length"]);
+    let size_length = number(&more["size_length"]);
     let tag = part(".Tag", at, tag_length, int("tag"));
     let size = part(".Size", at + tag_length, size_length, int("size"));
     if !more["known"].is_null() {

@@ -178,7 +178,8 @@ fn a_chunk_without_its_beginning_is_shown_as_bytes() {
 
 #[test]
 fn a_chunk_that_begins_with_a_batch_is_read() {
-    let (whole, first) = (snapshot(), batch(0, 2).len());
+    let whole = snapshot();
+    let first = batch(0, 2).len();
     let mut talk = Talk::new();
     let line = talk.connect(HOST_1);
     fetch(&mut talk, line, 1, first, &whole[first..], whole.len());
@@ -274,7 +275,8 @@ fn a_snapshot_in_chunks_is_read_as_one() {
         one_batch(1, register(1, [7; 16], 5)),
         one_batch(2, level("kraft.version", 1)),
     ];
-    let (whole, mut talk) = (parts.concat(), Talk::new());
+    let whole = parts.concat();
+    let mut talk = Talk::new();
     let line = talk.connect(HOST_1);
     for (i, chunk) in whole.chunks(60).enumerate() {
         fetch_of(&mut talk, line, (30, 1), i * 60, chunk, whole.len());
@@ -289,7 +291,8 @@ fn a_snapshot_in_chunks_is_read_as_one() {
 #[test]
 fn an_older_snapshot_does_not_undo_newer_records() {
     let mut talk = Talk::new();
-    let (line, late) = (talk.connect(HOST_1), talk.connect(HOST_2));
+    let line = talk.connect(HOST_1);
+    let late = talk.connect(HOST_2);
     talk.ask(line, 12, &kafka_protocol::messages::FetchRequest::default());
     let log = [
         one_batch(40, level("metadata.version", 26)),
@@ -316,7 +319,8 @@ fn an_older_snapshot_does_not_undo_newer_records() {
 #[test]
 fn two_replicas_can_fetch_the_same_snapshot() {
     let mut talk = Talk::new();
-    let (line, late) = (talk.connect(HOST_1), talk.connect(HOST_2));
+    let line = talk.connect(HOST_1);
+    let late = talk.connect(HOST_2);
     let whole = [
         one_batch(0, level("metadata.version", 25)),
         one_batch(1, register(1, [7; 16], 5)),
@@ -368,13 +372,13 @@ fn a_real_snapshot_is_read_as_kafka_reads_it() {
         for said in until {
             look(&said.read, Pass::First, &mut analysis, &mut Tape::new());
         }
-        let (mut told, mut told_topics) = ((BTreeMap::new(), BTreeMap::new()), 0);
+        let mut told = (BTreeMap::new(), BTreeMap::new());
+        let mut told_topics = 0;
         for record in records_of(name) {
-            let (kind, data) = (record["type"].as_str().expect("a type"), &record["data"]);
-            let (text, number) = (
-                |key: &str| data[key].as_str().unwrap_or_default(),
-                |key: &str| data[key].as_i64(),
-            );
+            let kind = record["type"].as_str().expect("a type");
+            let data = &record["data"];
+            let text = |key: &str| data[key].as_str().unwrap_or_default();
+            let number = |key: &str| data[key].as_i64();
             match kind {
                 "FEATURE_LEVEL_RECORD" => drop(told.0.insert(text("name").to_owned(), number("featureLevel"))),
                 "REGISTER_BROKER_RECORD" => drop(told.1.insert(number("brokerId"), number("brokerEpoch"))),

@@ -443,7 +443,8 @@ fn refusals_before_a_registration_are_explained_as_in_kafkas_log() {
 impl Named {
     /// Fails where log and finding do not tell the same.
     fn confirm(&self, capture: &Path) {
-        let (talk, log) = (conversation(capture), log(capture));
+        let talk = conversation(capture);
+        let log = log(capture);
         let lines = log["quotes"]
             .as_array()
             .expect("a log has quotes")
@@ -581,7 +582,8 @@ fn a_quorum_without_majority_names_the_voters_that_are_down() {
 #[test]
 fn logs_name_the_cause_when_nobody_is_refused() {
     for capture in recorded().iter().filter(|capture| !is_refused(capture)) {
-        let (log, scene) = (log(capture), scene(name(capture)));
+        let log = log(capture);
+        let scene = scene(name(capture));
         assert_eq!(refusals(&log).count(), 0);
         let quotes = log["quotes"].as_array().expect("a log has quotes");
         let named = NAMED.iter().map(|named| (named.scene, named.log));

@@ -51,7 +51,8 @@ fn lines_and_findings_are_the_same_whoever_looks() {
 
 /// The text of the Info column, the findings, and the number of events.
 fn look(pdu: &Pdu, analysis: &mut Analysis) -> (String, Vec<Finding>, usize) {
-    let (mut tape, mut line) = (Tape::new(), String::new());
+    let mut tape = Tape::new();
+    let mut line = String::new();
     let summary = analysis.dissect(pdu, Pass::First, &mut tape);
     summary.write_line(pdu.captured, &tape, analysis, &mut line);
     let findings = summary

@@ -48,18 +48,18 @@ fn report(path: &str) -> Report {
 
 #[test]
 fn it_prints_the_report_of_the_library() {
-    let (report, mut json, mut table) = (report(TROUBLE), Vec::new(), Vec::new());
+    let report = report(TROUBLE);
+    let mut json = Vec::new();
+    let mut table = Vec::new();
     assert_eq!(run(&[TROUBLE]), (0, report.to_string(), String::new()));
     report.write_json(&mut json).expect("a vector takes all");
     assert_eq!(run(&["--json", TROUBLE]).1.as_bytes(), json);
-    let (mut page, masked) = (
-        Vec::new(),
-        kraft::Reader::new()
-            .file(TROUBLE)
-            .mask()
-            .report()
-            .expect("it is bundled"),
-    );
+    let mut page = Vec::new();
+    let masked = kraft::Reader::new()
+        .file(TROUBLE)
+        .mask()
+        .report()
+        .expect("it is bundled");
     masked.write_html(&mut page).expect("a vector takes all");
     assert_eq!(run(&["--html", "--mask", TROUBLE]).1.as_bytes(), page);
     report
@@ -131,7 +131,8 @@ fn a_reader_that_has_left_is_no_error() {
 
 #[test]
 fn follow_tells_a_trouble_while_the_capture_runs_and_ctrl_c_prints_the_report() {
-    let (mut child, report) = (start(&["--follow", "--check", "-"]), report(TROUBLE));
+    let mut child = start(&["--follow", "--check", "-"]);
+    let report = report(TROUBLE);
     feed(&mut child, TROUBLE);
     // The capture has written half a packet, and stays open.
     let mut capture = child.stdin.take().expect("it is piped");

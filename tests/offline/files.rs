@@ -34,7 +34,8 @@ fn reasons(report: &Report) -> Vec<NotReadReason> {
 
 #[test]
 fn each_link_type_gives_the_same_report() {
-    let (frames, expected) = (frames(TROUBLE), expected());
+    let frames = frames(TROUBLE);
+    let expected = expected();
     let cooked = [&[0; 14][..], &[8, 0]].concat();
     let cooked_2 = [&[8, 0][..], &[0; 18]].concat();
     let two_vlans = [&[0; 12][..], &[0x88, 0xa8, 0, 7, 0x81, 0, 0, 9, 8, 0]].concat();
@@ -59,10 +60,8 @@ type Tunnel<'a> = dyn Fn(&[u8]) -> Vec<u8> + 'a;
 
 /// A frame with a datagram to this port.
 fn datagram(port: u16, header: &[u8], inside: &[u8]) -> Vec<u8> {
-    let (mut frame, outer) = (
-        Vec::new(),
-        PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64),
-    );
+    let mut frame = Vec::new();
+    let outer = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv6([1; 16], [2; 16], 64);
     outer
         .udp(50_000, port)
         .write(&mut frame, &[header, inside].concat())
@@ -72,7 +71,8 @@ fn datagram(port: u16, header: &[u8], inside: &[u8]) -> Vec<u8> {
 
 #[test]
 fn mirrored_traffic_is_read_inside_its_tunnel() {
-    let (frames, expected) = (frames(TROUBLE), expected());
+    let frames = frames(TROUBLE);
+    let expected = expected();
     let vxlan = |frame: &[u8]| datagram(4789, &[8, 0, 0, 0, 0, 0, 7, 0], frame);
     let geneve = |frame: &[u8]| datagram(6081, &[0, 0, 0x65, 0x58, 0, 0, 7, 0], frame);
     // A gateway load balancer of AWS sends IP packets, with options.
@@ -84,10 +84,8 @@ fn mirrored_traffic_is_read_inside_its_tunnel() {
         )
     };
     let ip_in_ip = |frame: &[u8]| {
-        let (mut outer, header) = (
-            Vec::new(),
-            PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64),
-        );
+        let mut outer = Vec::new();
+        let header = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4([1; 4], [2; 4], 64);
         header
             .write(&mut outer, IpNumber::IPV4, &frame[ETHERNET..])
             .expect("it is small enough");
@@ -123,8 +121,10 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 #[test]
 fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
-    let (plain, expected) = (fs::read(TROUBLE).expect("it is bundled"), expected());
-    let (whole, parts) = (gzip(&plain), plain.chunks(1000).flat_map(gzip).collect::<Vec<u8>>());
+    let plain = fs::read(TROUBLE).expect("it is bundled");
+    let expected = expected();
+    let whole = gzip(&plain);
+    let parts = plain.chunks(1000).flat_map(gzip).collect::<Vec<u8>>();
     assert_eq!((of(&whole), of(&parts)), (expected.clone(), expected.clone()));
     let cut = of(&whole[..whole.len() - 200]);
     assert_eq!(
@@ -136,7 +136,9 @@ fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
 #[test]
 fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
     for path in [HEALTHY, "captures/ok/pcapng-interfaces.pcapng"] {
-        let (whole, mut frames, mut clean_ends) = (fs::read(path).expect("it is bundled"), 0, 0);
+        let whole = fs::read(path).expect("it is bundled");
+        let mut frames = 0;
+        let mut clean_ends = 0;
         for report in (0..=whole.len())
             .map(|end| report_from(&whole[..end]))
             .skip_while(Result::is_err)
@@ -161,10 +163,8 @@ fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
 
 #[test]
 fn damage_does_not_become_a_packet() {
-    let (whole, expected) = (
-        fs::read(HEALTHY).expect("it is bundled"),
-        report(HEALTHY).expect("it is bundled"),
-    );
+    let whole = fs::read(HEALTHY).expect("it is bundled");
+    let expected = report(HEALTHY).expect("it is bundled");
     let endless = [&whole[24..32], &[0xff, 0xff, 0xff, 0x7f, 1, 0, 0, 0], &[7; 1 << 20]].concat();
     for tail in [&[0; 4096][..], &[0xff; 4096], &endless] {
         let report = of(&[&whole, tail].concat());
@@ -202,12 +202,11 @@ fn the_files_of_a_ring_buffer_are_one_capture_in_any_order() {
 
 #[test]
 fn packets_that_two_machines_have_captured_count_once() {
-    let (all, expected) = (frames(TROUBLE), expected());
+    let all = frames(TROUBLE);
+    let expected = expected();
     let later = |(time, bytes): &Frame| (*time + Duration::from_micros(40), bytes.clone());
-    let (one, other) = (
-        pcap(&all[..150]),
-        pcap(&all[50..].iter().map(later).collect::<Vec<_>>()),
-    );
+    let one = pcap(&all[..150]);
+    let other = pcap(&all[50..].iter().map(later).collect::<Vec<_>>());
     let report = Reader::new()
         .stream("one", &one[..])
         .stream("other", &other[..])
@@ -312,7 +311,8 @@ fn pcapng_is_read_in_both_byte_orders_whatever_its_options_are() {
         ]
         .concat();
         for (time, bytes) in frames(TROUBLE) {
-            let (ticks, length) = (time.as_nanos(), bytes.len() as u32);
+            let ticks = time.as_nanos();
+            let length = bytes.len() as u32;
             let head = [0, (ticks >> 32) as u32, ticks as u32, length, length].map(word);
             file.extend(block(6, &[head.as_flattened(), &bytes].concat()));
         }

@@ -110,7 +110,8 @@ fn no_word_and_no_address_of_a_recording_is_left() {
 #[test]
 fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
     let report = masked("captures/cases/report-poison-pill.pcap");
-    let (trouble, group) = (&report.troubles[0], &report.tables["groups"][0]);
+    let trouble = &report.troubles[0];
+    let group = &report.tables["groups"][0];
     assert!(
         trouble
             .text

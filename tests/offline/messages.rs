@@ -18,10 +18,8 @@ fn registration() -> Message {
 
 #[test]
 fn a_message_knows_its_place_in_the_capture() {
-    let (request, response) = (
-        registration(),
-        first("ok/v4-kafka-3.9.pcap", |it| it.is_response_of("BrokerRegistration")),
-    );
+    let request = registration();
+    let response = first("ok/v4-kafka-3.9.pcap", |it| it.is_response_of("BrokerRegistration"));
     assert_eq!(
         (request.frame(), request.destination().to_string()),
         (57, "127.0.0.1:9093".to_owned())

@@ -9,7 +9,8 @@ use crate::support::corpus::{captures, name};
 
 /// The news if somebody asks after each `frames` frames, and the report.
 fn followed(path: &Path, frames: usize) -> (Vec<ProblemUpdate>, Report) {
-    let (mut reading, mut news) = (Reader::new().file(path).start().expect("it is bundled"), Vec::new());
+    let mut reading = Reader::new().file(path).start().expect("it is bundled");
+    let mut news = Vec::new();
     loop {
         let goes_on = (0..frames).all(|_| reading.step() != ReadStep::End);
         news.extend(reading.problem_updates());
@@ -46,7 +47,8 @@ fn the_news_lead_to_the_report_however_seldom_they_are_asked_for() {
                 .map(|it| &*it.problem.rule)
                 .collect()
         };
-        let (begun, ended) = (told(false), told(true));
+        let begun = told(false);
+        let ended = told(true);
         assert!(
             report.troubles.iter().all(|it| begun.contains(&*it.rule)),
             "{}",

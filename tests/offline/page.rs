@@ -52,7 +52,8 @@ fn the_page_has_the_verdict_the_pictures_and_the_tables() {
 #[test]
 fn a_report_that_was_read_back_gives_the_same_page_and_that_links_to_nothing_else() {
     in_parallel(&some_of(all_captures(), 0), |path| {
-        let (report, mut json) = (kraft::report(path).expect("it is bundled"), Vec::new());
+        let report = kraft::report(path).expect("it is bundled");
+        let mut json = Vec::new();
         report.write_json(&mut json).expect("a vector takes all");
         let text = page(&report);
         assert!(
@@ -150,7 +151,8 @@ fn the_longest_texts_everywhere_give_less_than_2_mb() {
 fn in_browser(make: impl FnOnce(&str) -> String) -> (String, Vec<String>) {
     let server = TcpListener::bind("127.0.0.1:0").expect("there is a port");
     let address = server.local_addr().expect("it is bound").to_string();
-    let (page, (asked, heard)) = (make(&address), mpsc::channel());
+    let page = make(&address);
+    let (asked, heard) = mpsc::channel();
     thread::spawn(move || {
         for mut stream in server.incoming().flatten() {
             let head: Vec<String> = BufReader::new(&stream)

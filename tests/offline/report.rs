@@ -29,7 +29,8 @@ fn only_a_whole_report_of_this_format_is_read_back() {
 #[test]
 fn the_parts_of_a_report_compare_with_plain_values() {
     let report = report("trouble-duplicate-id.pcap");
-    let (trouble, broker) = (&report.troubles[0], &report.tables["brokers"][1]);
+    let trouble = &report.troubles[0];
+    let broker = &report.tables["brokers"][1];
     assert!(
         trouble.rule == "duplicate_registration" && trouble.text.contains("node.id 1"),
         "{report}"

@@ -80,7 +80,8 @@ fn what_holds_nobody_up_is_a_note() {
 
 #[test]
 fn a_large_share_alone_is_no_finding() {
-    let (far, batching) = (report("busy-far"), report("busy-batching"));
+    let far = report("busy-far");
+    let batching = report("busy-batching");
     assert!(number(&far.tables["time"][0], "network_percent") > 60.0);
     assert_eq!([far.verdict, batching.verdict], [Verdict::Healthy; 2]);
     assert!(batching.notes.is_empty(), "{batching}");
@@ -91,10 +92,8 @@ fn the_shares_add_up_also_in_a_capture_that_begins_in_the_middle() {
     for (name, ..) in TROUBLES {
         let whole = frames(format!("captures/cases/slow-{name}.pcap"));
         for part in [&whole[..], &whole[whole.len() / 3..]] {
-            let (report, lasts) = (
-                report_from(&pcap(part)[..]).expect("it is a capture"),
-                part[part.len() - 1].0 - part[0].0,
-            );
+            let report = report_from(&pcap(part)[..]).expect("it is a capture");
+            let lasts = part[part.len() - 1].0 - part[0].0;
             for row in report.tables["time"]
                 .iter()
                 .filter(|row| row["job"] == "writes" || row["job"] == "reads")
@@ -118,7 +117,8 @@ fn the_service_is_that_of_the_request_log_and_the_calls_take_what_the_client_mea
     // The leader has logged a mean totalTimeMs of 136.7, and the client has a request-latency-avg of 664.9.
     let report = report("slow-follower-at-leader");
     let row = &report.tables["time"][0];
-    let (queue, service) = (number(row, "queue"), number(row, "service"));
+    let queue = number(row, "queue");
+    let service = number(row, "service");
     assert!(
         (service - 0.1367).abs() < 0.005 && (queue + service - 0.6649).abs() < 0.01,
         "{row:?}"

@@ -51,7 +51,8 @@ fn a_refused_connection_that_is_accepted_later_is_one_stream() {
 
 #[test]
 fn a_capture_that_begins_inside_a_pdu_is_read_from_the_next_one() {
-    let (mut file, pdu) = (File::new(ETHERNET), request());
+    let mut file = File::new(ETHERNET);
+    let pdu = request();
     file.request(1000, &self::pdu(300)[150..]).request(1154, &pdu);
     file.request(1443, &pdu[..100]).request(1543, &pdu[100..]);
     assert_eq!(places(&file), [(2, 0, 289, 289), (4, 0, 289, 289)]);
@@ -78,7 +79,8 @@ fn messages_in_snapped_segments_are_found_by_their_sizes() {
 
 #[test]
 fn a_message_in_snapped_segments_ends_at_the_first_cut() {
-    let (mut file, pdu) = (File::new(ETHERNET), request());
+    let mut file = File::new(ETHERNET);
+    let pdu = request();
     file.syn(0)
         .snapped(60, 1, &pdu[..100])
         .snapped(60, 101, &pdu[100..])
@@ -88,7 +90,8 @@ fn a_message_in_snapped_segments_ends_at_the_first_cut() {
 
 #[test]
 fn a_request_whose_end_is_missing_is_read_before_its_response() {
-    let (mut writer, request) = (CaptureWriter::new(), request());
+    let mut writer = CaptureWriter::new();
+    let request = request();
     let mut connection = writer.open(CLIENT, SERVER);
     let asked = writer.send(&mut connection, End::Client, &request[..100]);
     connection.lose(End::Client, request.len() - 100);
@@ -133,7 +136,8 @@ fn an_impossible_size_may_be_split_across_segments() {
 
 #[test]
 fn each_link_type_carries_both_versions_of_ip() {
-    let (v4, v6) = (ipv4(&pdu(30)), ipv6(&pdu(30)));
+    let v4 = ipv4(&pdu(30));
+    let v6 = ipv6(&pdu(30));
     let mac = [2; 12];
     let cases: [(u32, &[&[u8]]); 12] = [
         (101, &[&v4]),
@@ -264,7 +268,8 @@ fn ipv6(payload: &[u8]) -> Vec<u8> {
 
 /// An ApiVersions request. Its client id fills it up to the size.
 fn pdu(size: u16) -> Vec<u8> {
-    let (id, header) = (vec![b'k'; usize::from(size - 10)], [0, 18, 0, 0, 0, 0, 0, 1]);
+    let id = vec![b'k'; usize::from(size - 10)];
+    let header = [0, 18, 0, 0, 0, 0, 0, 1];
     [
         &u32::from(size).to_be_bytes()[..],
         &header,

@@ -136,7 +136,8 @@ fn a_refused_address_is_shown_with_the_response_that_has_told_it() {
 #[test]
 fn each_entry_has_a_proof_and_the_intervals_add_up() {
     in_parallel(&[all_captures(), cases()].concat(), |path| {
-        let (report, name) = (kraft::report(path).expect("it is bundled"), path.display());
+        let report = kraft::report(path).expect("it is bundled");
+        let name = path.display();
         for entry in [&report.troubles, &report.earlier, &report.notes]
             .into_iter()
             .flat_map(|all| all.iter().take(50))
@@ -177,7 +178,8 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
 #[test]
 fn the_proof_of_an_early_trouble_outlasts_many_messages() {
     const DENIED: u8 = 29;
-    let (mut writer, mut connection) = (CaptureWriter::new(), Connection::midway(40_000, 9092));
+    let mut writer = CaptureWriter::new();
+    let mut connection = Connection::midway(40_000, 9092);
     for id in 0..30_000 {
         writer.send(&mut connection, End::Client, &request(id));
         writer.send(

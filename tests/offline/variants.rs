@@ -32,7 +32,8 @@ fn goes_to_server((_, bytes): &Frame) -> bool {
 
 /// The variants that keep the time of a trouble, each with what the report has to say of it.
 fn damaged(whole: &[Frame]) -> [(Option<NotReadReason>, Report); 4] {
-    let (all, mut random) = (|| whole.iter().cloned(), Random::new());
+    let all = || whole.iter().cloned();
+    let mut random = Random::new();
     [
         (
             Some(NotReadReason::PacketsMissing),
@@ -59,7 +60,8 @@ fn no_variant_of_a_recording_invents_a_trouble_or_calls_one_fine() {
     let mut wrong = Vec::new();
     for path in recordings() {
         let (frames, whole) = whole(&path);
-        let (is_quiet, third) = (whole.troubles.is_empty() && whole.earlier.is_empty(), frames.len() / 3);
+        let is_quiet = whole.troubles.is_empty() && whole.earlier.is_empty();
+        let third = frames.len() / 3;
         for (reason, report) in damaged(&frames) {
             let is_invented = is_quiet && !report.troubles.is_empty();
             let is_missed = !whole.troubles.is_empty() && report.verdict == Verdict::Healthy;

@@ -26,10 +26,8 @@ fn no_capture_costs_more_than_its_size_allows() {
 
 #[test]
 fn a_window_draws_its_rows_once_however_many_messages_the_last_frame_has() {
-    let (tshark, file) = (
-        release(),
-        release().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make)),
-    );
+    let tshark = release();
+    let file = release().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make));
     let began = Instant::now();
     let [_, story] = tshark.sharkd([
         ("load", json!({"file": file})),

@@ -60,7 +60,8 @@ fn the_plugin_needs_no_more_instructions() {
 fn capture() -> Vec<u8> {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(40_000, 9093);
-    let (mut request, mut response) = (load::request(), load::response());
+    let mut request = load::request();
+    let mut response = load::response();
     for number in 0..PAIRS as i32 {
         request[8..12].copy_from_slice(&number.to_be_bytes());
         response[4..8].copy_from_slice(&number.to_be_bytes());

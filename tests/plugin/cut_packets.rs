@@ -214,7 +214,8 @@ fn pdml_of(file: &str) -> String {
 
 /// The PDUs, and the frames that say that they were cut. None says that it is malformed.
 fn shown_and_short(pdml: &str, what: &str) -> (Pdus, BTreeSet<u32>) {
-    let (mut pdus, mut short) = (Pdus::new(), BTreeSet::new());
+    let mut pdus = Pdus::new();
+    let mut short = BTreeSet::new();
     pdml::for_each_packet(pdml, |packet| {
         pdml::add_pdus(packet, &mut pdus);
         let frame = pdml::frame_number(packet);

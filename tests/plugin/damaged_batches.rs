@@ -146,7 +146,8 @@ fn capture(exchanges: &[Exchange], random: &mut Random) -> Vec<u8> {
 }
 
 fn segment((client, server): (u16, SocketAddr), to_server: bool, next: [u32; 2], payload: &[u8]) -> Vec<u8> {
-    let (hosts, ports) = ([[10, 0, 0, 1], [10, 0, 0, 2]], [client, server.port()]);
+    let hosts = [[10, 0, 0, 1], [10, 0, 0, 2]];
+    let ports = [client, server.port()];
     let from = usize::from(!to_server);
     let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts[from], hosts[1 - from], 64);
     let builder = builder

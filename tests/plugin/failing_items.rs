@@ -27,7 +27,8 @@ fn every_item_of_a_pdu_fails_once() {
     // Below some number it is the layers below that fail.
     let is_theirs =
         |limit| shown(&file, limit).is_none_or(|frames| failed(&frames[SWEPT]).is_none() && frames != whole);
-    let (mut below, mut first) = (ITEMS_BELOW, ITEMS_AT_MOST);
+    let mut below = ITEMS_BELOW;
+    let mut first = ITEMS_AT_MOST;
     while below + 1 < first {
         let middle = (below + first) / 2;
         if is_theirs(middle) {
@@ -232,7 +233,8 @@ fn capture<'a>(segments: impl IntoIterator<Item = (bool, Vec<u8>, &'a [u8])>) ->
     let mut next = [1u32, 1];
     for (number, (to_server, payload, options)) in segments.into_iter().enumerate() {
         let from = usize::from(!to_server);
-        let (ports, hosts) = ([50_000, 9093], [[10, 0, 0, 1], [10, 0, 0, 2]]);
+        let ports = [50_000, 9093];
+        let hosts = [[10, 0, 0, 1], [10, 0, 0, 2]];
         let builder = PacketBuilder::ethernet2([2; 6], [4; 6]).ipv4(hosts[from], hosts[1 - from], 64);
         let builder = builder
             .tcp(ports[from], ports[1 - from], next[from], 64_000)

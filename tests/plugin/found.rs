@@ -53,10 +53,8 @@ fn the_port_of_the_client_does_not_matter() {
 
 #[test]
 fn ports_of_other_protocols_are_left_alone() {
-    let (file, renamed) = (
-        format!("server-{ENIP}.pcap"),
-        on_server_port(&read("seg-split-points.pcap"), ENIP),
-    );
+    let file = format!("server-{ENIP}.pcap");
+    let renamed = on_server_port(&read("seg-split-points.pcap"), ENIP);
     let told = format!("tcp.port=={ENIP},enip");
     let want = shown(&file, &renamed, &[&NO_HEURISTICS[..], &["-d", &told]].concat());
     assert_eq!(shown(&file, &renamed, &NO_HEURISTICS).layers, want.layers);
@@ -252,7 +250,8 @@ struct Implausible {
 /// For each size and each direction a connection: an exchange, the false size, and an exchange that is right again.
 fn implausible(sizes: &[u32]) -> Implausible {
     let mut writer = CaptureWriter::new();
-    let (mut wrong, mut right) = (Vec::new(), Vec::new());
+    let mut wrong = Vec::new();
+    let mut right = Vec::new();
     for ((&size, from), client) in sizes
         .iter()
         .flat_map(|size| [(size, Client), (size, Server)])
@@ -334,7 +333,8 @@ struct Holes {
 /// inside a message, at its end, or over the whole of it.
 fn holes() -> Holes {
     let mut writer = CaptureWriter::new();
-    let (mut right, mut touched) = (Vec::new(), Vec::new());
+    let mut right = Vec::new();
+    let mut touched = Vec::new();
     let holes = [0..100, 50..100, 100..PDU, 0..PDU]
         .into_iter()
         .flat_map(|hole| [(Client, hole.clone()), (Server, hole)]);
@@ -385,7 +385,8 @@ fn send_with_hole(
 fn retransmissions_are_shown_once() {
     let mut writer = CaptureWriter::new();
     let mut connection = writer.open(EPHEMERAL, ODD);
-    let (request, answer) = (registration(1), answer(1));
+    let request = registration(1);
+    let answer = answer(1);
     writer.send(&mut connection, Client, &request[..100]);
     writer.send_again(&mut connection, Client, 100, &request[..100]);
     let whole = writer.send(&mut connection, Client, &request[100..]);
@@ -815,7 +816,8 @@ fn assert_same(want: &Shown, got: &Shown) {
         .filter(differ)
         .collect();
     if let Some(frame) = frames.first() {
-        let (want, got) = (want.trees.get(frame), got.trees.get(frame));
+        let want = want.trees.get(frame);
+        let got = got.trees.get(frame);
         panic!(
             "{} frames differ, the first is {frame}:\n{want:#?}\nis shown as\n{got:#?}",
             frames.len()

@@ -50,7 +50,8 @@ fn captures_have_their_golden_findings_and_tables() {
 
 /// What `-z expert` prints, with a line for each finding.
 fn findings(capture: &Path) -> String {
-    let (mut text, mut severity) = ("Findings:\n".to_owned(), "");
+    let mut text = "Findings:\n".to_owned();
+    let mut severity = "";
     for line in totals(capture).findings.lines() {
         if let Some((frequency, finding)) = line.split_once(" KRaft  ") {
             let times = frequency.split_whitespace().next().unwrap_or_default();

@@ -36,7 +36,9 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
     let compared = in_parallel(&[all_captures(), cases()].concat(), |capture| {
         let mut reading = kraft::Reader::new().file(capture).start().expect("it is bundled");
         while reading.step() != kraft::ReadStep::End {}
-        let (has_secrets, ours, theirs) = (reading.has_secrets(), reading.report(), of_tshark(capture));
+        let has_secrets = reading.has_secrets();
+        let ours = reading.report();
+        let theirs = of_tshark(capture);
         if READ_BETTER.contains(&name(capture)) {
             assert!(ours.capture.messages > theirs.capture.messages);
             assert_eq!(
@@ -44,7 +46,8 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
                 (theirs.verdict, theirs.troubles.len())
             );
         } else if !has_secrets {
-            let (ours, theirs) = (json(&ours), json(&theirs));
+            let ours = json(&ours);
+            let theirs = json(&theirs);
             assert_eq!(
                 ours.lines().zip(theirs.lines()).find(|(ours, theirs)| ours != theirs),
                 None
@@ -75,7 +78,8 @@ fn both_hosts_see_the_same_on_connections_that_fail() {
             writer.close(&connection, End::Server);
         }),
         ("repeated", |writer, client| {
-            let (mut connection, request) = (asks(writer, client), request());
+            let mut connection = asks(writer, client);
+            let request = request();
             for seconds in [1, 2, 4, 8] {
                 writer.pause(Duration::from_secs(seconds));
                 writer.send_again(&mut connection, End::Client, request.len() as u32, &request);
@@ -113,7 +117,8 @@ fn of_command(arguments: &[&str]) -> Report {
 #[test]
 fn the_command_asks_tshark_for_a_file_with_secrets() {
     let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
-    let (whole, expected) = (fs::read(capture).expect("it is bundled"), of_tshark(capture));
+    let whole = fs::read(capture).expect("it is bundled");
+    let expected = of_tshark(capture);
     assert!(expected.capture.messages > 300);
     assert_eq!(of_command(&[&tshark().readable(capture)]), expected);
     let cut = of_command(&[&tshark().write("cut-with-secrets.pcapng", &whole[..whole.len() * 3 / 4 + 1])]);
@@ -142,7 +147,8 @@ fn taken_apart(capture: &Path, name: &str) -> (String, String) {
 #[cfg(target_os = "linux")]
 fn a_recording_contains_the_keys_of_its_program() {
     let capture = Path::new("captures/ok/tls13-kafka-4.4.pcapng");
-    let ((packets, keys), folder) = (taken_apart(capture, "to-record"), tshark().folder("record"));
+    let (packets, keys) = taken_apart(capture, "to-record");
+    let folder = tshark().folder("record");
     let script = format!(
         r#"cd '{}' && rm -f out* && printf '#!/bin/sh\ncat "{packets}"; exec sleep 60\n' >dumpcap && chmod +x dumpcap &&
         PATH=$PWD:'{}':$PATH kraft-story --json --record out -- sh -c 'cat "{keys}" >>"$SSLKEYLOGFILE"' && stat -c '%n %a' out* >&2"#,
@@ -170,7 +176,8 @@ fn the_command_passes_a_key_log_on() {
 
 #[test]
 fn both_hosts_give_the_same_page() {
-    let (capture, mut page) = (Path::new("captures/ok/failover-kafka-4.4.pcap"), Vec::new());
+    let capture = Path::new("captures/ok/failover-kafka-4.4.pcap");
+    let mut page = Vec::new();
     kraft::report(capture)
         .and_then(|report| report.write_html(&mut page))
         .expect("it is bundled");

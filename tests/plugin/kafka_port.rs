@@ -130,7 +130,8 @@ fn a_password_on_port_9092_is_not_shown() {
     let file = tshark().write("sasl-on-9092.pcap", &with_broker_on_port(&capture, 9093, KAFKA));
     let logins = ["-r", &file, "-Y", "kafka.request_key == 36", "-O", "kraft,kafka"];
     let details = |arguments: &[&str]| tshark().run(&[&logins, arguments].concat());
-    let (text, hex) = ("not-a-secret", "6e6f742d612d736563726574");
+    let text = "not-a-secret";
+    let hex = "6e6f742d612d736563726574";
     let is_shown = |details: &str| details.contains(text) || details.contains(hex);
     assert!(
         is_shown(&details(&["--disable-protocol", "kraft"])),
@@ -188,10 +189,8 @@ fn the_page_lists_the_old_filter_names_that_work() {
         .filter(|name| name.starts_with("kafka."))
         .collect();
     let file = tshark().readable(&case(CLIENTS));
-    let (any, fields) = (
-        Vec::from_iter(all.clone()).join(" or "),
-        all.iter().flat_map(|name| ["-e", name]),
-    );
+    let any = Vec::from_iter(all.clone()).join(" or ");
+    let fields = all.iter().flat_map(|name| ["-e", name]);
     let arguments: Vec<&str> = ["-r", &file, "-Y", &any, "-T", "fields"]
         .into_iter()
         .chain(fields)

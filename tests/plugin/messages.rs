@@ -108,10 +108,8 @@ fn compare(capture: &str, mut messages: impl Iterator<Item = Message>, trees: &P
             .filter(is_compared)
             .collect::<BTreeSet<_>>()
         {
-            let (ours, theirs) = (
-                ours.get(name).map_or(&[][..], |it| it),
-                theirs.get(name).map_or(&[][..], |it| it),
-            );
+            let ours = ours.get(name).map_or(&[][..], |it| it);
+            let theirs = theirs.get(name).map_or(&[][..], |it| it);
             assert!(
                 agree(name, ours, theirs),
                 "{capture}, {message}: {name} is {ours:?}, but in tshark {theirs:?}"

@@ -89,7 +89,8 @@ fn a_real_producer_is_found_on_another_port() {
 
 #[test]
 fn a_request_is_found_inside_a_segment() {
-    let (mut writer, mut connection) = (CaptureWriter::new(), Connection::midway(CLIENT, KAFKA));
+    let mut writer = CaptureWriter::new();
+    let mut connection = Connection::midway(CLIENT, KAFKA);
     send(&mut writer, &mut connection, Client, &burst()[FULL..]);
     answer_burst(&mut writer, &mut connection);
     let file = tshark().write("inside.pcap", &writer.finish());
@@ -98,7 +99,8 @@ fn a_request_is_found_inside_a_segment() {
 
 #[test]
 fn after_a_hole_over_a_header_the_next_request_is_found_inside_a_segment() {
-    let (mut writer, burst) = (CaptureWriter::new(), burst());
+    let mut writer = CaptureWriter::new();
+    let burst = burst();
     let mut connection = writer.open(CLIENT, ODD);
     let second = burst.len() / 4;
     send(&mut writer, &mut connection, Client, &burst[..second]);
@@ -124,7 +126,8 @@ fn a_connection_that_begins_with_another_protocol_is_not_searched() {
 
 #[test]
 fn the_rest_of_a_response_is_not_called_a_wrong_size() {
-    let (mut writer, mut connection) = (CaptureWriter::new(), Connection::midway(CLIENT, ODD));
+    let mut writer = CaptureWriter::new();
+    let mut connection = Connection::midway(CLIENT, ODD);
     send(&mut writer, &mut connection, Client, &request(VERSION, 2, "shop", 100));
     send(&mut writer, &mut connection, Server, &[0xff; 40]);
     send(&mut writer, &mut connection, Server, &response(VERSION, 2, 1));
@@ -135,7 +138,8 @@ fn the_rest_of_a_response_is_not_called_a_wrong_size() {
 /// A broker sends the beginning of a long response in a short segment. That one is whole, and the later ones are cut.
 #[test]
 fn each_cut_message_counts_once_and_is_paired() {
-    let (mut writer, mut connection) = (CaptureWriter::new(), Connection::midway(CLIENT, ODD));
+    let mut writer = CaptureWriter::new();
+    let mut connection = Connection::midway(CLIENT, ODD);
     for id in 1..=3 {
         send(
             &mut writer,

@@ -40,7 +40,8 @@ fn the_pages_show_real_output() {
         !is_bless || env::var_os("CI").is_none(),
         "texts are blessed by people, not by CI"
     );
-    let (mut wrong, mut compared) = (String::new(), 0);
+    let mut wrong = String::new();
+    let mut compared = 0;
     for path in pages() {
         let page = read(&path);
         let now = as_it_is(&page);
@@ -52,7 +53,8 @@ fn the_pages_show_real_output() {
                 .take_while(|(says, is)| says == is)
                 .count();
             let line = |page: &str| page.lines().nth(same).unwrap_or("(its end)").to_owned();
-            let (says, is) = (line(&page), line(&now));
+            let says = line(&page);
+            let is = line(&now);
             let _ = write!(wrong, "\n{}:{}\n  says {says}\n  is   {is}", path.display(), same + 1);
         }
     }
@@ -366,7 +368,8 @@ fn section(title: &str, messages: &[(&str, &MessageSpec)], out: &mut String) {
 
 /// `v1-v3`, `v2+`: the versions of a field, of those that its message has.
 fn versions(field: Versions, message: Versions) -> String {
-    let (first, last) = (field.first.max(message.first), field.last.min(message.last));
+    let first = field.first.max(message.first);
+    let last = field.last.min(message.last);
     if last == message.last {
         format!("v{first}+")
     } else {
@@ -589,7 +592,8 @@ fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
 #[test]
 fn the_profile_leaves_room_for_the_info_column() {
     const SMALL: u32 = 1280;
-    let (columns, widths) = (read(&profile().join("preferences")), read(&profile().join("recent")));
+    let columns = read(&profile().join("preferences"));
+    let widths = read(&profile().join("recent"));
     let formats = columns
         .lines()
         .filter_map(|line| line.strip_prefix('\t')?.split('"').nth(3));

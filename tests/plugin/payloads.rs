@@ -86,10 +86,8 @@ fn values_of_real_serializers_have_their_schema_ids() {
 
 #[test]
 fn internal_topics_have_no_schema_ids() {
-    let (file, any) = (
-        tshark().readable(Path::new(INTERNAL)),
-        "kraft.record.key.schema_id or kraft.record.value.schema_id",
-    );
+    let file = tshark().readable(Path::new(INTERNAL));
+    let any = "kraft.record.key.schema_id or kraft.record.value.schema_id";
     assert!(values(&file, "kraft", "kraft.record.key", &[]).len() > 50);
     assert_eq!(tshark().run(&["-r", &file, "-Y", any]), "");
 

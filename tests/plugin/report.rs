@@ -152,10 +152,8 @@ fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
     if filters.is_empty() {
         return;
     }
-    let (file, options) = (
-        tshark().readable(capture),
-        filters.iter().map(|filter| format!("-zio,phs,{filter}")),
-    );
+    let file = tshark().readable(capture);
+    let options = filters.iter().map(|filter| format!("-zio,phs,{filter}"));
     let options: Vec<String> = options.collect();
     let arguments: Vec<&str> = ["-q", "-r", &file]
         .into_iter()
@@ -178,7 +176,8 @@ fn assert_each_finds_a_frame(capture: &Path, filters: &[String]) {
 #[test]
 fn the_window_of_the_story_says_what_the_report_says() {
     in_parallel(&all_captures(), |capture| {
-        let (report, story) = (report(capture), diagnosis_table::sections(read_back(capture)));
+        let report = report(capture);
+        let story = diagnosis_table::sections(read_back(capture));
         for (part, title) in LISTS {
             // The line that says that there is no trouble has no filter.
             let rows: Vec<_> = section(&story, title).filter(|row| !row[5].is_empty()).collect();
@@ -247,7 +246,8 @@ fn bytes_are_counted_beyond_32_bits() {
     const SIZE: u32 = 100_000_000;
     let mut writer = CaptureWriter::new();
     for port in 40_000..40_050 {
-        let (mut line, mut request) = (writer.open(port, 9092), produce(1));
+        let mut line = writer.open(port, 9092);
+        let mut request = produce(1);
         request[..4].copy_from_slice(&(SIZE - 4).to_be_bytes());
         writer.send(&mut line, End::Client, &request);
     }

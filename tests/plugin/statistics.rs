@@ -55,7 +55,8 @@ fn recordings_give_their_golden_tables() {
 #[test]
 fn statistics_agree_with_the_protocol_tree() {
     in_parallel(&all_captures(), |capture| {
-        let (shown, printed) = (shown(capture), &totals(capture).statistics);
+        let shown = shown(capture);
+        let printed = &totals(capture).statistics;
         let (mut expected, without_api) = expected(&shown);
         let mut counted: BTreeMap<String, u32> = tree(printed).into_iter().collect();
         // The protocol tree does not tell which way a PDU without API goes.
@@ -115,10 +116,8 @@ fn a_filter_does_not_hide_that_a_request_was_answered() {
     ] {
         assert_eq!([row(&all, path), row(&asked, path)], [Some(0); 2], "{path}");
     }
-    let (requests, refused) = (
-        "Brokers/Broker 1/BrokerRegistration",
-        "Brokers/Broker 1/BrokerRegistration/Refused",
-    );
+    let requests = "Brokers/Broker 1/BrokerRegistration";
+    let refused = "Brokers/Broker 1/BrokerRegistration/Refused";
     assert_eq!(
         [&all, &asked, &answered].map(|rows| row(rows, requests)),
         [Some(6), Some(6), Some(0)]
@@ -424,7 +423,8 @@ fn error(code: i64) -> String {
 
 /// The counts that PDUs should have, by path, and the number of PDUs without an API.
 fn expected(shown: &[Pdu]) -> (BTreeMap<String, u32>, u32) {
-    let (findings, brokers) = (findings(), brokers(shown));
+    let findings = findings();
+    let brokers = brokers(shown);
     let mut counts = Counts::default();
     let mut without_api = 0;
     for pdu in shown {

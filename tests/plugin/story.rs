@@ -66,7 +66,8 @@ fn a_filter_chooses_which_repetitions_are_counted() {
         ("frame.number>200", (202, 343, 900)),
     ] {
         for passes in [&[][..], &["-2"]] {
-            let (file, json) = (tshark().readable(&recording), option("json", filter));
+            let file = tshark().readable(&recording);
+            let json = option("json", filter);
             let report = read(&[passes, &["-r", &file, "-z", &json]].concat());
             let is_it = |text: &str| text.contains("Node 2 is connected to a broker");
             let events = report.events.iter().filter(|it| is_it(&it.text));
@@ -221,7 +222,8 @@ fn tables(capture: &Path, options: &[&str], filter: &str) -> [Vec<String>; 2] {
 
 /// The tables, the story and the events.
 fn text_of_tables(capture: &Path, options: &[&str], filter: &str) -> String {
-    let (file, asked) = (tshark().readable(capture), TABLES.map(|table| option(table, filter)));
+    let file = tshark().readable(capture);
+    let asked = TABLES.map(|table| option(table, filter));
     let asked: Vec<&str> = asked.iter().flat_map(|asked| ["-z", asked]).collect();
     tshark().run(&[options, &["-q", "-r", &file], &asked].concat())
 }

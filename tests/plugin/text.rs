@@ -27,7 +27,8 @@ const OLD_BROKER: &str = "captures/ok/trouble-old-broker.pcap";
 #[test]
 fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
     in_parallel(&all_captures(), |capture| {
-        let (report, printed) = (read_back(capture), &totals(capture).statistics);
+        let report = read_back(capture);
+        let printed = &totals(capture).statistics;
         let expected = format!("\n{report}{}", table_of(&report, "events"));
         assert!(
             printed.ends_with(&expected),
@@ -122,10 +123,8 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
 #[test]
 fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
     let mut report = read_back(Path::new(OLD_BROKER));
-    (report.troubles, report.events) = (
-        vec![report.troubles[0].clone(); 5000],
-        vec![report.events[0].clone(); 3000],
-    );
+    report.troubles = vec![report.troubles[0].clone(); 5000];
+    report.events = vec![report.events[0].clone(); 3000];
     let [pipe, screen] = [Style::PLAIN, SCREEN].map(|style| text_of(&report, style));
     assert_eq!(
         [&pipe, &screen].map(|text| text.matches("Upgrade this broker").count()),
@@ -218,10 +217,8 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
 
 #[test]
 fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
-    let (report, file) = (
-        read_back(Path::new(OLD_BROKER)),
-        tshark().readable(Path::new(OLD_BROKER)),
-    );
+    let report = read_back(Path::new(OLD_BROKER));
+    let file = tshark().readable(Path::new(OLD_BROKER));
     let on_terminal = |size: &str, variables: &[&str]| {
         let script = format!("script -qec \"stty {size}; $* 2>/dev/null\" /dev/null");
         let under = [
@@ -235,14 +232,12 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
             .0
             .replace("\r\n", "\n")
     };
-    let (large, size) = (
-        Style {
-            width: Some(100),
-            height: Some(30),
-            color: false,
-        },
-        "cols 100 rows 30",
-    );
+    let large = Style {
+        width: Some(100),
+        height: Some(30),
+        color: false,
+    };
+    let size = "cols 100 rows 30";
     let colored = on_terminal(size, &["TERM=xterm"]);
     assert!(
         colored.contains("\n\x1b[31m  Broker 2: The broker supports"),

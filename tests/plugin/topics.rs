@@ -59,10 +59,8 @@ fn lua_dissectors_can_decode_keys_and_values() {
         end
         DissectorTable.get("kraft.topic.key"):add("codec-lz4", told)
     "#;
-    let (script, capture) = (
-        tshark().write("topics.lua", script.as_bytes()),
-        tshark().readable(Path::new(CODECS)),
-    );
+    let script = tshark().write("topics.lua", script.as_bytes());
+    let capture = tshark().readable(Path::new(CODECS));
     let arguments = [
         "-X",
         &format!("lua_script:{script}"),

@@ -112,7 +112,8 @@ fn other_protocols_with_a_length_prefix_are_left_alone() {
 /// Many connections in other protocols, to ports of nobody, of the plugin and of others. Nobody has used Kafka there.
 #[test]
 fn other_protocols_are_left_alone_on_every_port() {
-    let (mut writer, mut random) = (CaptureWriter::new(), Random::new());
+    let mut writer = CaptureWriter::new();
+    let mut random = Random::new();
     let ports = [5000, 8080, 19_092, 29_092, 33_000, 40_000, 44_818, 50_000];
     let openings = PROTOCOLS.iter().flat_map(|(_, make)| [make; 24]);
     for ((make, port), client) in openings.zip(ports.into_iter().cycle()).zip(61_000..) {
@@ -320,7 +321,8 @@ fn tls_behind_a_proxy_header_stays_tls() {
         .iter()
         .find(|(name, _)| *name == "TLS")
         .expect("it has a sample");
-    let (mut writer, mut random) = (CaptureWriter::new(), Random::new());
+    let mut writer = CaptureWriter::new();
+    let mut random = Random::new();
     let mut connection = writer.open(61_000, CONTROLLER);
     let header = b"PROXY TCP4 192.0.2.1 192.0.2.2 50000 9093\r\n";
     writer.send(

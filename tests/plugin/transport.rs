@@ -29,15 +29,13 @@ fn filter() -> String {
 
 /// Number, evidence, expert messages and repetitions of each frame in which something is said of its connection.
 fn said(file: &str, arguments: &[&str]) -> Vec<Vec<String>> {
-    let (filter, fields) = (
-        filter(),
-        [
-            "frame.number",
-            "kraft.evidence",
-            "_ws.expert.message",
-            "kraft.occurrences",
-        ],
-    );
+    let filter = filter();
+    let fields = [
+        "frame.number",
+        "kraft.evidence",
+        "_ws.expert.message",
+        "kraft.occurrences",
+    ];
     let fields: Vec<&str> = fields.iter().flat_map(|field| ["-e", field]).collect();
     let arguments = [&["-n", "-r", file, "-Y", &filter, "-T", "fields"], arguments, &fields].concat();
     tshark()

@@ -280,7 +280,8 @@ impl<'a> Drawing<'a> {
     /// Whether findings may stand there.
     fn leaf(&mut self, id: FieldId, at: u32, len: u32, value: FieldValue) -> bool {
         let field = schema::field(id).expect("a field of the schema");
-        let (filter, pdu) = (filter_of(field), self.top());
+        let filter = filter_of(field);
+        let pdu = self.top();
         let len = if field.style == FieldStyle::Aspect { 0 } else { len };
         match value {
             FieldValue::Int(_) if matches!(field.kind, FieldType::Float64) => {
@@ -437,7 +438,8 @@ fn generated(said: &Dissected, analysis: &Analysis) -> Vec<Item> {
     }
     if let Some(TimeDelta(ns)) = summary.response_time {
         let sign = if ns < 0 { "-" } else { "" };
-        let (ns, second) = (ns.unsigned_abs(), 1_000_000_000);
+        let ns = ns.unsigned_abs();
+        let second = 1_000_000_000;
         items.push(item(
             "kraft.time",
             0,

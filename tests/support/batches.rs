@@ -32,7 +32,9 @@ pub fn written(time_ms: i64, base_offset: i64, attributes: i16, count: i32, payl
     ]
     .concat();
     let length = (after_crc.len() + 9) as i32;
-    let (epoch, magic, crc) = (7i32.to_be_bytes(), [2u8], crc32c::crc32c(&after_crc).to_be_bytes());
+    let epoch = 7i32.to_be_bytes();
+    let magic = [2u8];
+    let crc = crc32c::crc32c(&after_crc).to_be_bytes();
     [
         &base_offset.to_be_bytes()[..],
         &length.to_be_bytes(),

@@ -113,7 +113,8 @@ fn lz4(plain: &[u8], covered_from: usize) -> Vec<u8> {
 /// So many zeros in a frame, four bytes for a block of them.
 pub fn zstd(zeros: usize) -> Vec<u8> {
     let mut frame = ZSTD_HEADER.to_vec();
-    let (full, rest) = (zeros / ZSTD_BLOCK, zeros % ZSTD_BLOCK);
+    let full = zeros / ZSTD_BLOCK;
+    let rest = zeros % ZSTD_BLOCK;
     for size in std::iter::repeat_n(ZSTD_BLOCK, full).chain([rest]) {
         frame.extend(&((size as u32) << 3 | 2).to_le_bytes()[..3]);
         frame.push(0);

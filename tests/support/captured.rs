@@ -49,7 +49,8 @@ impl PduObserver for Collector {
         let known = analysis.state.connection(connection);
         let [source, destination] =
             [sender, sender.other()].map(|side| address(known.endpoints[side as usize], analysis));
-        let (server, bytes) = (pdu.server.or(known.client.map(Side::other)), captured.to_vec());
+        let server = pdu.server.or(known.client.map(Side::other));
+        let bytes = captured.to_vec();
         let read = Captured {
             frame,
             time,

@@ -191,11 +191,9 @@ impl<'t> Consumer<'t> {
             .with_topics(vec![topic]);
         let mut response = fetched("orders", batches);
         let partition = &mut response.responses[0].partitions[0];
-        (
-            partition.log_start_offset,
-            partition.high_watermark,
-            partition.last_stable_offset,
-        ) = (start, end, self.unstable.unwrap_or(end));
+        partition.log_start_offset = start;
+        partition.high_watermark = end;
+        partition.last_stable_offset = self.unstable.unwrap_or(end);
         self.calls(12, &request, &response)
     }
 

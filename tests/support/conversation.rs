@@ -65,7 +65,9 @@ pub fn conversation(path: &Path) -> Conversation {
 
 /// The first pass of *Decode As*, for a capture in which the server has the lower port.
 fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analysis) {
-    let (mut pdus, mut ticks, mut connections) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let mut pdus = Vec::new();
+    let mut ticks = Vec::new();
+    let mut connections = BTreeMap::new();
     for (frame, (time, packet)) in iter::zip(1.., frames(path)) {
         let packet = SlicedPacket::from_ethernet(&packet).expect("it is whole");
         let (Some(NetSlice::Ipv4(ip)), Some(TransportSlice::Tcp(tcp))) = (packet.net, packet.transport) else {
@@ -75,12 +77,13 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
         let destination = SocketAddr::from((ip.header().destination(), tcp.destination_port()));
         let next = ConnectionId(connections.len() as u32);
         let connection = *connections.entry(source.port().max(destination.port())).or_insert(next);
-        let (time, bytes, server) = (Timestamp(time.as_nanos() as i64), tcp.payload().to_vec(), Some(Side::A));
-        let (length, begin) = (bytes.len() as u32, tcp.sequence_number());
-        let (data, acknowledges) = (
-            Some((begin, begin.wrapping_add(length))),
-            Some(tcp.acknowledgment_number()),
-        );
+        let time = Timestamp(time.as_nanos() as i64);
+        let bytes = tcp.payload().to_vec();
+        let server = Some(Side::A);
+        let length = bytes.len() as u32;
+        let begin = tcp.sequence_number();
+        let data = Some((begin, begin.wrapping_add(length)));
+        let acknowledges = Some(tcp.acknowledgment_number());
         let tick = TcpHeader {
             time,
             sender: side(source, destination),
@@ -125,7 +128,8 @@ pub fn remembering_nothing_of<'a>(pdus: impl IntoIterator<Item = &'a Captured>) 
     let ends = pdus
         .into_iter()
         .map(|read| (read.connection.0, in_order(read.source, read.destination)));
-    let (ends, mut analysis) = (ends.collect::<BTreeMap<_, _>>(), Analysis::new());
+    let ends = ends.collect::<BTreeMap<_, _>>();
+    let mut analysis = Analysis::new();
     for number in 0..ends.last_key_value().map_or(0, |(last, _)| last + 1) {
         analysis.state.add_connection(ends.get(&number).copied());
     }

@@ -85,7 +85,8 @@ struct Reads {
 impl Printer<'_> {
     /// Writes the nodes in `events`, which are siblings. With `numbered`, values are elements of an array.
     fn nodes(&mut self, mut events: &[TapeEvent], numbered: bool) {
-        let (mut index, outside) = (0, self.pdu);
+        let mut index = 0;
+        let outside = self.pdu;
         while !events.is_empty() {
             let (node, rest) = events.split_at(node_events(events).len());
             self.last.push(rest.is_empty());

@@ -219,9 +219,11 @@ pub fn flood(beginning: &str, pattern: &str, size: usize) -> Vec<u8> {
 
 /// The same in a used buffer: to get new memory takes longer than to decode it.
 pub fn write_flood(beginning: &str, pattern: &str, size: usize, message: &mut Vec<u8>) {
-    let (beginning, pattern) = (bytes_of(beginning), bytes_of(pattern));
+    let beginning = bytes_of(beginning);
+    let pattern = bytes_of(pattern);
     let size = size - (size - beginning.len()) % pattern.len();
-    let (start, end) = (4 + beginning.len(), 4 + size);
+    let start = 4 + beginning.len();
+    let end = 4 + size;
     message.clear();
     message.extend([&(size as u32).to_be_bytes()[..], &beginning, &pattern].concat());
     while message.len() < end {

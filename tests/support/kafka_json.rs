@@ -129,7 +129,8 @@ impl Walk {
 
     /// One tagged field, behind its tag and its size; gives the tag.
     fn tagged(&mut self, path: &str, before: i64, fields: &mut Vec<(String, &Value)>) -> Result<i64, String> {
-        let (tag, size) = (self.take(&join(path, "tag"))?, self.take(&join(path, "size"))?);
+        let tag = self.take(&join(path, "tag"))?;
+        let size = self.take(&join(path, "size"))?;
         let (Is::Int(tag), Is::Int(size)) = (tag.is, size.is) else {
             return Err(format!("{path} has no tag"));
         };
@@ -204,7 +205,9 @@ impl Walk {
         self.value(&join(path, "attributes"), &Value::from(0))?;
         self.value(&join(path, "timestampDelta"), &told["timestampDelta"])?;
         self.value(&join(path, "offsetDelta"), &told["offsetDelta"])?;
-        let (key, value, inside) = (join(path, "key"), join(path, "value"), &told["record"]);
+        let key = join(path, "key");
+        let value = join(path, "value");
+        let inside = &told["record"];
         match inside["control"].is_i64() {
             true => self.control(&key, &inside["control"])?,
             false => self.hex(&key, &told["key"])?,

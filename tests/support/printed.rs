@@ -55,7 +55,8 @@ pub fn printed(capture: &Path) -> &'static Printed {
 
 /// A run of its own that also prints the totals. The last `-z` is printed first.
 pub fn with_totals(capture: &Path, options: &[&str]) -> String {
-    let (file, statistics) = (tshark().readable(capture), statistics());
+    let file = tshark().readable(capture);
+    let statistics = statistics();
     let statistics: Vec<&str> = statistics.iter().map(String::as_str).collect();
     tshark().run(&[options, &["-r", &file], &statistics, &["-z", "expert,chat,kraft"]].concat())
 }

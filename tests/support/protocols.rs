@@ -52,7 +52,9 @@ pub const PROTOCOLS: [(&str, Opening); 41] = [
 
 fn http(random: &mut Random) -> Vec<u8> {
     let method = pick(random, &["GET", "POST", "PUT", "HEAD", "OPTIONS", "CONNECT"]);
-    let (path, host, agent) = (word(random, 1, 40), word(random, 3, 20), word(random, 3, 60));
+    let path = word(random, 1, 40);
+    let host = word(random, 3, 20);
+    let agent = word(random, 3, 60);
     format!("{method} /{path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: {agent}\r\nAccept: */*\r\n\r\n").into_bytes()
 }
 
@@ -105,7 +107,8 @@ fn nats(random: &mut Random) -> Vec<u8> {
 }
 
 fn tls(random: &mut Random) -> Vec<u8> {
-    let (hello, session) = (bytes(random, 32), bytes(random, 32));
+    let hello = bytes(random, 32);
+    let session = bytes(random, 32);
     let ciphers = random.below(40) * 2;
     let ciphers = parts(&[&be16(ciphers), &bytes(random, ciphers)]);
     let extensions = random.below(900);
@@ -187,7 +190,8 @@ fn mysql(random: &mut Random) -> Vec<u8> {
 fn mongodb(random: &mut Random) -> Vec<u8> {
     let length = random.below(400);
     let body = bytes(random, length);
-    let (request, code) = (random.below(1 << 20) as u32, [2004u32, 2013, 2012][random.below(3)]);
+    let request = random.below(1 << 20) as u32;
+    let code = [2004u32, 2013, 2012][random.below(3)];
     let total = body.len() as u32 + 16;
     parts(&[
         &total.to_le_bytes(),
@@ -199,7 +203,8 @@ fn mongodb(random: &mut Random) -> Vec<u8> {
 }
 
 fn cassandra(random: &mut Random) -> Vec<u8> {
-    let (version, stream) = (3 + random.below(3), random.below(128));
+    let version = 3 + random.below(3);
+    let stream = random.below(128);
     let code = [1, 5, 7, 11][random.below(4)];
     let body = parts(&[&be16(1), &be16(11), b"CQL_VERSION", &be16(5), b"3.0.0"]);
     parts(&[&[version as u8, 0], &be16(stream), &[code], &be32(body.len()), &body])
@@ -255,13 +260,15 @@ fn rocketmq(random: &mut Random) -> Vec<u8> {
 }
 
 fn smpp_bind(random: &mut Random) -> Vec<u8> {
-    let (bind, sequence) = ([1, 2, 9][random.below(3)], 1 + random.below(3));
+    let bind = [1, 2, 9][random.below(3)];
+    let sequence = 1 + random.below(3);
     smpp(random, bind, sequence, &[0x34, 0, 0, 0])
 }
 
 /// A connection that was open before the capture began: its sequence numbers have grown.
 fn smpp_submit(random: &mut Random) -> Vec<u8> {
-    let (command, sequence) = ([4, 5, 0x15][random.below(3)], random.below(1 << 22));
+    let command = [4, 5, 0x15][random.below(3)];
+    let sequence = random.below(1 << 22);
     smpp(random, command, sequence, &[0, 1, 1])
 }
 
@@ -288,18 +295,18 @@ fn smpp(random: &mut Random, command: usize, sequence: usize, rest: &[u8]) -> Ve
 }
 
 fn diameter(random: &mut Random) -> Vec<u8> {
-    let (code, flags) = (
-        [257, 258, 272, 280, 316][random.below(5)],
-        [0x80, 0x40, 0][random.below(3)],
-    );
+    let code = [257, 258, 272, 280, 316][random.below(5)];
+    let flags = [0x80, 0x40, 0][random.below(3)];
     let length = 4 * random.below(60);
-    let (ids, avps) = (bytes(random, 8), bytes(random, length));
+    let ids = bytes(random, 8);
+    let avps = bytes(random, length);
     let total = 20 + avps.len();
     parts(&[&be32(1 << 24 | total), &be32(flags << 24 | code), &be32(0), &ids, &avps])
 }
 
 fn thrift(random: &mut Random) -> Vec<u8> {
-    let (name, length) = (word(random, 1, 20), random.below(200));
+    let name = word(random, 1, 20);
+    let length = random.below(200);
     let arguments = bytes(random, length);
     let call = parts(&[
         &[0x80, 1, 0, 1],
@@ -312,7 +319,8 @@ fn thrift(random: &mut Random) -> Vec<u8> {
 }
 
 fn thrift_old(random: &mut Random) -> Vec<u8> {
-    let (name, length) = (word(random, 1, 20), random.below(200));
+    let name = word(random, 1, 20);
+    let length = random.below(200);
     let arguments = bytes(random, length);
     let call = parts(&[
         &be32(name.len()),
@@ -345,7 +353,8 @@ fn json(random: &mut Random) -> Vec<u8> {
 }
 
 fn protobuf(random: &mut Random) -> Vec<u8> {
-    let (name, id) = (word(random, 1, 30), random.below(128) as u8);
+    let name = word(random, 1, 30);
+    let id = random.below(128) as u8;
     let message = parts(&[
         &[8, id, 18, name.len() as u8],
         name.as_bytes(),
@@ -361,7 +370,8 @@ fn zookeeper(random: &mut Random) -> Vec<u8> {
 
 /// A client that comes back names the last transaction that it has seen: the leader's epoch and a counter.
 fn zookeeper_again(random: &mut Random) -> Vec<u8> {
-    let (epoch, counter) = (random.below(300), random.below(1 << 21));
+    let epoch = random.below(300);
+    let counter = random.below(1 << 21);
     zookeeper_connect(random, epoch, counter)
 }
 
@@ -382,7 +392,8 @@ fn zookeeper_connect(random: &mut Random, epoch: usize, counter: usize) -> Vec<u
 }
 
 fn gearman(random: &mut Random) -> Vec<u8> {
-    let (code, function) = (1 + random.below(36), word(random, 2, 20));
+    let code = 1 + random.below(36);
+    let function = word(random, 2, 20);
     let body = if random.below(3) == 0 {
         Vec::new()
     } else {
@@ -400,15 +411,20 @@ fn aerospike(random: &mut Random) -> Vec<u8> {
 }
 
 fn iscsi(random: &mut Random) -> Vec<u8> {
-    let (code, lun) = ([0x43, 0x01, 0x00, 0x40][random.below(4)], random.below(256));
+    let code = [0x43, 0x01, 0x00, 0x40][random.below(4)];
+    let lun = random.below(256);
     let segment = [0, 0, random.below(512)][random.below(3)];
-    let (tags, data) = (bytes(random, 32), bytes(random, segment));
+    let tags = bytes(random, 32);
+    let data = bytes(random, segment);
     parts(&[&[code, 0x80, 0, 0], &be32(segment), &be16(lun), &[0; 6], &tags, &data])
 }
 
 fn modbus(random: &mut Random) -> Vec<u8> {
-    let (unit, function) = (random.below(3) as u8, [1, 2, 3, 4, 6][random.below(5)]);
-    let (id, address, count) = (random.below(2000), random.below(5000), 1 + random.below(100));
+    let unit = random.below(3) as u8;
+    let function = [1, 2, 3, 4, 6][random.below(5)];
+    let id = random.below(2000);
+    let address = random.below(5000);
+    let count = 1 + random.below(100);
     parts(&[
         &be16(id),
         &be16(0),
@@ -444,7 +460,8 @@ fn dce_rpc(random: &mut Random) -> Vec<u8> {
 
 /// All numbers are little-endian, so the size prefix is large, and the rest mostly zero.
 fn ethernet_ip(random: &mut Random) -> Vec<u8> {
-    let (list, context) = ([1, 4, 0x63, 0x64][random.below(4)], bytes(random, 8));
+    let list = [1, 4, 0x63, 0x64][random.below(4)];
+    let context = bytes(random, 8);
     match random.below(3) {
         0 => parts(&[&[0x65, 0, 4], &[0; 9], &context, &[0; 4], &[1, 0, 0, 0]]),
         1 => parts(&[&[list, 0], &[0; 10], &context, &[0; 4]]),
@@ -453,7 +470,8 @@ fn ethernet_ip(random: &mut Random) -> Vec<u8> {
 }
 
 fn openflow(random: &mut Random) -> Vec<u8> {
-    let (version, id) = (1 + random.below(6) as u8, random.below(100));
+    let version = 1 + random.below(6) as u8;
+    let id = random.below(100);
     match random.below(3) {
         0 => parts(&[&[version, 0], &be16(8), &be32(id)]),
         1 => parts(&[
@@ -494,7 +512,8 @@ fn afp(random: &mut Random) -> Vec<u8> {
 }
 
 fn doip(random: &mut Random) -> Vec<u8> {
-    let (version, tester) = (1 + random.below(3) as u8, be16(0x0e00 + random.below(256)));
+    let version = 1 + random.below(3) as u8;
+    let tester = be16(0x0e00 + random.below(256));
     let activation = parts(&[&tester, &[random.below(2) as u8], &[0; 4]]);
     let reserved = vec![0; 4 * random.below(2)];
     parts(&[
@@ -507,7 +526,8 @@ fn doip(random: &mut Random) -> Vec<u8> {
 }
 
 fn fastcgi(random: &mut Random) -> Vec<u8> {
-    let (id, path) = (be16(1 + random.below(3)), word(random, 1, 100));
+    let id = be16(1 + random.below(3));
+    let path = word(random, 1, 100);
     let begin = parts(&[
         &[1, 1],
         &id,
@@ -530,7 +550,8 @@ fn fastcgi(random: &mut Random) -> Vec<u8> {
 fn dqlite(random: &mut Random) -> Vec<u8> {
     let le64 = |value: usize| (value as u64).to_le_bytes();
     let address = format!("127.0.0.1:{}", 1000 + random.below(9000));
-    let (kind, numbers) = (1 + random.below(5), 2 + random.below(5));
+    let kind = 1 + random.below(5);
+    let numbers = 2 + random.below(5);
     match random.below(2) {
         0 => parts(&[
             &le64(1),

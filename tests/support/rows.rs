@@ -67,7 +67,8 @@ pub fn rows<'a>(tape: &'a Tape, pdu: &'a [u8]) -> Vec<Row> {
                 ..
             } => {
                 let field = schema::field(id).expect("events are about fields");
-                let (path, is) = (path(&mut levels, id, field), opened(field, count));
+                let path = path(&mut levels, id, field);
+                let is = opened(field, count);
                 let numbered = matches!(is, Is::Array(_) | Is::Tags(_)).then_some(0);
                 let bytes = levels.last().map_or(pdu, |level| level.bytes);
                 levels.push(Level {

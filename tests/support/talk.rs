@@ -212,7 +212,8 @@ impl Talk {
 
     /// The beginning of an answer with this number of bytes, which does not end.
     pub fn begin_answer(&mut self, line: Line, size: u32) {
-        let (captured, sequence) = (&size.to_be_bytes(), Some((1, 5)));
+        let captured = &size.to_be_bytes();
+        let sequence = Some((1, 5));
         let segment = Segment {
             captured,
             length: 4,
@@ -298,12 +299,10 @@ impl Talk {
 
     /// Looks again at the message at this place.
     pub fn look_again(&mut self, index: usize) -> Tape {
-        let (
-            Dissected {
-                bytes, summary, about, ..
-            },
-            mut tape,
-        ) = (&self.said[index], Tape::new());
+        let Dissected {
+            bytes, summary, about, ..
+        } = &self.said[index];
+        let mut tape = Tape::new();
         self.analysis.dissect(
             &Pdu {
                 captured: bytes,

@@ -265,7 +265,8 @@ impl Tshark {
 
     /// A command of the user whose home folder has the plugin.
     fn with_home(&self, words: &[&str]) -> Command {
-        let (user, group) = (format!("--reuid={NOBODY}"), format!("--regid={NOBODY}"));
+        let user = format!("--reuid={NOBODY}");
+        let group = format!("--regid={NOBODY}");
         let as_nobody: &[&str] = if self.as_nobody {
             &["setpriv", &user, &group, "--clear-groups"]
         } else {

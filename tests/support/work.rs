@@ -112,7 +112,8 @@ impl Exchange {
             next: [1, 1],
         };
         let connections = (0..connections).map(connect).collect();
-        let (request, response) = (request.to_vec(), response.to_vec());
+        let request = request.to_vec();
+        let response = response.to_vec();
         Exchange {
             analysis,
             tape: Tape::new(),

@@ -283,12 +283,14 @@ impl Talk {
     }
 
     fn until(&mut self, size: usize, mut each: impl FnMut(&mut Talk, i32)) {
-        let (mut number, mut last) = (0, 0);
+        let mut number = 0;
+        let mut last = 0;
         let mut length = self.length();
         while length + last <= size {
             each(self, number);
             last = last.max(self.length() - length);
-            (number, length) = (number + 1, self.length());
+            number = number + 1;
+            length = self.length();
         }
     }
 
@@ -325,7 +327,8 @@ impl Talk {
     }
 
     fn flush(&mut self) {
-        let (from, bytes) = (self.waiting.0, std::mem::take(&mut self.waiting.1));
+        let from = self.waiting.0;
+        let bytes = std::mem::take(&mut self.waiting.1);
         for part in bytes.chunks(DATA) {
             self.writer.send(&mut self.line, from, part);
             self.written += HEADERS + part.len();

@@ -153,19 +153,16 @@ mod tests {
     fn the_manual_page_says_the_same_as_the_help() {
         let mut page = Vec::new();
         // A manual fills lines, unless they are indented.
-        let (manual, more) = (
-            clap_mangen::Man::new(Arguments::command().after_help(None::<&str>)),
-            MORE.split("\n\n"),
-        );
+        let manual = clap_mangen::Man::new(Arguments::command().after_help(None::<&str>));
+        let more = MORE.split("\n\n");
         manual.render(&mut page).expect("memory can be written");
         let mut page = String::from_utf8(page).expect("it is text");
         // The crate leaves the values out of the synopsis.
-        let (synopsis, description) = (page.find(".SH SYNOPSIS"), page.find(".SH DESCRIPTION"));
+        let synopsis = page.find(".SH SYNOPSIS");
+        let description = page.find(".SH DESCRIPTION");
         let (start, end) = synopsis.zip(description).expect("a manual has both");
-        let (command, record) = (
-            r"\fBkraft\-story\fR [\fIOPTIONS\fR]",
-            r"\fB\-\-record\fR \fIFILE\fR \-\- \fIPROGRAM\fR",
-        );
+        let command = r"\fBkraft\-story\fR [\fIOPTIONS\fR]";
+        let record = r"\fB\-\-record\fR \fIFILE\fR \-\- \fIPROGRAM\fR";
         page.replace_range(
             start..end,
             &format!(".SH SYNOPSIS\n{command} \\fIFILE\\fR...\n.br\n{command} {record}...\n"),

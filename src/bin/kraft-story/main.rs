@@ -69,18 +69,14 @@ fn tell(arguments: &Arguments) -> io::Result<Verdict> {
     arguments.keys.iter().try_for_each(|keys| open(keys).map(drop))?;
     let mut reading = reader(arguments)?.start()?;
     watch::read(&mut reading, arguments);
-    let (has_secrets, is_cut_short) = (
-        reading.has_secrets() || arguments.keys.is_some(),
-        pipe::has_left_input(),
-    );
+    let has_secrets = reading.has_secrets() || arguments.keys.is_some();
+    let is_cut_short = pipe::has_left_input();
     let mut report = reading.report();
     if is_cut_short {
-        let (text, remedy) = (
-            "Ctrl+C has ended the reading before the end of the capture"
-                .to_owned()
-                .into(),
-            String::new(),
-        );
+        let text = "Ctrl+C has ended the reading before the end of the capture"
+            .to_owned()
+            .into();
+        let remedy = String::new();
         report.add_not_read(NotRead {
             reason: NotReadReason::Limit,
             text,

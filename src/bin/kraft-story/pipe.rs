@@ -69,7 +69,8 @@ impl Read for Pipe {
         if self.chunk.position() == self.chunk.get_ref().len() as u64 {
             // Ctrl+C also ends the writer, maybe in the middle of a packet. That is the end of a capture, and no damage.
             let is_dying = INTERRUPTED.get().is_some_and(|at| at.elapsed() <= GRACE);
-            let (began, next) = (Instant::now(), self.chunks.recv_timeout(WAIT));
+            let began = Instant::now();
+            let next = self.chunks.recv_timeout(WAIT);
             if let Some(at) = INTERRUPTED.get() {
                 WAITED.fetch_add(began.max(*at).elapsed().as_micros() as u64, Ordering::Relaxed);
             }

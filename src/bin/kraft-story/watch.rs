@@ -36,7 +36,9 @@ pub fn read(reading: &mut IncrementalReader, arguments: &Arguments) {
 
 /// The bar is on standard error, and only if that is a terminal.
 fn with_progress(reading: &mut IncrementalReader) {
-    let (began, mut bar, mut shown) = (Instant::now(), None, 0);
+    let began = Instant::now();
+    let mut bar = None;
+    let mut shown = 0;
     while next(reading).is_some() {
         let (position, size) = reading.progress();
         if position != std::mem::replace(&mut shown, position) && began.elapsed() > BRIEF {
@@ -62,7 +64,10 @@ fn progress_bar(size: Option<u64>) -> ProgressBar {
 
 /// Looks for news after each second of the capture, and when it falls silent. If that is dear, it takes a tenth of the time at most.
 fn follow(reading: &mut IncrementalReader, style: Style, out: &mut impl Write) -> io::Result<()> {
-    let (mut looked_at, mut rests_until, mut has_read, mut has_told) = (Timestamp(0), Instant::now(), false, false);
+    let mut looked_at = Timestamp(0);
+    let mut rests_until = Instant::now();
+    let mut has_read = false;
+    let mut has_told = false;
     loop {
         let step = next(reading);
         let is_due = match step {
@@ -71,12 +76,11 @@ fn follow(reading: &mut IncrementalReader, style: Style, out: &mut impl Write) -
         };
         has_read |= step != Some(ReadStep::WouldBlock);
         if step.is_none() || (is_due && Instant::now() >= rests_until) {
-            let (began, news) = (Instant::now(), reading.problem_updates());
-            (rests_until, has_read, has_told) = (
-                began + began.elapsed().saturating_sub(CHEAP) * 10,
-                false,
-                has_told || !news.is_empty(),
-            );
+            let began = Instant::now();
+            let news = reading.problem_updates();
+            rests_until = began + began.elapsed().saturating_sub(CHEAP) * 10;
+            has_read = false;
+            has_told = has_told || !news.is_empty();
             looked_at = if let Some(ReadStep::Frame(time)) = step {
                 time
             } else {

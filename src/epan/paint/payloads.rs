@@ -67,10 +67,8 @@ impl Painter<'_> {
         let Some((field, hf)) = schema::field(id).and_then(|field| Some((field, registered.hf(field)?))) else {
             return;
         };
-        let (bytes, start) = (
-            payload(self.pdu, place.at, place.len, prefix),
-            place.at + u32::from(prefix),
-        );
+        let bytes = payload(self.pdu, place.at, place.len, prefix);
+        let start = place.at + u32::from(prefix);
         let mut tree = self.tree();
         // SAFETY: as the caller promises.
         unsafe {

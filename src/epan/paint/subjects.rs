@@ -203,7 +203,8 @@ impl<'p> Painter<'p> {
 
     unsafe fn hide_number(&self, field: Option<(HeaderField, sys::ftenum)>, n: i64) {
         let Some((hf, kind)) = field else { return };
-        let (tree, tvb) = (self.root, self.packet.tvb);
+        let tree = self.root;
+        let tvb = self.packet.tvb;
         // SAFETY: as the caller promises. The function fits the type of the field.
         unsafe {
             sys::kraft_set_hidden(match kind {

@@ -138,7 +138,8 @@ impl Chart {
 
     /// The chart as SVG, with at most so many times on its axis.
     fn draw(&self, timeline: &Timeline, (axis, ticks): (&TimeAxis, i64), size: (u32, u32)) -> DrawResult<String> {
-        let (mut svg, ticks) = (String::new(), axis.ticks(ticks));
+        let mut svg = String::new();
+        let ticks = axis.ticks(ticks);
         // The library needs whole numbers to take marks from a list.
         let x = |percent: f64| (percent * 100.0).round() as i32;
         let time = |at: &i32| {

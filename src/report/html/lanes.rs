@@ -44,7 +44,8 @@ const fn look(state: LaneState) -> (&'static str, &'static str) {
 
 /// The section, unless there is nothing to draw.
 pub(super) fn section(report: &Report, axis: &TimeAxis, room: PageLimits) -> Markup {
-    let ([troubles, earlier, _], lanes) = (report.lists(), &report.timeline.lanes);
+    let [troubles, earlier, _] = report.lists();
+    let lanes = &report.timeline.lanes;
     // An open trouble lasts until the end, however long ago it was last seen.
     let lists = [(troubles, report.capture.end), (earlier, None)];
     let shown = &lanes[..lanes.len().min(room.lanes)];

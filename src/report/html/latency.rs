@@ -122,10 +122,8 @@ mod tests {
             .columns
             .iter()
             .filter_map(|(name, _)| name.strip_suffix(" %"));
-        let (mut in_table, mut in_bars) = (
-            shares.map(str::to_lowercase).collect::<Vec<_>>(),
-            PHASES.map(|(name, ..)| name),
-        );
+        let mut in_table = shares.map(str::to_lowercase).collect::<Vec<_>>();
+        let mut in_bars = PHASES.map(|(name, ..)| name);
         in_table.sort_unstable();
         in_bars.sort_unstable();
         assert_eq!(in_table, in_bars);

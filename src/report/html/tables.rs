@@ -32,7 +32,8 @@ pub(super) fn sections(report: &Report, room: PageLimits) -> Markup {
 /// If not all rows fit, those with a *Why* get the room first. Empty columns are left out, and so are shares that nobody has.
 fn table(layout: &TableSection, rows: &[Cells], room: PageLimits) -> Markup {
     let has = |row: &Cells, key: &str| row.get(key).is_some_and(|cell| *cell != Cell::Unknown);
-    let (keys, mut shown) = (layout.keys(), rows.iter().collect::<Vec<_>>());
+    let keys = layout.keys();
+    let mut shown = rows.iter().collect::<Vec<_>>();
     if rows.len() > room.rows {
         shown.sort_by_key(|row| !has(row, "why"));
         shown.truncate(room.rows);

@@ -88,7 +88,8 @@ impl Table for ClientTable {
         });
         let said @ [software, _] = said(connection, analysis);
         if software.is_some() || connection == row.connection {
-            (row.connection, row.said) = (connection, said);
+            row.connection = connection;
+            row.said = said;
         }
         row.requests += u32::from(seen.direction == Direction::Request);
         row.errors += u32::from(seen.traffic.error.is_some());

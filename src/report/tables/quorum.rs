@@ -106,7 +106,8 @@ fn write_cluster_of(member: QuorumNodeId, analysis: &Analysis, out: &mut Redacta
 
 impl NodeRow {
     fn new(member: QuorumNodeId, last_seen: FrameRef) -> NodeRow {
-        let (votes, pre_votes) = (VoteCounts::default(), VoteCounts::default());
+        let votes = VoteCounts::default();
+        let pre_votes = VoteCounts::default();
         NodeRow {
             member,
             address: None,
@@ -127,13 +128,15 @@ impl NodeRow {
         let Some(kind) = SENDER.iter().position(is_it) else {
             return;
         };
-        (self.last_seen, self.sent) = (seen.frame_ref, self.sent | 1 << kind);
+        self.last_seen = seen.frame_ref;
+        self.sent = self.sent | 1 << kind;
         self.address.get_or_insert(Endpoint::host_only(seen.client.host));
     }
 
     /// Counts a response of the node.
     fn count_response(&mut self, seen: &TappedPdu) {
-        (self.last_seen, self.address) = (seen.frame_ref, Some(seen.server));
+        self.last_seen = seen.frame_ref;
+        self.address = Some(seen.server);
     }
 
     fn ballot(&mut self, round: ElectionRound) -> &mut VoteCounts {

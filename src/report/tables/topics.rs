@@ -43,7 +43,8 @@ impl TopicThroughput {
             .span
             .map(|(first, last)| (first, self.span.map_or(last, |(_, last)| last)))
             .or(self.span);
-        (self.records, self.bytes) = (self.records + earlier.records, self.bytes + earlier.bytes);
+        self.records = self.records + earlier.records;
+        self.bytes = self.bytes + earlier.bytes;
         earlier.clients.into_iter().for_each(|client| self.add_client(client));
     }
 
@@ -59,7 +60,8 @@ impl TopicThroughput {
             .span
             .map_or(0.0, |(first, last)| (last.time - first.time).as_secs_f64());
         if seconds >= 1.0 && self.bytes > 0 {
-            let (records, bytes) = (self.records as f64 / seconds, self.bytes as f64 / seconds);
+            let records = self.records as f64 / seconds;
+            let bytes = self.bytes as f64 / seconds;
             let _ = write!(out.text, "{records:.1} records, {:.1} kB", bytes / 1e3);
         }
     }

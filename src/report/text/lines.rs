@@ -78,7 +78,8 @@ impl Lines {
 
     /// Adds a line as it is. All text passes here, so that no control character does: JSON may come from anywhere.
     pub(crate) fn line(&mut self, look: TextStyle, text: &str) {
-        let (look, text) = (if self.style.color { look } else { NORMAL }, sanitize(text));
+        let look = if self.style.color { look } else { NORMAL };
+        let text = sanitize(text);
         self.all.push(format!("{look}{}{look:#}", text.trim_end()));
     }
 

@@ -130,10 +130,8 @@ impl Report {
         } else {
             "Kafka"
         };
-        let (start, end) = (
-            TimeFormat { has_date: true }.seconds(capture.start?),
-            self.time_format().seconds(capture.end?),
-        );
+        let start = TimeFormat { has_date: true }.seconds(capture.start?);
+        let end = self.time_format().seconds(capture.end?);
         Some(format!("{what}, {start} to {end} UTC: {}", numbers.join(", ")))
     }
 
@@ -171,7 +169,9 @@ impl Display for Report {
 impl ProblemUpdate {
     /// Writes that a trouble has begun, with its remedy, or that it has ended.
     pub fn write_text(&self, style: Style, out: &mut impl io::Write) -> io::Result<()> {
-        let (trouble, mut lines, clock) = (&self.problem, Lines::new(style), TimeFormat { has_date: false });
+        let trouble = &self.problem;
+        let mut lines = Lines::new(style);
+        let clock = TimeFormat { has_date: false };
         let text = with_full_stop(&trouble.text);
         if let Some(ended) = self.resolved_at {
             lines.paragraph(
@@ -202,7 +202,8 @@ impl Entry {
 
     /// `12:04:21 to 12:05:10, 11 times, first in frame 62.`
     pub(crate) fn when(&self, clock: TimeFormat) -> String {
-        let (times, frame) = (clock.range(self.first_time, self.last_time), self.first_frame);
+        let times = clock.range(self.first_time, self.last_time);
+        let frame = self.first_frame;
         match self.count {
             1 => format!("{times}, frame {frame}."),
             count => format!("{times}, {count} times, first in frame {frame}."),
@@ -296,7 +297,8 @@ impl<'a> ReportWriter<'a> {
         } else {
             title.to_owned()
         };
-        let (entries, mut shown) = (others, 0);
+        let entries = others;
+        let mut shown = 0;
         for entry in entries.iter().take(MAX_ENTRIES_SHOWN) {
             let lines = entry.lines(self.report.time_format(), self.style);
             let above = if shown == 0 { 2 } else { 1 };
@@ -316,7 +318,8 @@ impl<'a> ReportWriter<'a> {
 
     /// The last events, without what the entries say. Returns the number of those that have no room.
     fn history(&mut self) -> usize {
-        let (news, mut needed) = (self.report.events_without_repeats(), self.lines.count() + 2);
+        let news = self.report.events_without_repeats();
+        let mut needed = self.lines.count() + 2;
         let last = news
             .iter()
             .rev()

@@ -62,7 +62,8 @@ impl LaneBuilder {
 
     /// Counts a PDU.
     pub(super) fn add_pdu(&mut self, seen: &TappedPdu, state: &State) {
-        let ([node, server], time) = (seen.nodes(state), seen.frame_ref.time);
+        let [node, server] = seen.nodes(state);
+        let time = seen.frame_ref.time;
         let is_request = seen.direction == Direction::Request;
         if let Some(node) = node.filter(|_| is_request && seen.is_replication()) {
             self.track(TrackKey::Node(node)).state = LaneState::Follower;

@@ -50,7 +50,8 @@ pub(super) struct MetricsBuilder {
 impl MetricsBuilder {
     /// Counts the PDU that a selection has just got.
     pub(super) fn add_pdu(&mut self, seen: &TappedPdu, selection: &Selection) {
-        let (written, read) = (selection.records_produced, selection.records_consumed);
+        let written = selection.records_produced;
+        let read = selection.records_consumed;
         let before = std::mem::replace(&mut self.records, (written, read));
         let time = seen.latency().filter(|_| !seen.is_replication());
         let sums = IntervalTotals {

@@ -146,7 +146,8 @@ impl TimelineBuilder {
         if state.coverage.frames == 0 {
             return Timeline::default();
         }
-        let (start, end) = (state.coverage.start.min(state.now), state.coverage.start.max(state.now));
+        let start = state.coverage.start.min(state.now);
+        let end = state.coverage.start.max(state.now);
         let (start, end) = self
             .span
             .map_or((start, end), |(first, last)| (first.min(start), last.max(end)));

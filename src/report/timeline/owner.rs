@@ -95,10 +95,8 @@ impl LaneOwner {
                 id: (id, cluster),
                 is_second,
             } => {
-                let (what, second) = (
-                    if only_reads { "Node" } else { "Controller" },
-                    if is_second { ", second process" } else { "" },
-                );
+                let what = if only_reads { "Node" } else { "Controller" };
+                let second = if is_second { ", second process" } else { "" };
                 say!("{what} {id}{of}{second}", what, id, of = of(cluster), second)
             }
             LaneOwner::Broker((id, cluster), listener) => {

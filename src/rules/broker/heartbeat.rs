@@ -123,7 +123,8 @@ fn heartbeat_gap(case: &RuleContext, report: &mut Reporter) {
     if case.message.int(BROKER_EPOCH) != Some(pulse.last.epoch) {
         return;
     }
-    let (state, now) = (case.state, case.now);
+    let state = case.state;
+    let now = case.now;
     // A controller that restarts starts new sessions, so no broker is fenced.
     let was_cut_off = state
         .servers
@@ -155,10 +156,8 @@ fn broker(case: &RuleContext) -> i32 {
 }
 
 fn stale_epoch(case: &RuleContext, report: &mut Reporter) {
-    let (accepted, found) = (
-        case.broker.and_then(|broker| broker.accepted),
-        case.message.find(BROKER_EPOCH),
-    );
+    let accepted = case.broker.and_then(|broker| broker.accepted);
+    let found = case.message.find(BROKER_EPOCH);
     if let (Some(accepted), Some((found, epoch))) = (accepted, found.and_then(|found| Some((found, found.int()?)))) {
         if epoch != accepted.epoch {
             let id = broker(case);
@@ -213,7 +212,8 @@ fn answer(case: &RuleContext) -> Option<HeartbeatResponse> {
 }
 
 fn stale_broker_epoch(case: &RuleContext, report: &mut Reporter) {
-    let (place, id) = (case.error_place(), broker(case));
+    let place = case.error_place();
+    let id = broker(case);
     let given = case.broker.and_then(|broker| broker.accepted);
     let sent = beat(case).map(|beat| beat.epoch);
     let cause = (case.subject, sent, given.map(|given| Some(given.epoch) == sent));

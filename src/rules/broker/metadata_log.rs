@@ -76,10 +76,8 @@ fn fenced(case: &RuleContext, report: &mut Reporter) {
             .and_then(|cluster| case.state.broker_key_for_log(cluster, broker));
         let known = known.and_then(|(cluster, broker)| case.state.broker(cluster, broker));
         let beat = known.and_then(|known| known.heartbeat);
-        let (seen, has_asked) = (
-            beat.map(|beat| beat.request),
-            beat.is_some_and(|beat| beat.history.last.is_leaving),
-        );
+        let seen = beat.map(|beat| beat.request);
+        let has_asked = beat.is_some_and(|beat| beat.history.last.is_leaving);
         match controller(case, entry) {
             Some(controller) => {
                 let why = if has_asked {

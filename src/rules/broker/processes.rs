@@ -89,7 +89,8 @@ impl RegisteredProcess {
 /// incarnation id, and the broker id.
 fn registered_process(case: &RuleContext, wanted: RegisteredProcess) -> Option<(AcceptedRegistration, ByteRange, i32)> {
     let (broker, (_, id)) = case.broker.zip(case.subject)?;
-    let (before, now) = (broker.accepted.as_ref()?, case.message.find(INCARNATION_ID)?);
+    let before = broker.accepted.as_ref()?;
+    let now = case.message.find(INCARNATION_ID)?;
     let is_it = now.uuid() != Some(before.incarnation) && RegisteredProcess::of(case, broker) == wanted;
     is_it.then(|| (*before, now.range(), id))
 }
@@ -104,7 +105,8 @@ fn another_process(case: &RuleContext, report: &mut Reporter) {
     let Some((before, place, id)) = registered_process(case, RegisteredProcess::Unknown) else {
         return;
     };
-    let (there, here) = (before.origin.listener, origin(case).listener);
+    let there = before.origin.listener;
+    let here = origin(case).listener;
     if there.is_known() && there != here {
         let cause = say!(
             "Broker {id} is still registered at {there}: is this a second broker, or a restart after a crash?",

@@ -185,7 +185,8 @@ fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
         );
     }
     if let Some((level, seen)) = too_old_for_log_dirs(case) {
-        let (version, level) = (case.version, Argument::Level(level));
+        let version = case.version;
+        let level = Argument::Level(level);
         report.find(
             ByteRange::WHOLE_PDU,
             Some(seen),
@@ -215,7 +216,8 @@ fn finalized_metadata_version(case: &RuleContext) -> Option<(i64, PduId)> {
 fn reserved_log_dir(case: &RuleContext, report: &mut Reporter) {
     for (found, id) in directories(case) {
         // Kafka's DirectoryId reserves ids whose upper half is 0 and whose lower half is less than 100 (as signed numbers).
-        let (high, low) = ((u128::from_be_bytes(id) >> 64) as i64, u128::from_be_bytes(id) as i64);
+        let high = (u128::from_be_bytes(id) >> 64) as i64;
+        let low = u128::from_be_bytes(id) as i64;
         if let (0, i64::MIN..100) = (high, low) {
             let directory = Argument::Uuid(id);
             report.find(
@@ -306,8 +308,10 @@ fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
     let Some((_, list)) = case.message.count(FEATURES) else {
         return;
     };
-    let (offered, mut ranges) = (features(case), 0);
-    let (mut first_missing, mut missing) = (None, 0_usize);
+    let offered = features(case);
+    let mut ranges = 0;
+    let mut first_missing = None;
+    let mut missing = 0_usize;
     for (feature, level, seen) in finalized(case).filter(|(_, level, _)| *level != 0) {
         let name = case.state.names.bytes(feature);
         let is_metadata_version = *name == *METADATA_VERSION;

@@ -288,7 +288,8 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
 
 /// The server is not the active controller. Heartbeats have the same error.
 pub(crate) fn not_controller(case: &RuleContext, report: &mut Reporter) {
-    let (place, server) = (case.error_place(), case.server);
+    let place = case.error_place();
+    let server = case.server;
     let cluster = case.subject.map(|(cluster, _)| cluster);
     if let Some((nodes, first)) =
         cluster.and_then(|cluster| case.state.controllers.get(&cluster)?.all_not_controller(case.server))
@@ -341,7 +342,8 @@ fn holder(case: &RuleContext, waiting: &Registration) -> Option<(RegistrationOri
 }
 
 fn duplicate(case: &RuleContext, report: &mut Reporter) {
-    let (place, timeout) = (case.error_place(), timeout(case));
+    let place = case.error_place();
+    let timeout = timeout(case);
     if allowed_shutdown(case).is_some() {
         return;
     }
@@ -352,7 +354,9 @@ fn duplicate(case: &RuleContext, report: &mut Reporter) {
     let Some((_, waiting)) = waiting(case) else {
         return report.find(place, None, say!("This node.id is taken").symptom(), taken);
     };
-    let (id, here, holder) = (waiting.broker, waiting.origin, holder(case, waiting));
+    let id = waiting.broker;
+    let here = waiting.origin;
+    let holder = holder(case, waiting);
     let rival = case
         .broker
         .and_then(Broker::heartbeat_despite_duplicate)
@@ -402,7 +406,8 @@ fn session_lingers(case: &RuleContext, report: &mut Reporter) {
     let Some((answer, (_, waiting))) = allowed_shutdown(case).zip(waiting(case)) else {
         return;
     };
-    let (id, timeout) = (waiting.broker, timeout(case));
+    let id = waiting.broker;
+    let timeout = timeout(case);
     report.find(
         case.error_place(),
         Some(answer),
@@ -428,7 +433,8 @@ fn migration(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn other_cluster(case: &RuleContext, report: &mut Reporter) {
-    let (place, server) = (case.error_place(), case.server);
+    let place = case.error_place();
+    let server = case.server;
     let compare = "Compare cluster.id in meta.properties on both";
     let Some((_, &Registration { cluster: meant, .. })) = waiting(case) else {
         let cause = say!("Controller {server} belongs to another cluster than the broker", server);

@@ -92,13 +92,11 @@ fn never_connects(case: &RuleContext, report: &mut Reporter) {
     if case.state.activity_of(known).next().is_some() || !(is_unknown || is_in_vain(case, known, search)) {
         return;
     }
-    let (client, address) = (
-        case.client,
-        Endpoint {
-            host: case.name(NameKind::Host, name),
-            port,
-        },
-    );
+    let client = case.client;
+    let address = Endpoint {
+        host: case.name(NameKind::Host, name),
+        port,
+    };
     let cause = say!(
         "{client} does not connect to {address}, which broker {id} advertises",
         client,
@@ -190,7 +188,8 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
         .map(|it| it.subject.who)
         .collect();
     let conclude = |(client, known): (ClientKey, &Client)| {
-        let (who, other) = (Who::Client(client), known.other_cluster.as_deref()?);
+        let who = Who::Client(client);
+        let other = known.other_cluster.as_deref()?;
         let does = match other.topic_in_both {
             Some(topic) => say!("writes topic {topic} in", topic),
             None => refused.contains(&who).then(|| say!("gets its metadata from"))?,

@@ -72,7 +72,8 @@ fn no_topic(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     let (topic, settings) = TOPICS[usize::from(!is_group)];
-    let (who, brokers) = (the_client(case.client), if count == 1 { "broker" } else { "brokers" });
+    let who = the_client(case.client);
+    let brokers = if count == 1 { "broker" } else { "brokers" };
     let cause = say!(
         "{who} finds no coordinator: {topic} likely cannot be created on {count} {brokers}",
         who,
@@ -117,7 +118,8 @@ fn no_member(case: &RuleContext, report: &mut Reporter) {
         .and_then(|client| client.membership)
         .is_some_and(|it| it.join_count > 0);
     if let Some(asked) = commit.1.filter(|asked| asked.member.is_none() && !was_member) {
-        let (who, group) = (the_client(case.client), asked.group);
+        let who = the_client(case.client);
+        let group = asked.group;
         let cause = say!(
             "{who} cannot commit offsets of group {group}: it is no member, and the group has some",
             who,

@@ -38,7 +38,8 @@ fn producer_fenced(case: &RuleContext, report: &mut Reporter) {
     let Some(id) = case.known_client().and_then(|client| client.transactional_id) else {
         return;
     };
-    let (client, producer) = (case.client, case.state.clients.producers.get(&id));
+    let client = case.client;
+    let producer = case.state.clients.producers.get(&id);
     let own = "Give each instance of the application a transactional.id of its own";
     let other = producer.and_then(|producer| match producer.client {
         other if other == client => producer.is_repeated.then_some(Argument::Term("another instance")),

@@ -70,7 +70,8 @@ fn truncated(state: &State, _: &Journal) -> Vec<Conclusion> {
             response: seen,
         },
     ): (TopicPartition, &Truncation)| {
-        let (from, to) = (Argument::Measure(from), Argument::Measure(to));
+        let from = Argument::Measure(from);
+        let to = Argument::Measure(to);
         let cause = say!(
             "Partition {target} has lost records: it had reached offset {from}, and then ended at {to}",
             target,

@@ -98,7 +98,8 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
         return;
     }
     for refusal in case.errors.with_code(GONE) {
-        let (client, topic) = (case.client, topic(refusal.topic));
+        let client = case.client;
+        let topic = topic(refusal.topic);
         let cause = say!(
             "Records of {topic} were likely deleted before {client} read them: its offset is out of range",
             topic,
@@ -113,7 +114,8 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
 
 fn lock_expired(case: &RuleContext, report: &mut Reporter) {
     for refusal in case.errors.with_code(UNLOCKED) {
-        let (client, topic) = (case.client, topic(refusal.topic));
+        let client = case.client;
+        let topic = topic(refusal.topic);
         let cause = say!(
             "{client} acknowledges records of {topic} too late: their lock has likely expired",
             client,

@@ -34,7 +34,8 @@ pub(crate) static STAYS_OPEN: EndCheck = EndCheck {
 
 /// The open transaction that a consumer has seen for long, and whether it is held back by it.
 fn standing(reading: &ConsumedPartition, state: &State) -> Option<(RepeatedOffset, bool)> {
-    let (open, last) = (**reading.open_transaction.as_ref()?, reading.last?);
+    let open = **reading.open_transaction.as_ref()?;
+    let last = reading.last?;
     let connection = state.connection(last.on.0);
     // In a session, a response that leaves the partition out says that nothing has changed.
     let is_watched = connection.fetch_config.has_session && connection.fetch_offsets.get(&last.on.1).is_some();

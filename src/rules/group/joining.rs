@@ -82,7 +82,8 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
         }
         _ => say!("Two consumers"),
     };
-    let (group, id) = (asked.group, instance);
+    let group = asked.group;
+    let id = instance;
     let cause = say!(
         "{both} have the same group.instance.id in group {group}: {id}",
         both,
@@ -96,7 +97,9 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
 fn no_common_assignor(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let Some(assignors) = asked.assignors else { return };
-    let (who, group, own) = (consumer(case.client), asked.group, assignors);
+    let who = consumer(case.client);
+    let group = asked.group;
+    let own = assignors;
     let cause = say!(
         "{who} cannot join group {group}: other members do not support its assignors ({own})",
         who,

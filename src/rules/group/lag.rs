@@ -56,7 +56,8 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     for fetched in partitions.iter().filter(|fetched| fetched.lag() > 0) {
-        let (now, target) = (LagSample::of(fetched, case.now), fetched.target);
+        let now = LagSample::of(fetched, case.now);
+        let target = fetched.target;
         let pace = known.partitions.get(&target).and_then(|progress| progress.fetch_trend);
         if pace.is_some_and(|pace| now.lag >= pace.last.lag && pace.is_behind(now)) {
             let cause = say!(

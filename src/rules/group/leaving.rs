@@ -109,7 +109,8 @@ fn poll_too_late(case: &RuleContext, report: &mut Reporter) {
         let (client, limits) = member.map_or((case.client, request.timeouts), |member| {
             (member.client, member.timeouts)
         });
-        let (who, limit) = (consumer(client), shown(limits.max_poll_interval));
+        let who = consumer(client);
+        let limit = shown(limits.max_poll_interval);
         let cause = say!(
             "{who} left group {group}: it did not call poll() within max.poll.interval.ms{limit}",
             who,
@@ -133,11 +134,9 @@ fn member_in_circle(case: &RuleContext, report: &mut Reporter) {
             .is_some_and(|it| it.is_in_rejoin_loop(case.connection))
     };
     if request.action == MemberAction::Join && goes_in_circles() {
-        let (who, group, limit) = (
-            consumer(case.client),
-            case.name(NameKind::Group, request.group),
-            shown(request.timeouts.max_poll_interval),
-        );
+        let who = consumer(case.client);
+        let group = case.name(NameKind::Group, request.group);
+        let limit = shown(request.timeouts.max_poll_interval);
         let cause = say!(
             "{who} leaves group {group} and joins again and again: it likely calls poll() too late for max.poll.interval.ms{limit}",
             who,
@@ -153,7 +152,8 @@ fn member_silent(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, response)) = answer(case) else { return };
     let group = asked.group;
     let mut removed = |client: ClientKey, place, limits: MemberTimeouts| {
-        let (who, limit) = (consumer(client), shown(limits.session));
+        let who = consumer(client);
+        let limit = shown(limits.session);
         let cause = say!(
             "{who} was removed from group {group}: it sent no heartbeat within the session timeout{limit}",
             who,
@@ -190,7 +190,8 @@ fn commit_after_leave(case: &RuleContext, report: &mut Reporter) {
         .and_then(|client| client.membership)
         .is_some_and(|it| it.has_left_without_reason());
     if has_left && matches!(case.request_info, RequestInfo::Commit(_)) {
-        let (who, group) = (consumer(case.client), asked.group);
+        let who = consumer(case.client);
+        let group = asked.group;
         let cause = say!(
             "{who} has left group {group} before its commit: it likely calls poll() too late for max.poll.interval.ms",
             who,
@@ -227,7 +228,9 @@ fn has_ended(member: &GroupMember, case: &RuleContext) -> bool {
 fn member_gone(case: &RuleContext, report: &mut Reporter) {
     let Some((asked, _)) = answer(case) else { return };
     for member in dropped(case).filter(|member| has_ended(member, case)) {
-        let (who, group, limit) = (consumer(member.client), asked.group, shown(member.timeouts.session));
+        let who = consumer(member.client);
+        let group = asked.group;
+        let limit = shown(member.timeouts.session);
         let cause = say!(
             "{who} has ended without leaving group {group}, so its partitions waited for the session timeout{limit}",
             who,

@@ -118,7 +118,8 @@ fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 fn too_old(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let (connection, (key, version)) = (refused(case)?, call_of_client(case)?.api);
+    let connection = refused(case)?;
+    let (key, version) = call_of_client(case)?.api;
     let &(_, oldest) = OLDEST.iter().find(|(of, oldest)| *of == key && version < *oldest)?;
     // A client whose greeting is not answered may try older and older requests.
     connection
@@ -127,7 +128,9 @@ fn too_old(case: &EventContext, report: &mut Reporter) -> Option<()> {
         .map_or(!closes_at_once(case, report), |offer| offer.is_kafka_4)
         .then_some(())?;
     report.count((), &[Goal::Succeeds(key, None)], goes_on(case));
-    let (who, server, api) = (the_client(case.client), case.server, api_name(key));
+    let who = the_client(case.client);
+    let server = case.server;
+    let api = api_name(key);
     let cause = say!(
         "{who} is too old for {server}: it sends {api} v{version}",
         who,
@@ -150,7 +153,8 @@ fn too_old(case: &EventContext, report: &mut Reporter) -> Option<()> {
 /// A broker only reads the size prefix of a request that is too large, so the client may still be sending it.
 fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
     const HUGE: u32 = 100_000;
-    let (connection, client) = (refused(case)?, case.side as usize);
+    let connection = refused(case)?;
+    let client = case.side as usize;
     let bytes = match case.pending_request() {
         Some(_) => call_of_client(case)?.fact.info.produce()?.largest_batch?.0,
         None => {
@@ -159,7 +163,8 @@ fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
         }
     };
     let streak = report.count((), &[], goes_on(case));
-    let (server, bytes) = (case.server, Argument::Measure(bytes.into()));
+    let server = case.server;
+    let bytes = Argument::Measure(bytes.into());
     let cause = say!(
         "{server} closes connections at requests with {bytes} bytes: they are likely too large",
         server,
@@ -172,7 +177,8 @@ fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let (connection, server) = (refused(case)?, case.server);
+    let connection = refused(case)?;
+    let server = case.server;
 
     let is_greeted = connection.is_stuck_after_api_versions()
         && connection.session.mechanism.is_none()
@@ -212,7 +218,8 @@ fn used_once(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// The number of connections that show a habit, and the longest mean time between them. Tools and scripts open a few.
     const MANY: u32 = 10;
     const HABIT: TimeDelta = TimeDelta::from_secs(5);
-    let (tcp, work) = (case.closed_by_client()?, case.connection?.activity?);
+    let tcp = case.closed_by_client()?;
+    let work = case.connection?.activity?;
     let is_short = tcp.has(seen::SYN) && case.at.time - work.last_request_at < IDLE_THRESHOLD;
     (is_short && (work.requests, work.api.0) == (1, PRODUCE_REQUEST.key)).then_some(())?;
     let streak = report.count((), &[], goes_on(case));

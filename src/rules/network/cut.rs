@@ -75,7 +75,8 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
     before
         .is_none_or(|before| connection.first_request_at > Some(before.last.time))
         .then_some(())?;
-    let (streak, server) = (report.count((), &[], goes_on(case)), case.server);
+    let streak = report.count((), &[], goes_on(case));
+    let server = case.server;
     let (cause, remedy) = match case.pending_request() {
         Some(_) => (
             say!(
@@ -120,8 +121,11 @@ fn a_connection_lasts(subject: &Subject, streak: &Streak, state: &State) -> bool
 fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A broker on a busy machine may take this long.
     const LATE: TimeDelta = TimeDelta::from_secs(2);
-    let (tcp, call, connection) = (case.closed_by_client()?, call_of_client(case)?, case.connection?);
-    let (key, waited) = (call.api.0, case.at.time - call.sent_at);
+    let tcp = case.closed_by_client()?;
+    let call = call_of_client(case)?;
+    let connection = case.connection?;
+    let key = call.api.0;
+    let waited = case.at.time - call.sent_at;
     // Each consumer that ends gives up its last Fetch request. The FIN counts as one byte.
     let has_arrived = tcp.unacknowledged[case.side as usize].is_some_and(|bytes| bytes <= 1);
     (is_workload_api(key)
@@ -131,11 +135,11 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
         && connection.exchanges.has_seen_response())
     .then_some(())?;
     let streak = report.count((case.client, key), &[Goal::Succeeds(key, None)], goes_on(case));
-    let (who, server, api) = (the_client(case.client), case.server, api_name(key));
-    let (seconds, wait) = (
-        Argument::Measure(waited.as_secs_f64().round() as i64),
-        connection.max_wait_of(key),
-    );
+    let who = the_client(case.client);
+    let server = case.server;
+    let api = api_name(key);
+    let seconds = Argument::Measure(waited.as_secs_f64().round() as i64);
+    let wait = connection.max_wait_of(key);
     if waited >= wait + LATE && !call.waits_for_group() {
         let cause = say!(
             "{server} did not answer a {api} request in {seconds} s, so {client} gave it up",

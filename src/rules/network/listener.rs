@@ -73,7 +73,8 @@ fn raft_at_broker(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     if offer.supports(PRODUCE_REQUEST.key) && raft_node_id(&case.state.names.bytes(client)).is_some() {
-        let (name, server) = (client, case.server);
+        let name = client;
+        let server = case.server;
         report.find_once(
             (case.server, client),
             ByteRange::WHOLE_PDU,
@@ -94,7 +95,8 @@ fn api_not_offered(case: &RuleContext, report: &mut Reporter) {
     let Some(offer) = offer.filter(|offer| !offer.supports(key)) else {
         return;
     };
-    let (server, is_broker) = (case.server, offer.supports(PRODUCE_REQUEST.key));
+    let server = case.server;
+    let is_broker = offer.supports(PRODUCE_REQUEST.key);
     let api = schema::api(key).map_or("this API", |api| api.name);
     let cause = (case.server, key, is_broker);
     let (why, remedy) = match is_broker {

@@ -129,13 +129,15 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
     // If a new connection works, something in between has forgotten the old one.
     let is_replaced = case.after(TcpEvent::Accepted).and_then(|_| lost_call(case)).is_some();
     if !is_replaced {
-        let (tcp, call) = (case.after(TcpEvent::Closed)?, call_of_client(case)?);
+        let tcp = case.after(TcpEvent::Closed)?;
+        let call = call_of_client(case)?;
         let is_reset = tcp.sender != case.side && tcp.has(seen::RST) && !tcp.has(seen::FIN);
         let was_idle = case.connection?.exchanges.idle_time_before(call) >= IDLE_THRESHOLD;
         (was_idle && (is_reset || given_up(case).is_some_and(|unacknowledged| unacknowledged > 1))).then_some(())?;
     }
     // Connections are dropped after minutes or hours. But a server that was down has lost its idle ones itself.
-    let (server, down) = (case.server, case.known_server().unreachable_frame);
+    let server = case.server;
+    let down = case.known_server().unreachable_frame;
     let streak = report.count((), &[], |streak| streak.last.frame >= down);
     match streak.count > 1 || is_replaced {
         true => report.raise(

@@ -107,11 +107,9 @@ fn count(case: &EventContext, report: &mut Reporter, key: impl std::hash::Hash, 
 
 fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.after(TcpEvent::Closed).filter(|_| !case.may_lack_answer())?;
-    let (server, waits, by_client) = (
-        case.server,
-        case.pending_sasl_step()? == SaslTurn::Server,
-        case.closed_by_client().is_some(),
-    );
+    let server = case.server;
+    let waits = case.pending_sasl_step()? == SaslTurn::Server;
+    let by_client = case.closed_by_client().is_some();
     Suspect::controller(case)?;
     let (count, lasts) = count(case, report, (waits, waits && by_client), TimeDelta::from_secs(1));
     let (rule, cause, remedy) = match (waits, by_client, lasts) {
@@ -160,7 +158,8 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
 
 fn no_tls(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.closed_by_server().filter(|_| case.is_unanswered())?;
-    let (server, known) = (case.server, case.known_server());
+    let server = case.server;
+    let known = case.known_server();
     let by_port = || {
         Suspect::of(case).filter(|suspect| suspect.kind == ServerKind::UsualPort && resembles_default_port(server.port))
     };
@@ -203,10 +202,8 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.closed_by_server().filter(|_| !case.asks_controller_in_vain())?;
     let is_greeted = case.connection.is_some_and(Connection::is_stuck_after_api_versions);
     let suspect = Suspect::kafka(case).filter(|suspect| is_greeted || (case.is_unanswered() && !suspect.is_tls))?;
-    let (server, at_once) = (
-        case.server,
-        !is_greeted && (case.asks_versions() || closes_at_once(case, report)),
-    );
+    let server = case.server;
+    let at_once = !is_greeted && (case.asks_versions() || closes_at_once(case, report));
     let (_, lasts) = if at_once {
         count(case, report, (), TimeDelta::from_secs(1))
     } else {
@@ -263,7 +260,8 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
 
 fn silent(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.closed_by_client().filter(|_| case.is_unanswered())?;
-    let (server, suspect) = (case.server, Suspect::controller(case)?);
+    let server = case.server;
+    let suspect = Suspect::controller(case)?;
     let (rule, cause, remedy) = match count(case, report, (), TimeDelta::from_secs(5)) {
         (_, true) => (
             &SILENT_CONTROLLER,

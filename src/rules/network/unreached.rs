@@ -113,7 +113,8 @@ pub(crate) fn still_fails<'a>(case: &'a EventContext) -> impl Fn(&Streak) -> boo
 
 /// The cause and the remedy, if a client takes localhost for ::1 and does not try 127.0.0.1.
 fn only_over_ipv6(case: &EventContext) -> Option<(Sentence, &'static str)> {
-    let (server, servers) = (case.server, &case.state.servers);
+    let server = case.server;
+    let servers = &case.state.servers;
     let is_only =
         case.state.names.equals(server.host, b"::1") && servers.failed_at_localhost.get(&server.port).is_none();
     (is_only && !case.known_server().is_up).then(|| {
@@ -125,7 +126,8 @@ fn only_over_ipv6(case: &EventContext) -> Option<(Sentence, &'static str)> {
 /// Nobody accepts connections at a usual port of brokers, and no broker is known.
 fn bootstrap(case: &EventContext, report: &mut Reporter) -> Option<()> {
     const FIRST_EPHEMERAL_PORT: u16 = 32768;
-    let (server, state) = (case.server, case.state);
+    let server = case.server;
+    let state = case.state;
     let is_usual = state.ports.brokers.contains(&server.port)
         || (is_common_broker_port(server.port) && server.port < FIRST_EPHEMERAL_PORT);
     client_fails(case).filter(|_| is_usual && state.advertised.is_empty() && !state.clients.is_any_at_work)?;
@@ -223,10 +225,8 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
     const PAUSE: TimeDelta = TimeDelta::from_secs(5);
     case.after(TcpEvent::Refused)?;
     // That a broker is restarted is no problem of its clients' configuration.
-    let (server, suspect) = (
-        case.server,
-        Suspect::of(case).filter(|suspect| suspect.kind != ServerKind::Kafka)?,
-    );
+    let server = case.server;
+    let suspect = Suspect::of(case).filter(|suspect| suspect.kind != ServerKind::Kafka)?;
     let streak = report.count((), &[Goal::Connects(server), Goal::Leader], |streak| {
         case.at.time - streak.last.time <= PAUSE
     });
@@ -311,7 +311,8 @@ fn is_too_long(case: &EventContext, suspect: Suspect, streak: &Streak) -> bool {
 
 fn unanswered(case: &EventContext, report: &mut Reporter) -> Option<()> {
     case.after(TcpEvent::SynRetransmitted)?;
-    let (server, suspect) = (case.server, Suspect::controller(case)?);
+    let server = case.server;
+    let suspect = Suspect::controller(case)?;
     let streak = report.count((), &[Goal::Connects(server), Goal::Leader], goes_on(case));
     let lasts = streak.lasts() >= WRONG && streak.count >= SYNS && !suspect.is_spared(case, &streak);
     let cause = say!("{server} does not answer connection attempts", server);

@@ -20,7 +20,9 @@ pub(crate) fn call_of_client<'a>(case: &EventContext<'a>) -> Option<&'a Exchange
 /// If the client closes the connection because it has waited too long: the number of its bytes that the server has not received. The FIN
 /// counts as one.
 pub(crate) fn given_up(case: &EventContext) -> Option<u32> {
-    let (tcp, call, connection) = (case.closed_by_client()?, call_of_client(case)?, case.connection?);
+    let tcp = case.closed_by_client()?;
+    let call = call_of_client(case)?;
+    let connection = case.connection?;
     // Old clients do not ask for the versions, so nothing is known of their connections.
     let is_kafka = connection.session.has_sent_api_versions || connection.exchanges.has_seen_response();
     let is_late = case.at.time - call.sent_at >= HANGS + connection.max_wait_of(call.api.0) && !call.waits_for_group();

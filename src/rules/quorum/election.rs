@@ -129,7 +129,8 @@ fn vote_granted(case: &RuleContext, report: &mut Reporter) {
     // Add this vote and the candidate's own one.
     let votes = before + 2;
     let of_all = (voters > 0).then(|| say!(" of {voters}", voters));
-    let (candidate, kind) = (vote.candidate, if vote.pre_vote { "pre-votes" } else { "votes" });
+    let candidate = vote.candidate;
+    let kind = if vote.pre_vote { "pre-votes" } else { "votes" };
     let cause = say!(
         "Candidate {candidate} has {votes}{of_all} {kind}, including its own",
         candidate,
@@ -351,7 +352,8 @@ fn change<'a>(case: &RuleContext<'a>) -> Option<(Leader, Leader, &'a Quorum)> {
 
 fn leader_changed(case: &RuleContext, report: &mut Reporter) {
     let Some((new, before, _)) = change(case) else { return };
-    let (node, last) = (new.node, before.node);
+    let node = new.node;
+    let last = before.node;
     match node == last {
         true => {
             let cause = say!("Node {node} is leader again, in a new epoch", node);
@@ -379,7 +381,8 @@ fn metadata_lost(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     if last.saturating_add(2) < committed {
-        let (id, log) = (new.node, if last <= 0 { "an empty" } else { "a shorter" });
+        let id = new.node;
+        let log = if last <= 0 { "an empty" } else { "a shorter" };
         let cause = say!(
             "Node {id} leads with {log} metadata log: the cluster has lost its metadata",
             id,
@@ -446,7 +449,8 @@ fn two_leaders(case: &RuleContext, report: &mut Reporter) {
         QuorumContext::of(case).is_some_and(|quorum_case| !case.state.names.bytes(quorum_case.cluster).is_empty());
 
     if let (LeaderUpdate::Conflict(known), true) = (quorum.compare_leader(new), is_named) {
-        let (one, other) = (known.node.min(new.node), known.node.max(new.node));
+        let one = known.node.min(new.node);
+        let other = known.node.max(new.node);
         let cause = say!("Nodes {one} and {other} lead the same epoch", one, other);
         let remedy = "Has a controller lost its metadata log, or do two clusters have the same id?";
         of_quorum(case, report).find_once(new.epoch, ByteRange::WHOLE_PDU, Some(known.pdu), cause, remedy);

@@ -77,7 +77,8 @@ pub(crate) fn unreachable_controller(case: &RuleContext) -> Option<(i64, Endpoin
     // If all nodes run on the same machine, loopback addresses work.
     let mut all = case.message.structs(*endpoints).filter(|_| !case.is_local);
     all.find_map(|endpoint| {
-        let (found, port) = (endpoint.find(*host)?, endpoint.int(*port)?.try_into().ok()?);
+        let found = endpoint.find(*host)?;
+        let port = endpoint.int(*port)?.try_into().ok()?;
         let host = found.text().filter(|host| is_loopback(host))?;
         let machine = Endpoint {
             host: case.name(NameKind::Host, host),
@@ -126,7 +127,9 @@ fn shared_address(case: &RuleContext, report: &mut Reporter) {
     };
     let is_answer = case.kind.id == FETCHED.id || case.kind.id == LOADED.id;
     if is_answer {
-        let (server, one, other) = (case.server, known.min(now), known.max(now));
+        let server = case.server;
+        let one = known.min(now);
+        let other = known.max(now);
         let cause = say!(
             "{server} leads to several controllers: {one} and {other}",
             server,

@@ -225,7 +225,9 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INCONSISTENT_CLUSTER_ID]) else {
         return;
     };
-    let (place, PendingQuorumRequest { node, cluster, .. }, server) = (answer.place, answer.question, case.server);
+    let place = answer.place;
+    let PendingQuorumRequest { node, cluster, .. } = answer.question;
+    let server = case.server;
     let key = (server_and_node(case, &answer), cluster);
     let compare = "Compare cluster.id in meta.properties";
     let Some((node, cluster)) = node.zip(cluster) else {
@@ -267,7 +269,8 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[CLUSTER_AUTHORIZATION_FAILED]) else {
         return;
     };
-    let (place, user) = (answer.place, case.user);
+    let place = answer.place;
+    let user = case.user;
     let key = (server_and_node(case, &answer), user.is_some());
     let lacks = "lacks ClusterAction on the cluster";
     let acls = "Check the controller's ACLs and super.users";
@@ -296,7 +299,9 @@ fn wrong_listener(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION]) else {
         return;
     };
-    let (place, server, proof) = (answer.place, case.server, brokers_listener(case));
+    let place = answer.place;
+    let server = case.server;
+    let proof = brokers_listener(case);
     let key = (server_and_node(case, &answer), proof.is_some());
     let remedy = "Check controller.quorum.voters or controller.quorum.bootstrap.servers";
     match (answer.question.node, proof) {
@@ -338,7 +343,9 @@ fn voter_set(case: &RuleContext, report: &mut Reporter) {
     let Some(answer) = refused(case, &[INCONSISTENT_VOTER_SET]) else {
         return;
     };
-    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
+    let key = server_and_node(case, &answer);
+    let place = answer.place;
+    let server = case.server;
     let remedy = "controller.quorum.voters must be the same on all nodes";
     match answer.question.node {
         Some(node) => {
@@ -364,7 +371,9 @@ fn voter_key(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     report.meant_for(answer.question.voter.map(|(voter, _)| voter));
-    let (key, place, server) = (server_and_node(case, &answer), answer.place, case.server);
+    let key = server_and_node(case, &answer);
+    let place = answer.place;
+    let server = case.server;
     if let Some([one, other]) = case
         .state
         .servers
@@ -434,7 +443,8 @@ fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
     // A controller that restarts may be a candidate for a moment, in an epoch that already has a leader. It follows that one soon.
     let is_late_vote = case.kind.id == VOTE.id && answer.code == INVALID_REQUEST && answer.leader.is_some();
     if !EXPLAINED.contains(&answer.code) && !is_late_vote && !is_before_leader(case, &answer) {
-        let (server, error) = (case.server, Argument::Error(answer.code));
+        let server = case.server;
+        let error = Argument::Error(answer.code);
         let key = (server_and_node(case, &answer), answer.code, case.kind.key);
         let cause = say!("Controller {server} refused the request with {error}", server, error);
         report.find_once(key, answer.place, None, cause, "See its log for the reason");

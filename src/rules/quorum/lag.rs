@@ -165,7 +165,8 @@ fn controller_id_twice(case: &RuleContext, report: &mut Reporter) {
     if fetches_from_itself(case.facts, id, case.state)
         && is_duplicate_node(case.facts, quorum_case.quorum_message, id, case.state)
     {
-        let (server, client) = (case.server, case.client.host);
+        let server = case.server;
+        let client = case.client.host;
         report.find_once(
             (quorum_case.cluster, node),
             ByteRange::WHOLE_PDU,
@@ -253,7 +254,8 @@ fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
 /// The addresses of two processes that have registered, or tried to, as the same broker.
 fn registered(case: &RuleContext, id: i32) -> Option<[Endpoint; 2]> {
     let broker = case.state.broker(QuorumContext::of(case)?.cluster, id)?;
-    let (accepted, last) = (broker.accepted?, broker.last_attempt?);
+    let accepted = broker.accepted?;
+    let last = broker.last_attempt?;
     (accepted.incarnation != last.incarnation).then(|| twins::locate(accepted.origin, last.origin))?
 }
 
@@ -379,7 +381,8 @@ fn has_majority(subject: &Subject, found: &Streak, state: &State) -> bool {
     let Some((cluster, quorum)) = until::quorum(subject, state) else {
         return false;
     };
-    let (voters, leader) = (quorum.voters().0, quorum.leader());
+    let voters = quorum.voters().0;
+    let leader = quorum.leader();
     let has_fetched = |voter: &&i32| {
         state
             .quorums

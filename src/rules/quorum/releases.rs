@@ -56,7 +56,8 @@ fn old_node(case: &RuleContext, report: &mut Reporter) {
     let needed = values::metadata_version(level.into()).and_then(|name| Release::parse(name.as_bytes()));
     if needed.is_some_and(|needed| release < needed) {
         let level = Argument::Level(level.into());
-        let (major, minor) = (u16::from(release.0), u16::from(release.1));
+        let major = u16::from(release.0);
+        let minor = u16::from(release.1);
         let cause = say!(
             "Node {node} runs Kafka {major}.{minor}, but metadata.version {level} is finalized",
             node,

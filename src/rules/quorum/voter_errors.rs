@@ -178,10 +178,8 @@ fn duplicate_voter(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
-    let (place, remedy) = (
-        case.error_place(),
-        "Run kafka-metadata-quorum.sh describe --replication",
-    );
+    let place = case.error_place();
+    let remedy = "Run kafka-metadata-quorum.sh describe --replication";
     match asked(case).voter {
         Some((voter, Some(directory))) => {
             let directory = Argument::Uuid(directory);
@@ -197,7 +195,8 @@ fn voter_not_found(case: &RuleContext, report: &mut Reporter) {
 }
 
 fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
-    let (place, remedy) = (case.error_place(), "Check which address the client uses");
+    let place = case.error_place();
+    let remedy = "Check which address the client uses";
     let sent = asked(case).cluster;
     match sent
         .zip(case.state.servers.get(case.server).cluster)

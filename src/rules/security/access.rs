@@ -90,7 +90,8 @@ fn implied(case: &RuleContext, refusal: &ResponseError) -> Option<Name> {
 
 /// The right that is missing, and what to do.
 fn missing(case: &RuleContext, refusal: &ResponseError) -> (Sentence, &'static str) {
-    let (key, implied) = (case.kind.key, implied(case, refusal));
+    let key = case.kind.key;
+    let implied = implied(case, refusal);
     let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
         Some(name) => say!("lacks {right} on {kind} {name}", right, kind, name),
         None => say!("lacks {right} on its {kind}", right, kind),

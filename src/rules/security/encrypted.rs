@@ -129,7 +129,8 @@ fn unread<'a>(case: &EventContext<'a>) -> Option<(&'a TlsSession, Endpoint)> {
 
 /// The same, and when it has happened, if the server ends a connection that was captured from its start.
 fn ended_by_server<'a>(case: &EventContext<'a>) -> Option<(&'a TlsSession, Endpoint, Timestamp)> {
-    let (tcp, (exchange, server)) = (case.after(TcpEvent::Closed)?, unread(case)?);
+    let tcp = case.after(TcpEvent::Closed)?;
+    let (exchange, server) = unread(case)?;
     let (by, at) = exchange.alert.unwrap_or((tcp.sender, case.at.time));
     (by != case.side && exchange.has_client_hello && exchange.has_short_record).then_some((exchange, server, at))
 }
@@ -228,7 +229,8 @@ fn silent_at_work(case: &EventContext) -> Option<Endpoint> {
             .filter(|(exchange, _)| exchange.has_short_record)
             .map(|(_, server)| server);
     }
-    let (_, known) = (case.after(TcpEvent::Accepted)?, &case.state.encrypted);
+    let _ = case.after(TcpEvent::Accepted)?;
+    let known = &case.state.encrypted;
     let given_up_at = *known.abandoned_at.get(&(case.client.host, case.server))?;
     known
         .servers
@@ -262,7 +264,8 @@ fn dropped(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
-    let (_, (exchange, server)) = (case.after(TcpEvent::DataRetransmitted)?, unread(case)?);
+    let _ = case.after(TcpEvent::DataRetransmitted)?;
+    let (exchange, server) = unread(case)?;
     let (old, _) = case
         .state
         .encrypted
@@ -284,7 +287,9 @@ fn lost(case: &EventContext, report: &mut Reporter) -> Option<()> {
 fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A client tries an address within this time after it has learned it.
     const SOON: TimeDelta = TimeDelta::from_secs(5);
-    let (is_refused, state, server) = (client_fails(case)?, case.state, case.server);
+    let is_refused = client_fails(case)?;
+    let state = case.state;
+    let server = case.server;
     let contact = state
         .encrypted
         .contact_of(case.client.host, &state.names)
@@ -329,10 +334,8 @@ fn name(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let NetworkEvent::UnknownHost { name, since } = *case.event else {
         return None;
     };
-    let (contact, bytes) = (
-        case.state.encrypted.contacts.get(&case.client.host)?,
-        case.state.names.bytes(name),
-    );
+    let contact = case.state.encrypted.contacts.get(&case.client.host)?;
+    let bytes = case.state.names.bytes(name);
     let label = String::from_utf8_lossy(first_label(&bytes));
     let is_brokers = label.contains("kafka") || label.contains("broker");
     ((is_brokers || !contact.has_moved_on) && case.at.time - since >= AGAIN).then_some(())?;

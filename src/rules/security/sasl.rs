@@ -186,7 +186,8 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
         .filter(|said| !said.is_empty());
 
     let user = case.session.user;
-    let (key, place) = ((case.server, user, said), case.error_place());
+    let key = (case.server, user, said);
+    let place = case.error_place();
     if let Some(late) = case.session.token_expired_for {
         return report_expired(late, place, case, report);
     }

@@ -82,7 +82,8 @@ fn hides(case: &EventContext, report: &mut Reporter) -> Option<()> {
 
 /// The cause, and what to do.
 fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
-    let (server, client) = (case.server, case.client.host);
+    let server = case.server;
+    let client = case.client.host;
     let (cause, remedy) = match failure.cause {
         TlsFailureCause::ServerCertificate => {
             return out_of_date(failure, server, case).unwrap_or_else(|| server_certificate(failure, case));
@@ -123,7 +124,8 @@ fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
 }
 
 fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
-    let (server, client) = (case.server, Argument::Party(case.client.host));
+    let server = case.server;
+    let client = Argument::Party(case.client.host);
     let name = |host: &str| case.state.names.intern(NameKind::Host, host.as_bytes());
     let refuses = say!("{client} refuses the certificate of {server}", client, server);
     let is_other = |certificate: &&Certificate| {
@@ -144,10 +146,8 @@ fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, S
         ),
         (_, Some(host), Some(Certificate { names, .. })) => {
             let more = if names.len() > 2 { " ..." } else { "" };
-            let (first, second) = (
-                name(&names[0]),
-                names.get(1).map(|second| say!(", {second}", second = name(second))),
-            );
+            let first = name(&names[0]);
+            let second = names.get(1).map(|second| say!(", {second}", second = name(second)));
             let cause = say!(
                 "The certificate of {server} is not for {host}, only for {first}{second}{more}",
                 server,

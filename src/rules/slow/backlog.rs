@@ -46,10 +46,8 @@ impl Backlog {
         reading: &ConsumedPartition,
         state: &State,
     ) -> Option<Backlog> {
-        let (last, group) = (
-            reading.last?.response,
-            reading.group.or_else(|| state.clients.get(client)?.group()),
-        );
+        let last = reading.last?.response;
+        let group = reading.group.or_else(|| state.clients.get(client)?.group());
         let progress = group.and_then(|group| state.groups.get(&group)?.partitions.get(&target));
         let own = reading
             .backlog_trend
@@ -73,7 +71,8 @@ impl Backlog {
                 seen: Occurrences::once(last),
             });
         }
-        let ((pace, seen), (by, _)) = (**progress?.commit_trend.as_ref()?, progress?.committed?.by?);
+        let (pace, seen) = **progress?.commit_trend.as_ref()?;
+        let (by, _) = progress?.committed?.by?;
         let grows =
             by == client && seen.count >= SEVERAL && seen.last.time - pace.best.time >= NOTABLE && pace.is_growing();
         grows.then_some(Backlog {
@@ -97,7 +96,8 @@ impl Backlog {
         let who = self
             .group
             .map_or_else(|| consumer(client), |group| say!("Group {group}", group));
-        let (from, to) = (Argument::Measure(best.lag), Argument::Measure(last.lag));
+        let from = Argument::Measure(best.lag);
+        let to = Argument::Measure(last.lag);
         let cause = say!(
             "{who} falls behind in {target}: its lag has grown from {from} to {to} records. {why}",
             who,

@@ -48,10 +48,8 @@ pub(crate) static SLOW_CONSUMER: EndCheck = EndCheck {
 
 fn behind_fetch(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let ((seen, queue), client) = (
-            *it.behind_fetch.as_deref().filter(|(seen, _)| seen.count >= 5)?,
-            it.key.client,
-        );
+        let (seen, queue) = *it.behind_fetch.as_deref().filter(|(seen, _)| seen.count >= 5)?;
+        let client = it.key.client;
         let queue = Argument::Time(queue / seen.count.into());
         let cause = say!(
             "Other requests of {client} wait for {queue} behind its Fetch requests, because they share a connection",
@@ -73,8 +71,10 @@ fn behind_fetch(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn min_bytes(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let (client, (wait, bytes)) = (it.key.client, it.fetches.held_for);
-        let (wait, bytes) = (Argument::Time(wait), Argument::Size(bytes.into()));
+        let client = it.key.client;
+        let (wait, bytes) = it.fetches.held_for;
+        let wait = Argument::Time(wait);
+        let bytes = Argument::Size(bytes.into());
         let cause = say!(
             "Records reach {client} up to {wait} late, because it asks the broker to wait for {bytes}",
             client,
@@ -111,10 +111,8 @@ fn small(state: &State, _: &Journal) -> Vec<Conclusion> {
             .filter(|bytes| limit <= 64 << 10 && bytes * 2 >= limit.into())?;
         (behind >= 20.max(it.load.requests / 5 * 4) && it.phases.percent(&[Phase::Network, Phase::Broker]) >= 50)
             .then_some(())?;
-        let (bytes, each) = (
-            Argument::Size(bytes as i64),
-            Argument::Time(it.phases.captured() / it.load.requests.into()),
-        );
+        let bytes = Argument::Size(bytes as i64);
+        let each = Argument::Time(it.phases.captured() / it.load.requests.into());
         let cause = say!(
             "{who} is behind, but fetches only {bytes} at a time, once in {each}",
             who = consumer(it.key.client),
@@ -169,7 +167,8 @@ fn hot(state: &State) -> HashMap<TopicPartition, (i64, usize)> {
     let mut topics: HashMap<Name, (i64, usize)> = HashMap::default();
     for (target, records) in &added {
         let (sum, partitions) = topics.entry(target.topic).or_default();
-        (*sum, *partitions) = (sum.saturating_add(*records), *partitions + 1);
+        *sum = sum.saturating_add(*records);
+        *partitions = *partitions + 1;
     }
     let share = |(target, records): (TopicPartition, i64)| {
         let (sum, partitions) = topics[&target.topic];
@@ -207,9 +206,12 @@ fn slow_consumer(state: &State, _: &Journal) -> Vec<Conclusion> {
     if slow.is_empty() {
         return Vec::new();
     }
-    let (backlogs, hot, has_several) = (growing(state), hot(state), with_several(state));
+    let backlogs = growing(state);
+    let hot = hot(state);
+    let has_several = with_several(state);
     let conclude = |it: AssessedBreakdown| {
-        let (client, share) = (it.key.client, it.percent(&[Phase::Client]));
+        let client = it.key.client;
+        let share = it.percent(&[Phase::Client]);
         let (why, remedy) = match it.fetches.backoffs >= SEVERAL.max(it.fetches.pauses / 5 * 4) {
             true => (
                 say!(

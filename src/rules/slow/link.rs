@@ -40,12 +40,12 @@ const FAR: TimeDelta = TimeDelta::from_millis(5);
 
 fn loss(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let (client, server, (repeats, segments)) = (it.key.client, it.key.server, it.repeats());
-        let (repeats, segments, share) = (
-            Argument::Measure(repeats.into()),
-            Argument::Measure(segments.into()),
-            it.percent(&[Phase::Retransmission]),
-        );
+        let client = it.key.client;
+        let server = it.key.server;
+        let (repeats, segments) = it.repeats();
+        let repeats = Argument::Measure(repeats.into());
+        let segments = Argument::Measure(segments.into());
+        let share = it.percent(&[Phase::Retransmission]);
         let cause = say!(
             "Packets between {client} and {server} get lost: {repeats} of {segments} are retransmitted, which takes {share} % of the time",
             client,
@@ -75,7 +75,8 @@ fn loss(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn unread(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let (who, share) = (the_client(it.key.client), it.percent(&[Phase::ClientZeroWindow]));
+        let who = the_client(it.key.client);
+        let share = it.percent(&[Phase::ClientZeroWindow]);
         let cause = say!(
             "{who} does not read the responses that have arrived: its receive window is closed {share} % of the time",
             who,
@@ -108,11 +109,10 @@ fn window(state: &State, _: &Journal) -> Vec<Conclusion> {
             / (traffic.transfer_time.as_secs_f64() / round_trip.as_secs_f64() + f64::from(starts)).max(1.0))
             as i64;
         let (why, remedy) = limit(&traffic, bytes, it.key.role)?;
-        let (who, speed) = (
-            the_client(it.key.client),
-            Argument::Size((bytes as f64 / round_trip.as_secs_f64()) as i64),
-        );
-        let (bytes, round_trip) = (Argument::Size(bytes), Argument::Time(round_trip));
+        let who = the_client(it.key.client);
+        let speed = Argument::Size((bytes as f64 / round_trip.as_secs_f64()) as i64);
+        let bytes = Argument::Size(bytes);
+        let round_trip = Argument::Time(round_trip);
         let cause = say!(
             "{who} {does} only {bytes} per round trip of {round_trip}, {speed} a second: {why}",
             who,
@@ -136,7 +136,8 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
         ConnectionRole::Consumer => ("`receive.buffer.bytes`", "socket.send.buffer.bytes of the broker"),
         _ => ("socket.receive.buffer.bytes of the broker", "`send.buffer.bytes`"),
     };
-    let (window, scale) = (i64::from(traffic.max_window.0), traffic.max_window.1);
+    let window = i64::from(traffic.max_window.0);
+    let scale = traffic.max_window.1;
     let has_pauses = traffic.ack_wait_time * 3 >= traffic.transfer_time;
     Some(match scale {
         WindowScale::Off if bytes > 40_000 => (
@@ -168,18 +169,17 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
 
 fn nagle(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let (
-            SegmentStats {
-                small_segments: small,
-                small_before_ack: early,
-                small_right_after_ack: prompt,
-                ..
-            },
-            round_trip,
-        ) = (it.sent, it.round_trip.filter(|time| *time >= FAR)?);
+        let SegmentStats {
+            small_segments: small,
+            small_before_ack: early,
+            small_right_after_ack: prompt,
+            ..
+        } = it.sent;
+        let round_trip = it.round_trip.filter(|time| *time >= FAR)?;
         (it.load.coalesced >= 10 && small >= it.sent.segments / 4 && early <= small / 50 && prompt >= small / 10 * 3)
             .then_some(())?;
-        let (client, round_trip) = (it.key.client, Argument::Time(round_trip));
+        let client = it.key.client;
+        let round_trip = Argument::Time(round_trip);
         let cause = say!(
             "Small requests of {client} wait up to a round trip of {round_trip} until the ones before are acknowledged (Nagle's algorithm)",
             client,

@@ -72,7 +72,8 @@ fn each_record(state: &State, _: &Journal) -> Vec<Conclusion> {
             && !it.cadence.may_be_timer()
     };
     let conclude = |(client, it): (ClientKey, &ProducePattern)| {
-        let (each, records) = (it.synchronous.mean(), rate(1, it.synchronous.mean()));
+        let each = it.synchronous.mean();
+        let records = rate(1, it.synchronous.mean());
         let why = match it.round_trip.filter(|time| *time * 2 >= each) {
             Some(time) => say!("at a round trip of {round_trip}", round_trip = Argument::Time(time)),
             None => say!("because each takes {each}", each = Argument::Time(each)),
@@ -124,7 +125,8 @@ fn each_transaction(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn lingers(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(client, it): (ClientKey, &ProducePattern)| {
-        let (who, time) = (the_client(client), Argument::Time(it.lingering.mean()));
+        let who = the_client(client);
+        let time = Argument::Time(it.lingering.mean());
         let conclusion = |cause, remedy| Conclusion::of(Who::Client(client), it.responses, cause, remedy);
         match it.lingering.count >= 4.max(it.responses.count / 2) {
             true if are_single(it.responses.count, it) => Some(
@@ -163,10 +165,8 @@ pub(super) fn commits_each(habits: &ClientPatterns) -> bool {
 fn each_commit(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(client, habits): (ClientKey, &ClientPatterns)| {
         let it = habits.commits.as_deref().filter(|_| commits_each(habits))?;
-        let (records, each) = (
-            rate(it.responses.count.into(), it.responses.duration()),
-            Argument::Time(it.busy / i64::from(it.responses.count - 1)),
-        );
+        let records = rate(it.responses.count.into(), it.responses.duration());
+        let each = Argument::Time(it.busy / i64::from(it.responses.count - 1));
         let cause = say!(
             "{who} commits after each record: {records} a second, at {each} for a commit",
             who = consumer(client),
@@ -191,10 +191,8 @@ fn lookups(state: &State, _: &Journal) -> Vec<Conclusion> {
             && seen.duration() >= SHORTEST
             && seen.duration() <= TimeDelta::from_millis(200) * seen.count.into())
         .then_some(())?;
-        let (requests, share) = (
-            rate(seen.count.into(), seen.duration()),
-            Argument::Measure(busy.percent_of(seen.duration())),
-        );
+        let requests = rate(seen.count.into(), seen.duration());
+        let share = Argument::Measure(busy.percent_of(seen.duration()));
         let cause = say!(
             "{who} asks for metadata {requests} times a second, which takes {share} % of its time",
             who = the_client(client),

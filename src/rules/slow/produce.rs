@@ -72,7 +72,9 @@ fn slow(state: &State) -> impl Iterator<Item = Slow<'_>> {
             .or_insert(service);
     }
     timed(state).filter_map(move |(it, service)| {
-        let (load, serving, queue) = (it.load, it.phases.sum(&Phase::SERVING), it.load.mean(it.load.queue)?);
+        let load = it.load;
+        let serving = it.phases.sum(&Phase::SERVING);
+        let queue = it.load.mean(it.load.queue)?;
         // The first write to a partition may wait for its leader.
         let usual = (load.service - load.longest) / i64::from(load.timed - 1);
         let is_full = load.timed >= 20 && it.phases.percent(&Phase::SERVING) >= 80 && load.queued >= load.timed / 2;
@@ -102,7 +104,9 @@ fn follower(state: &State, _: &Journal) -> Vec<Conclusion> {
         let SlowCause::Follower(follower, time) = it.why else {
             return None;
         };
-        let (client, time, service) = (it.of.key.client, Argument::Time(time), Argument::Time(it.service));
+        let client = it.of.key.client;
+        let time = Argument::Time(time);
+        let service = Argument::Time(it.service);
         let cause = say!(
             "Writes of {client} wait for follower {follower} (acks=all): it takes {time} of the {service} that each one needs",
             client,
@@ -121,11 +125,10 @@ fn follower(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn queue(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: Slow| {
-        let (client, load, (queue, requests)) = (
-            it.of.key.client,
-            it.of.load,
-            (Argument::Time(it.queue), rate(1, it.service)),
-        );
+        let client = it.of.key.client;
+        let load = it.of.load;
+        let queue = Argument::Time(it.queue);
+        let requests = rate(1, it.service);
         let records =
             Some((load.records as f64 / f64::from(load.requests)).round() as i64).filter(|records| *records > 0);
         let each = records.map(|records| match records {
@@ -156,7 +159,9 @@ fn queue(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn broker(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: Slow| {
-        let (client, server, service) = (it.of.key.client, it.of.key.server, Argument::Time(it.service));
+        let client = it.of.key.client;
+        let server = it.of.key.server;
+        let service = Argument::Time(it.service);
         let compared = it
             .elsewhere
             .map(|other| say!(", and another broker only {other}", other = Argument::Time(other)));

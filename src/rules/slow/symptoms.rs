@@ -36,7 +36,8 @@ const fn symptom(name: &'static str, summary: &'static str) -> Rule {
 
 /// Who owns most of some time in an account, and where to look.
 fn owner(shares: &PhaseTimes, of: &AssessedBreakdown, state: &State) -> (Sentence, &'static str) {
-    let (owner, server) = (shares.largest(), of.key.server);
+    let owner = shares.largest();
+    let server = of.key.server;
     let (place, remedy) = match owner {
         Phase::Client | Phase::ClientZeroWindow => (
             say!("in the client itself"),
@@ -111,11 +112,10 @@ fn backlog(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn slow_calls(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |it: AssessedBreakdown| {
-        let ((slow, is_over), client) = (it.slow_calls()?, it.key.client);
-        let (each, (longest, api)) = (
-            Argument::Time(slow.phases.total() / slow.responses.count.into()),
-            slow.longest,
-        );
+        let (slow, is_over) = it.slow_calls()?;
+        let client = it.key.client;
+        let each = Argument::Time(slow.phases.total() / slow.responses.count.into());
+        let (longest, api) = slow.longest;
         let (why, remedy) = owner(&slow.phases, &it, state);
         let cause = say!(
             "Calls of {client} take {each}, and {api} up to {longest}. {why}",

@@ -233,7 +233,8 @@ fn cause(case: &RuleContext, refusal: &ResponseError, fails: Sentence) -> Senten
 
 /// Kafka's name of the error, by which people search, and where to look.
 fn remedy(refusal: &ResponseError, may_pass: bool) -> Sentence {
-    let (error, look) = (Argument::Error(refusal.code), known(refusal).remedy);
+    let error = Argument::Error(refusal.code);
+    let look = known(refusal).remedy;
     match may_pass {
         _ if look.is_empty() => say!("Kafka calls this {error}", error),
         true => say!("Kafka calls this {error}, and it may pass. {look}", error, look),

@@ -101,7 +101,8 @@ fn would_show_fetches(key: ClientKey, client: &Client, member: &GroupMember, sta
 
 /// The time in which a member has neither fetched nor committed more, and whether that is too long for sure.
 fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences, bool)> {
-    let (key, client) = (member.client, state.clients.get(member.client)?);
+    let key = member.client;
+    let client = state.clients.get(member.client)?;
     let signs = [
         client.fetches.map(|it| it.last),
         member.assigned.map(|(_, seen)| seen),
@@ -140,10 +141,8 @@ fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences, bool)> {
 fn idle(state: &State, is_sure: bool) -> Vec<Conclusion> {
     let conclude = |(group, member): (Name, &GroupMember)| {
         let (pause, _) = pause(member, state).filter(|(_, is_too_long)| *is_too_long == is_sure)?;
-        let (who, seconds) = (
-            consumer(member.client),
-            Argument::Measure(pause.duration().as_secs_f64() as i64),
-        );
+        let who = consumer(member.client);
+        let seconds = Argument::Measure(pause.duration().as_secs_f64() as i64);
         let cause = say!(
             "{who} sends heartbeats to group {group}, but the capture has no Fetch of it for the last {seconds} s",
             who,

@@ -159,7 +159,8 @@ impl<'a> Writers<'a> {
 fn stands(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
-        let (committed, seen) = (progress.committed?, **progress.stalled_commits.as_ref()?);
+        let committed = progress.committed?;
+        let seen = **progress.stalled_commits.as_ref()?;
         let (client, _) = committed
             .by
             .filter(|_| seen.count >= SEVERAL && seen.duration() >= NOTABLE)?;
@@ -176,11 +177,9 @@ fn stands(state: &State, _: &Journal) -> Vec<Conclusion> {
 fn stops(state: &State, _: &Journal) -> Vec<Conclusion> {
     let writers = Writers::of(state);
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
-        let ((seen, client), offset, (advances, longest)) = (
-            **progress.uncommitted_backlog.as_ref()?,
-            progress.committed?.offset,
-            progress.advances,
-        );
+        let (seen, client) = **progress.uncommitted_backlog.as_ref()?;
+        let offset = progress.committed?.offset;
+        let (advances, longest) = progress.advances;
         // Others may commit once a minute, so it takes two commits to know their pace.
         let is_regular = advances > u32::from(state.library_of(client) != Library::Librdkafka);
         // The capture would not have the commits if the coordinator had moved.
@@ -240,7 +239,8 @@ fn restarts(state: &State, _: &Journal) -> Vec<Conclusion> {
 
 fn goes_back(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(group, target, progress): (Name, TopicPartition, &GroupProgress)| {
-        let (seen, (client, _)) = (**progress.backward_commits.as_ref()?, progress.committed?.by?);
+        let seen = **progress.backward_commits.as_ref()?;
+        let (client, _) = progress.committed?.by?;
         let cause = say!(
             "Group {group} has committed a lower offset of {target} than before, so records may be read twice",
             group,

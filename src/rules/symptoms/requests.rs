@@ -69,12 +69,11 @@ fn is_repeated(call: &Exchange<PendingRequest>, connection: &Connection) -> bool
 
 fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> {
     let call = owed(connection)?;
-    let (waited, wait) = (state.now - call.sent_at, connection.max_wait_of(call.api.0));
+    let waited = state.now - call.sent_at;
+    let wait = connection.max_wait_of(call.api.0);
     let side = connection.client?;
-    let (client, server) = (
-        connection.client_key(side, call.request),
-        connection.endpoints[side.other() as usize],
-    );
+    let client = connection.client_key(side, call.request);
+    let server = connection.endpoints[side.other() as usize];
     // Each recording of a consumer ends while a Fetch request waits, and it may have been merged with a longer one.
     let is_poll = wait > TimeDelta::ZERO && !is_repeated(call, connection);
     let last_heard = || {
@@ -99,10 +98,8 @@ fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> 
     }) {
         return None;
     }
-    let (api, seconds) = (
-        schema::api(call.api.0)?.name,
-        Argument::Measure(waited.as_secs_f64() as i64),
-    );
+    let api = schema::api(call.api.0)?.name;
+    let seconds = Argument::Measure(waited.as_secs_f64() as i64);
     let cause = say!(
         "{server} has not answered a {api} request of client {client} for {seconds} s",
         server,

@@ -243,7 +243,8 @@ impl SlowRequests {
 
     /// Whether they are more than a start or a hiccup: several, for seconds, and a good part of all calls in that time.
     pub(crate) fn is_sustained(&self) -> bool {
-        let (count, (before, until)) = (self.responses.count, self.among);
+        let count = self.responses.count;
+        let (before, until) = self.among;
         count >= 3
             && self.responses.duration() >= TimeDelta::from_secs(3)
             && self.responses.last.time - self.began >= TimeDelta::from_secs(5)
@@ -285,7 +286,8 @@ impl LatencyBreakdown {
 
     /// The call that was counted last is slow. `began` is its first byte.
     pub(crate) fn record_slow_request(&mut self, api: i16, began: Timestamp, shares: &PhaseTimes) {
-        let (seen, count) = (self.exchanges.last, self.exchanges.count);
+        let seen = self.exchanges.last;
+        let count = self.exchanges.count;
         let first = SlowRequests {
             responses: Occurrences::once(seen),
             began,
@@ -295,7 +297,8 @@ impl LatencyBreakdown {
         };
         match self.slow.as_deref_mut() {
             Some(slow) if began - slow.responses.last.time <= SlowRequests::MAX_GAP => {
-                (slow.responses, slow.among.1) = (Occurrences::after(Some(slow.responses), seen), count);
+                slow.responses = Occurrences::after(Some(slow.responses), seen);
+                slow.among.1 = count;
                 slow.longest = slow.longest.max(first.longest);
                 slow.phases.add(shares);
             }

@@ -136,7 +136,9 @@ impl ClientPatterns {
         const AT_ONCE: TimeDelta = TimeDelta::from_millis(10);
         const LINGERS: TimeDelta = TimeDelta::from_millis(50);
         let Some(sends) = self.produce.as_deref_mut() else {
-            let (in_turn, lingering, seen) = (TimeSum::default(), TimeSum::default(), Occurrences::once(seen));
+            let in_turn = TimeSum::default();
+            let lingering = TimeSum::default();
+            let seen = Occurrences::once(seen);
             let first = ProducePattern {
                 responses: seen,
                 records: records.into(),
@@ -150,7 +152,8 @@ impl ClientPatterns {
             };
             return self.produce = Some(Box::new(first));
         };
-        let (pause, call) = (began - delay - sends.responses.last.time, seen.time - began + delay);
+        let pause = began - delay - sends.responses.last.time;
+        let call = seen.time - began + delay;
         sends.cadence.add(began, began - sends.responses.last.time);
         sends.cadence.is_needed = !is_delay_sure && delay * 4 >= call;
         if pause + call / 10 < TimeDelta::ZERO {
@@ -160,7 +163,8 @@ impl ClientPatterns {
         } else if pause >= LINGERS && has_lingered(age, pause) {
             sends.lingering.add(pause);
         }
-        (sends.responses, sends.round_trip) = (Occurrences::after(Some(sends.responses), seen), round_trip);
+        sends.responses = Occurrences::after(Some(sends.responses), seen);
+        sends.round_trip = round_trip;
         sends.records = sends.records.saturating_add(records.into());
     }
 

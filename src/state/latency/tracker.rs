@@ -161,15 +161,12 @@ impl LatencyTracker {
             ..
         } = *exchange;
         let (answered, end) = response.map_or((last, last), |(first, end)| (first.max(last), end));
-        let (previous, arrived) = (
-            self.accounted_until.unwrap_or(first),
-            (last + self.delay(client.other())).min(answered),
-        );
-        let (start, left) = (arrived.max(previous).min(answered), first - self.delay(client));
-        let (asked, is_seen) = (
-            exchange.may_wait.min(answered - start),
-            !std::mem::take(&mut self.wire.has_missing_bytes),
-        );
+        let previous = self.accounted_until.unwrap_or(first);
+        let arrived = (last + self.delay(client.other())).min(answered);
+        let start = arrived.max(previous).min(answered);
+        let left = first - self.delay(client);
+        let asked = exchange.may_wait.min(answered - start);
+        let is_seen = !std::mem::take(&mut self.wire.has_missing_bytes);
         let seen = |owner| if is_seen { owner } else { Phase::NotCaptured };
         self.wire.flush_zero_windows(end);
         let mut ledger = PhaseCursor {
@@ -193,10 +190,8 @@ impl LatencyTracker {
         ledger.book(seen(exchange.serving), answered);
         let service = (answered - start - (ledger.shares[Phase::Retransmission] - lost_before)).max(asked);
         ledger.book(seen(Phase::Transfer), end);
-        let (during, queue_and_service) = (
-            ledger.shares,
-            response.filter(|_| is_seen).map(|_| (start - arrived, service)),
-        );
+        let during = ledger.shares;
+        let queue_and_service = response.filter(|_| is_seen).map(|_| (start - arrived, service));
         self.advance(end);
         ExchangeLatency {
             before,
@@ -219,13 +214,15 @@ impl LatencyTracker {
         };
         ledger.book(Phase::NotCaptured, end);
         let shares = ledger.shares;
-        (self.wire.has_missing_bytes, self.last_fetch) = (false, FetchStats::default());
+        self.wire.has_missing_bytes = false;
+        self.last_fetch = FetchStats::default();
         self.advance(end);
         shares
     }
 
     fn advance(&mut self, end: Timestamp) {
-        (self.accounted_until, self.throttle) = (self.accounted_until.max(Some(end)), self.outcome.throttle);
+        self.accounted_until = self.accounted_until.max(Some(end));
+        self.throttle = self.outcome.throttle;
         self.wire.stalls.clear();
     }
 }
@@ -236,11 +233,14 @@ mod tests {
 
     /// Books exchanges with these times in ms, on a connection with these delays to the client and to the broker.
     fn booked(delays: [i64; 2], all: &[[i64; 4]]) -> (PhaseTimes, Vec<(i32, i32)>) {
-        let (mut clock, mut shares) = (LatencyTracker::default(), PhaseTimes::default());
+        let mut clock = LatencyTracker::default();
+        let mut shares = PhaseTimes::default();
         clock.wire.round_trips = delays.map(|ms| Some(TimeDelta::from_millis(ms)));
         let book = |times: &[i64; 4]| {
             let [q0, q1, r0, r1] = times.map(Timestamp::from_millis);
-            let (before, may_wait, serving) = (Phase::Idle, TimeDelta::ZERO, Phase::Broker);
+            let before = Phase::Idle;
+            let may_wait = TimeDelta::ZERO;
+            let serving = Phase::Broker;
             let booking = clock.account_exchange(&ExchangeTimes {
                 client: Side::A,
                 request: (q0, q1),
@@ -263,10 +263,8 @@ mod tests {
 
     #[test]
     fn the_service_is_the_same_at_either_end() {
-        let (at_client, at_broker) = (
-            booked([0, 60], &[[0, 0, 70, 70], [80, 80, 150, 150]]),
-            booked([60, 0], &[[30, 30, 40, 40], [110, 110, 120, 120]]),
-        );
+        let at_client = booked([0, 60], &[[0, 0, 70, 70], [80, 80, 150, 150]]);
+        let at_broker = booked([60, 0], &[[30, 30, 40, 40], [110, 110, 120, 120]]);
         assert_eq!((&at_client.1, &at_broker.1), (&vec![(0, 10); 2], &vec![(0, 10); 2]));
         assert_eq!(
             [at_client.0[Phase::Idle], at_broker.0[Phase::Idle]],

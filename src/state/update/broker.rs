@@ -118,7 +118,8 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
     learn_timeout(facts, asked, state);
     let broker = state.brokers.entry((asked.cluster, asked.broker));
     if let Some(last) = broker.last_attempt.as_mut().filter(|last| last.request == request) {
-        (last.error, last.is_accepted) = (facts.error_code(), epoch.is_some());
+        last.error = facts.error_code();
+        last.is_accepted = epoch.is_some();
     }
     if let Some(epoch) = epoch {
         let Registration {
@@ -139,10 +140,8 @@ pub(crate) fn on_registration_response(facts: &Facts, state: &mut State) {
 }
 
 fn accept(asked: &Registration, accepted: AcceptedRegistration, state: &mut State) {
-    let (broker, owner) = (
-        state.brokers.entry((asked.cluster, asked.broker)),
-        (asked.broker, accepted.request),
-    );
+    let broker = state.brokers.entry((asked.cluster, asked.broker));
+    let owner = (asked.broker, accepted.request);
     // A running process that only updates its registration stays what it is.
     if broker
         .accepted
@@ -150,7 +149,9 @@ fn accept(asked: &Registration, accepted: AcceptedRegistration, state: &mut Stat
     {
         broker.status = BrokerStatus::Fenced;
     }
-    (broker.accepted, broker.fenced, broker.shutting_down) = (Some(accepted), None, None);
+    broker.accepted = Some(accepted);
+    broker.fenced = None;
+    broker.shutting_down = None;
     broker.offline_directories.clear();
     let before = std::mem::replace(&mut broker.directories, asked.directories.clone());
     state.last_registration = Some((asked.cluster, asked.broker, accepted.request));
@@ -242,13 +243,11 @@ pub(crate) fn on_heartbeat_request(facts: &Facts, beat: &HeartbeatRequest, state
         .heartbeat
         .map_or(HeartbeatHistory::new(beat), |known| known.history);
     pulse.record_heartbeat(beat, &mut timeout);
-    (broker.heartbeat, broker.client) = (
-        Some(LastHeartbeat {
-            request: facts.id,
-            history: pulse,
-        }),
-        Some(facts.client),
-    );
+    broker.heartbeat = Some(LastHeartbeat {
+        request: facts.id,
+        history: pulse,
+    });
+    broker.client = Some(facts.client);
     broker.offline_directories = offline_directories(&facts.message).map(|(id, _)| id).collect();
     if wants_shutdown {
         broker.fenced = None;

@@ -141,7 +141,8 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
         return;
     };
     learn_addresses(facts, state);
-    let (is_found, client) = (facts.errors.errors.is_empty(), state.clients.all.entry(facts.client));
+    let is_found = facts.errors.errors.is_empty();
+    let client = state.clients.all.entry(facts.client);
     // Without a coordinator it has a reason to ask for the brokers again.
     client.bootstrap.take_if(|_| !is_found);
     client.is_ready_to_work |= is_found;
@@ -150,10 +151,12 @@ pub(crate) fn on_find_coordinator_response(facts: &Facts, state: &mut State) {
 
 /// A producer gets its id, and its transactional id if it has one.
 pub(crate) fn on_init_producer_id_response(facts: &Facts, state: &mut State) {
-    let (is_served, client) = (facts.error_code() == Some(0), state.clients.all.entry(facts.client));
+    let is_served = facts.error_code() == Some(0);
+    let client = state.clients.all.entry(facts.client);
     client.bootstrap.take_if(|_| !is_served);
     if is_served {
-        (client.is_ready_to_work, client.transaction_end) = (true, facts.id);
+        client.is_ready_to_work = true;
+        client.transaction_end = facts.id;
     }
     if let Some(transaction) = client.transactional_id.filter(|_| is_served) {
         let again = state

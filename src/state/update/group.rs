@@ -15,10 +15,8 @@ use crate::state::group::{Assignment, GroupMember, record_state};
 
 /// A member asks its group. Returns what has to be kept of the request.
 pub(crate) fn on_request(facts: &Facts, request: &GroupRequest, state: &mut State) -> PendingGroupRequest {
-    let (group, id) = (
-        state.names.intern(NameKind::Group, request.group),
-        MemberId::of(request.member_id),
-    );
+    let group = state.names.intern(NameKind::Group, request.group);
+    let id = MemberId::of(request.member_id);
     let has_assignors = facts.kind.id == JOIN_GROUP_REQUEST.id;
     let known = state.groups.get(&group).and_then(|known| known.members.get(&id?));
     let asked = PendingGroupRequest {

@@ -33,7 +33,8 @@ const FETCHES: [i16; 2] = [FETCH_REQUEST.key, SHARE_FETCH_REQUEST.key];
 /// A frame of a connection has come.
 pub(crate) fn on_tcp_header(id: ConnectionId, tick: &TcpHeader, state: &mut State) {
     let (connection, times) = state.connection_and_latency_mut(id);
-    let (own, other) = (tick.sender as usize, tick.sender.other() as usize);
+    let own = tick.sender as usize;
+    let other = tick.sender.other() as usize;
     // With acks=0, no response shows that a producer waits. If its buffer is full, it does so also between two requests.
     let is_inside = connection.flows[own].is_inside_message()
         || (connection.is_one_way && connection.latency.wire.is_released_by_ack(tick));
@@ -94,13 +95,11 @@ pub(crate) fn find_slowest_follower(view: &StructView, id: ConnectionId, asked_a
     else {
         return;
     };
-    let (since, mut all) = (
-        connection
-            .latency
-            .accounted_until
-            .map_or(asked_at, |booked| booked.max(asked_at)),
-        smallvec::SmallVec::<[_; MOST_PARTITIONS]>::new(),
-    );
+    let since = connection
+        .latency
+        .accounted_until
+        .map_or(asked_at, |booked| booked.max(asked_at));
+    let mut all = smallvec::SmallVec::<[_; MOST_PARTITIONS]>::new();
     produce::for_each_appended(view, &state.names, |target, offset, _| {
         all.extend(
             target
@@ -124,15 +123,14 @@ pub(crate) fn on_exchange_end(
     state: &mut State,
 ) {
     let (connection, times) = state.connection_and_latency_mut(id);
-    let (client, fetching) = (connection.client_key(side, call.request), connection.fetch_config);
-    let (key, clock) = (
-        BreakdownKey {
-            client,
-            server: connection.endpoints[side.other() as usize],
-            role: connection.latency.role,
-        },
-        &mut connection.latency,
-    );
+    let client = connection.client_key(side, call.request);
+    let fetching = connection.fetch_config;
+    let key = BreakdownKey {
+        client,
+        server: connection.endpoints[side.other() as usize],
+        role: connection.latency.role,
+    };
+    let clock = &mut connection.latency;
     let exchange = exchange(call, answered.map(|first| (first, seen.time)), side, (clock, fetching));
     let booking = clock.account_exchange(&exchange);
     let ended = FinishedExchange {
@@ -153,16 +151,15 @@ pub(crate) fn on_exchange_end(
     if answered.is_some() && key.role != ConnectionRole::Cluster && !FETCHES.contains(&call.api.0) {
         ended.learn_habit(times.patterns.entry(client), clock);
     }
-    (clock.last_api, clock.last_fetch) = (Some(call.api.0), ended.outcome.fetch.unwrap_or(clock.last_fetch));
+    clock.last_api = Some(call.api.0);
+    clock.last_fetch = ended.outcome.fetch.unwrap_or(clock.last_fetch);
 }
 
 /// A response comes whose request is not in the capture.
 pub(crate) fn on_unmatched_response((id, side): (ConnectionId, Side), seen: PduRef, state: &mut State) {
     let (connection, times) = state.connection_and_latency_mut(id);
-    let (client, server) = (
-        connection.client_key(side, seen.pdu),
-        connection.endpoints[side.other() as usize],
-    );
+    let client = connection.client_key(side, seen.pdu);
+    let server = connection.endpoints[side.other() as usize];
     let shares = connection.latency.account_unmatched_response(side, seen.time);
     connection.latency.outcome = ResponseOutcome::default();
     let account = times.breakdowns.get_mut(&BreakdownKey {
@@ -180,8 +177,11 @@ fn exchange(
     client: Side,
     (clock, fetching): (&LatencyTracker, FetchConfig),
 ) -> ExchangeTimes {
-    let (api, sending, last) = (call.api.0, call.fact.info.produce(), clock.last_fetch);
-    let (began, haul) = (call.fact.first_byte_at, clock.outcome.fetch.unwrap_or_default());
+    let api = call.api.0;
+    let sending = call.fact.info.produce();
+    let last = clock.last_fetch;
+    let began = call.fact.first_byte_at;
+    let haul = clock.outcome.fetch.unwrap_or_default();
     let lingers = || {
         let pause = began - clock.delay(client) - clock.accounted_until?;
         has_lingered(age(call, clock, client), pause).then_some(())
@@ -225,16 +225,14 @@ struct FinishedExchange<'a> {
 impl FinishedExchange<'_> {
     /// Adds it to its account. The clock still has the API of the call before.
     fn count(&self, account: &mut LatencyBreakdown, clock: &mut LatencyTracker) {
-        let (
-            FinishedExchange {
-                call,
-                seen,
-                side,
-                booking,
-                ..
-            },
-            api,
-        ) = (*self, self.call.api.0);
+        let FinishedExchange {
+            call,
+            seen,
+            side,
+            booking,
+            ..
+        } = *self;
+        let api = self.call.api.0;
         account.exchanges = Occurrences::after(Some(account.exchanges), seen);
         account.phases.add(&booking.before);
         account.phases.add(&booking.during);
@@ -284,37 +282,29 @@ impl FinishedExchange<'_> {
         if let Some((queue, service)) = self.booking.timing.queue_and_service {
             let own =
                 (service - self.booking.timing.long_poll - self.booking.during[Phase::Throttle]).max(TimeDelta::ZERO);
-            (load.timed, load.queued) = (
-                load.timed.saturating_add(1),
-                load.queued.saturating_add((queue >= NOTICEABLE_DELAY).into()),
-            );
-            (load.queue, load.service, load.longest) = (load.queue + queue, load.service + own, load.longest.max(own));
+            load.timed = load.timed.saturating_add(1);
+            load.queued = load.queued.saturating_add((queue >= NOTICEABLE_DELAY).into());
+            load.queue = load.queue + queue;
+            load.service = load.service + own;
+            load.longest = load.longest.max(own);
         }
     }
 
     fn count_haul(&self, haul: FetchStats, LatencyBreakdown { fetches: reads, .. }: &mut LatencyBreakdown) {
         /// librdkafka's default of `fetch.queue.backoff.ms`.
         const BACKOFF: std::ops::Range<TimeDelta> = TimeDelta::from_millis(950)..TimeDelta::from_millis(1100);
-        let (
-            FetchConfig {
-                max_wait: wait,
-                min_bytes,
-                limits,
-                ..
-            },
-            pause,
-            asked,
-        ) = (
-            self.fetching,
-            self.booking.before[Phase::Client],
-            self.booking.timing.long_poll,
-        );
+        let FetchConfig {
+            max_wait: wait,
+            min_bytes,
+            limits,
+            ..
+        } = self.fetching;
+        let pause = self.booking.before[Phase::Client];
+        let asked = self.booking.timing.long_poll;
         if haul.has_backlog {
-            (reads.with_backlog, reads.bytes, reads.limits) = (
-                reads.with_backlog.saturating_add(1),
-                reads.bytes.saturating_add(haul.bytes),
-                limits,
-            );
+            reads.with_backlog = reads.with_backlog.saturating_add(1);
+            reads.bytes = reads.bytes.saturating_add(haul.bytes);
+            reads.limits = limits;
         }
         reads.pauses = reads.pauses.saturating_add((pause >= NOTICEABLE_DELAY).into());
         reads.backoffs = reads.backoffs.saturating_add(BACKOFF.contains(&pause).into());
@@ -322,12 +312,14 @@ impl FinishedExchange<'_> {
             && haul.bytes < min_bytes.into()
             && asked >= SlowRequests::THRESHOLD.max(wait * 9 / 10) - NOTICEABLE_DELAY
         {
-            (reads.held_back, reads.held_for) = (reads.held_back.saturating_add(1), (wait, min_bytes));
+            reads.held_back = reads.held_back.saturating_add(1);
+            reads.held_for = (wait, min_bytes);
         }
     }
 
     fn count_if_slow(&self, began: Timestamp, account: &mut LatencyBreakdown) {
-        let (whole, mut shares) = (self.seen.time - began, self.booking.during);
+        let whole = self.seen.time - began;
+        let mut shares = self.booking.during;
         let unasked = whole - shares.sum(&[Phase::LongPoll, Phase::Rebalance]) - self.booking.before[Phase::Throttle];
         // A broker that has just started takes long for its first greetings and logins.
         if unasked >= SlowRequests::THRESHOLD && is_regular_api(self.call.api.0) {
@@ -338,16 +330,14 @@ impl FinishedExchange<'_> {
     }
 
     fn learn_habit(&self, habits: &mut ClientPatterns, clock: &LatencyTracker) {
-        let (
-            FinishedExchange {
-                call,
-                seen,
-                side,
-                outcome,
-                ..
-            },
-            busy,
-        ) = (*self, self.booking.during.sum(&Phase::BUSY));
+        let FinishedExchange {
+            call,
+            seen,
+            side,
+            outcome,
+            ..
+        } = *self;
+        let busy = self.booking.during.sum(&Phase::BUSY);
         if let Some(sends) = habits.produce.as_deref_mut() {
             sends.busy = sends.busy + busy;
             sends.transactions = sends
@@ -357,8 +347,9 @@ impl FinishedExchange<'_> {
         match (call.fact.info.produce(), outcome.commit) {
             _ if outcome.has_error || !call.fact.is_complete => {}
             (Some(sending), _) => {
-                let (began, delay, is_delay_sure) =
-                    (call.fact.first_byte_at, clock.delay(side), clock.is_delay_reliable);
+                let began = call.fact.first_byte_at;
+                let delay = clock.delay(side);
+                let is_delay_sure = clock.is_delay_reliable;
                 habits.record_produce(
                     ProduceSample {
                         began,

@@ -24,7 +24,8 @@ use crate::state::partition::{PendingResume, ProducedPartition, Truncation};
 
 /// A consumer gets the response to a Fetch request.
 pub(super) fn on_fetch_response(facts: &Facts, partitions: &[FetchedPartition], state: &mut State) {
-    let (seen, client) = (facts.pdu_ref(), state.clients.all.entry(facts.client));
+    let seen = facts.pdu_ref();
+    let client = state.clients.all.entry(facts.client);
     let longest_pause = client.fetches.map_or(TimeDelta::ZERO, |before| {
         before.longest_pause.max(seen.time - before.last.time)
     });
@@ -102,7 +103,8 @@ fn starts(
         .committed
         .filter(|offset| progress.committed.is_none_or(|known| known.offset != *offset))
     {
-        (progress.committed, progress.stalled_commits) = (Some(CommittedOffset { offset, by: None }), None);
+        progress.committed = Some(CommittedOffset { offset, by: None });
+        progress.stalled_commits = None;
     }
     // An application may keep its offsets elsewhere.
     let is_at_offset = resuming.committed.is_none_or(|offset| offset == fetched.fetch_offset);
@@ -151,8 +153,10 @@ pub(super) fn on_commit_response(
 ) {
     let refused: HashSet<Option<TopicPartition>> = facts.errors.errors.iter().map(ResponseError::target).collect();
     let by = (!commit.is_transactional).then_some((facts.client, facts.server));
-    let (seen, group) = (facts.pdu_ref(), state.groups.entry(commit.group));
-    let (mut has_advanced, mut step) = (false, CommitProgress::default());
+    let seen = facts.pdu_ref();
+    let group = state.groups.entry(commit.group);
+    let mut has_advanced = false;
+    let mut step = CommitProgress::default();
     for &(target, offset) in commit
         .offsets
         .iter()
@@ -215,7 +219,8 @@ pub(crate) fn on_produce_response(
                 response: seen,
             });
         }
-        (writing.last, writing.log_start_offset) = ((offset, server, seen.time), start);
+        writing.last = (offset, server, seen.time);
+        writing.log_start_offset = start;
         if let Some(name) = sending.and_then(|sending| sending.transactional_id) {
             let ended = clients
                 .get(client)

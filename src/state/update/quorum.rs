@@ -92,7 +92,8 @@ fn learn_question(facts: &Facts, quorum_message: &QuorumMessage, state: &mut Sta
         let voter = question.voter.map(|(id, _)| id);
         if let Some(voter) = voter {
             let [lowest, highest] = state.servers.all.entry(facts.server).voters.get_or_insert([voter; 2]);
-            (*lowest, *highest) = (voter.min(*lowest), voter.max(*highest));
+            *lowest = voter.min(*lowest);
+            *highest = voter.max(*highest);
         }
         question
             .node
@@ -245,7 +246,8 @@ fn learn_connection(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name
 
 /// Records the leader, or that there is none.
 fn learn_leader(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, state: &mut State) {
-    let (seen, seen_at) = (facts.id, facts.now);
+    let seen = facts.id;
+    let seen_at = facts.now;
     let given_up = resigned_leader(facts, quorum_message, state);
 
     learn_failure(facts, quorum_message, cluster, state);
@@ -358,7 +360,8 @@ fn learn_fetch(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, sta
             offset,
             epoch,
         } => {
-            let (seen, seen_at) = (facts.id, facts.now);
+            let seen = facts.id;
+            let seen_at = facts.now;
             learn_restart(facts, (cluster, replica), state);
             let change = state
                 .quorums
@@ -403,7 +406,8 @@ fn learn_restart(facts: &Facts, (cluster, node): (Name, i32), state: &mut State)
         .map(|server| server.node);
     let known = state.quorums.node_mut(cluster, node, facts.id, facts.now);
     if known.redirected_to.is_some() && known.redirected_to == server {
-        (known.redirected_to, known.stopped_after_redirect_to) = (None, None);
+        known.redirected_to = None;
+        known.stopped_after_redirect_to = None;
     } else if log_fetch(facts).is_some_and(|turn| known.fetches.is_restart(turn)) {
         known.stopped_after_redirect_to = known.redirected_to.take();
     }
@@ -429,7 +433,8 @@ fn learn_snapshot(facts: &Facts, quorum_message: &QuorumMessage, cluster: Name, 
             state.connection_mut(facts.connection).session.replica = Some(replica);
             let node = state.quorums.record_message(cluster, replica, facts.id, facts.now);
             if node.snapshot.is_none_or(|(of, ..)| of != end) {
-                (node.snapshot, node.snapshot_starts) = (Some((end, facts.id, facts.now)), 0);
+                node.snapshot = Some((end, facts.id, facts.now));
+                node.snapshot_starts = 0;
                 state
                     .changes
                     .record(facts.id, Some(Change::SnapshotRequested { node: replica, end }));

@@ -62,7 +62,8 @@ pub(crate) fn on_sasl_step(facts: &Facts, step: SaslStep, state: &mut State) {
             user, repeats_nonce, ..
         } => {
             session.repeats_nonce = repeats_nonce;
-            (session.user, session.sasl_turn) = (user.or(session.user), Some(SaslTurn::Server));
+            session.user = user.or(session.user);
+            session.sasl_turn = Some(SaslTurn::Server);
             session.token_expired_for = step
                 .expired_for(facts.now)
                 .map(|(late, _)| late)
@@ -70,7 +71,8 @@ pub(crate) fn on_sasl_step(facts: &Facts, step: SaslStep, state: &mut State) {
         }
         SaslStep::Response { is_challenge: true, .. } if !is_error => session.sasl_turn = Some(SaslTurn::Client),
         SaslStep::Response { lifetime, .. } => {
-            (session.sasl_turn, session.token_expired_for) = (None, None);
+            session.sasl_turn = None;
+            session.token_expired_for = None;
             session.expires = lifetime
                 .filter(|_| !is_error)
                 .map(|lifetime| (facts.now + lifetime, facts.id));

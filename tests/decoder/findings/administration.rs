@@ -125,7 +125,8 @@ fn creates(talk: &mut Talk, error: i16) {
 }
 
 fn lacks_brokers(talk: &mut Talk, topic: &'static str) {
-    let (line, mut response) = (connects(talk), created(38, None));
+    let line = connects(talk);
+    let mut response = created(38, None);
     response.topics[0].name.0 = topic.into();
     talk.ask(line, 7, &CreateTopicsRequest::default());
     talk.answer(line, &response);

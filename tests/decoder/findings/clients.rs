@@ -335,7 +335,8 @@ fn the_story_says_how_long_a_moved_partition_was_not_available() {
 }
 
 fn is_out_of_range(talk: &mut Talk, client: &'static str) {
-    let (line, mut response) = (opens(talk, client), fetched("orders", Vec::new()));
+    let line = opens(talk, client);
+    let mut response = fetched("orders", Vec::new());
     response.responses[0].partitions[0].error_code = 1;
     talk.ask(line, 12, &FetchRequest::default());
     talk.answer(line, &response);

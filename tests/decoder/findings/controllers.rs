@@ -63,7 +63,8 @@ impl OneClient {
 
     /// A controller answers a heartbeat in plaintext.
     fn answers(&mut self, server: &str) {
-        let (server, now) = (self.analysis.state.names.endpoint(ends(server)[0]), self.now().time);
+        let server = self.analysis.state.names.endpoint(ends(server)[0]);
+        let now = self.now().time;
         self.analysis.state.servers.record_first_response(server, true);
         self.analysis.state.servers.record_controller_response(server, now);
     }

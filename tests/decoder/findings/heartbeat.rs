@@ -95,7 +95,8 @@ fn silent_for(talk: &mut Talk, milliseconds: i64, epoch: i64) {
 
 /// It is silent for longer than the default timeout, and meanwhile another broker reads this in the metadata log, and no more.
 fn logged_while_silent(talk: &mut Talk, records: Vec<u8>) {
-    let (line, other) = (is_at_work(talk), talk.connect(HOST_2));
+    let line = is_at_work(talk);
+    let other = talk.connect(HOST_2);
     talk.pause(11_000);
     talk.ask(other, 12, &fetch(9, 40));
     talk.answer(other, &fetched(0, (3000, 1), 41, records));

@@ -108,7 +108,8 @@ fn every_finding_stands_on_exactly_one_item() {
 #[test]
 fn later_looks_in_any_order_change_nothing() {
     for mut talk in pairs().map(Pair::held) {
-        let (before, state) = (everything_told(&talk), format!("{:?}", talk.analysis.state));
+        let before = everything_told(&talk);
+        let state = format!("{:?}", talk.analysis.state);
         for index in (0..talk.said.len()).rev().chain(0..talk.said.len()) {
             talk.look_again(index);
             assert_eq!(everything_told(&talk), before);
@@ -143,7 +144,8 @@ fn a_lasting_problem_is_reported_once() {
 
 #[test]
 fn a_problem_that_returns_is_reported_again() {
-    let (fenced, mut talk) = (alive().with_is_fenced(true), Talk::new());
+    let fenced = alive().with_is_fenced(true);
+    let mut talk = Talk::new();
     let line = joins(&mut talk, &registration(1), 7);
     for answer in [&fenced, &fenced, &alive(), &fenced, &fenced] {
         beats(&mut talk, line, &heartbeat(1, 7), answer);
@@ -166,7 +168,9 @@ fn no_active_controller_is_reported_only_if_all_refuse() {
             .filter(|text| text.contains("no active controller"))
             .count()
     };
-    let (a, b, c) = (CONTROLLER, CONTROLLER_2, 7);
+    let a = CONTROLLER;
+    let b = CONTROLLER_2;
+    let c = 7;
     assert_eq!(nobody(&[(a, 41), (b, 41), (a, 41), (b, 41)]), 2);
     assert_eq!(nobody(&[(a, 41), (a, 41), (a, 41)]), 0, "one node alone");
     assert_eq!(nobody(&[(a, 41), (b, 41), (c, 41)]), 0, "the third may lead");
@@ -205,7 +209,8 @@ fn the_line_of_a_refusal_ends_with_its_reason() {
 
 #[test]
 fn fenced_brokers_are_found_without_their_registration() {
-    let (fenced, mut talk) = (alive().with_is_fenced(true), Talk::new());
+    let fenced = alive().with_is_fenced(true);
+    let mut talk = Talk::new();
     let lines = [talk.connect(HOST_1), talk.connect(HOST_1)];
     for _ in 0..5 {
         for (line, epoch) in lines.into_iter().zip([7, 8]) {
@@ -278,7 +283,8 @@ fn one_message_cannot_use_up_the_limits() {
         &mut talk,
         &registration(2).with_log_dirs(vec![directory(1), directory(1)]),
     );
-    let (flood, last) = (&talk.said[0], talk.said.last().expect("it was said"));
+    let flood = &talk.said[0];
+    let last = talk.said.last().expect("it was said");
     assert!(
         talk.told(flood).len() < 10_000,
         "{} findings of one message",

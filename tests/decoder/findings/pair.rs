@@ -43,7 +43,8 @@ impl Pair {
 
     /// What is not as it should be where the rule should be silent, before a message of the same kind.
     pub fn fault_of_unsaid(&self) -> Option<String> {
-        let (said, unsaid) = (self.held(), held(self.unsaid));
+        let said = self.held();
+        let unsaid = held(self.unsaid);
         if kind(&said).is_some() && kind(&said) != kind(&unsaid) {
             return Some(format!("{}: another kind of message is no proof of silence", self.rule));
         }

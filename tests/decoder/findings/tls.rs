@@ -152,13 +152,11 @@ fn only_a_working_handshake_of_the_same_host_ends_a_row_of_failures() {
         let mut analysis = Analysis::new();
         for (frame, (host, answer)) in (1..).zip(answers) {
             let ends = [([10, 0, 0, host], 40_000).into(), ([10, 0, 0, 1], 9093).into()];
-            let (connection, sighting) = (
-                analysis.state.add_connection(Some(ends)),
-                FrameRef {
-                    frame,
-                    time: Timestamp(0),
-                },
-            );
+            let connection = analysis.state.add_connection(Some(ends));
+            let sighting = FrameRef {
+                frame,
+                time: Timestamp(0),
+            };
             for (sender, captured) in [(Side::A, HELLO), (Side::B, answer)] {
                 let segment = Segment {
                     captured,

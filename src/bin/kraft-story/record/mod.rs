@@ -28,7 +28,8 @@ const NO_KEYS: &str = "The program has logged no TLS keys. If it has connected w
 
 /// Records into `file`. Returns the key log if its keys could not be put into the file.
 pub fn record(file: &Path, arguments: &Arguments) -> io::Result<Option<PathBuf>> {
-    let (recording, name) = (&arguments.recording, file.display());
+    let recording = &arguments.recording;
+    let name = file.display();
     let keys = KeyLog::beside(file)?;
     let mut command = program::command(&recording.program, arguments.prints_only_report() || arguments.mask);
     command.envs(keys.environment(recording.java_agent.as_deref())?);
@@ -63,7 +64,8 @@ fn put_keys_into(file: &Path, keys: &KeyLog, has_run: bool) -> Option<PathBuf> {
         Ok(0) if has_run => say(NO_KEYS),
         Ok(_) => {}
         Err(error) => {
-            let (keys_name, name) = (keys.path().display(), file.display());
+            let keys_name = keys.path().display();
+            let name = file.display();
             say(format_args!("The keys are not in {name}, because {error}"));
             say(format_args!(
                 "They stay in {keys_name}. To read the capture again: kraft-story --keys {keys_name} {name}"
