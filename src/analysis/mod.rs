@@ -24,13 +24,13 @@ use crate::bytes::time::Timestamp;
 use crate::findings::journal::Journal;
 use crate::findings::problem::{Finding, Site};
 use crate::findings::rule::Evidence;
-use crate::findings::streak::Streak;
 use crate::net::dns::DnsResponse;
 use crate::net::framing::SnapLength;
 use crate::net::tcp::TcpFrame;
 use crate::net::tcp_timing::TcpHeader;
 use crate::rules::symptoms::requests::owed;
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 use crate::state::update::latency;
 
 pub(crate) use classify::{IncomingSegment, SegmentProtocol, may_start_kafka};
@@ -151,7 +151,7 @@ impl Analysis {
     }
 
     /// How often a finding has happened, if it stands for several times.
-    pub fn occurrences(&self, finding: &Finding) -> Option<Streak> {
+    pub fn occurrences(&self, finding: &Finding) -> Option<Occurrences> {
         let trouble = self
             .journal
             .problem(finding.problem)

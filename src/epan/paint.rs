@@ -27,11 +27,11 @@ use crate::decode::sasl::{self, TokenInfo};
 use crate::facts::fetch::HIGH_WATERMARK;
 use crate::findings::problem::Finding;
 use crate::findings::rule::Evidence;
-use crate::findings::streak::Streak;
 use crate::schema::generated::is_secret_text;
 use crate::schema::messages::{FRAME, TAGS, TOLD};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, Direction, FIELDS, FieldSpec, FieldStyle, FieldType};
+use crate::state::occurrences::Occurrences;
 use crate::summary;
 
 /// The name of a topic id, which is not in the bytes.
@@ -887,7 +887,7 @@ impl<'p> Painter<'p> {
             if let (Evidence::Cause, Some(frame), false) = (finding.rule.evidence, proof, item.is_null()) {
                 self.generated_number(item, self.registered.evidence, frame);
             }
-            if let (Some(Streak { count, last, .. }), false) = (times, item.is_null()) {
+            if let (Some(Occurrences { count, last, .. }), false) = (times, item.is_null()) {
                 self.generated_number(item, self.registered.occurrences, count);
                 self.generated_number(item, self.registered.last_occurrence, last.frame);
             }

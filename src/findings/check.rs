@@ -7,7 +7,6 @@ use super::problem::{Basis, Explanation, Problem};
 use super::reporter::Reporter;
 use super::rule::{Rule, Tier};
 use super::sentence::Sentence;
-use super::streak::Streak;
 use super::subject::{Subject, Who};
 use crate::bytes::name::{Endpoint, Name, NameKind};
 use crate::bytes::pdu::{FrameRef, PduId, PduRef};
@@ -398,7 +397,7 @@ impl Conclusion {
     /// What messages have shown again and again.
     pub(crate) fn of(
         who: Who,
-        seen: Occurrences,
+        seen: Occurrences<PduRef>,
         cause: impl Into<Sentence>,
         remedy: impl Into<Sentence>,
     ) -> Conclusion {
@@ -477,11 +476,7 @@ impl EndCheck {
                  is_harmless,
                  is_resolved: is_over,
              }| {
-                let streak = Streak {
-                    first: first.frame_ref(),
-                    last: last.frame_ref(),
-                    count,
-                };
+                let streak = Occurrences::new(first.frame_ref(), last.frame_ref(), count);
                 let scope = who.cluster().and_then(|cluster| state.known_cluster_id(cluster));
                 let subject = Subject {
                     who,

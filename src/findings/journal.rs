@@ -11,13 +11,13 @@ use smallvec::SmallVec;
 
 use super::problem::{Explanation, Finding, Problem, ProblemId, Site};
 use super::rule::Tier;
-use super::streak::Streak;
 use super::subject::{Goal, Party, Subject, Who};
 use crate::bytes::bounded::BoundedMap;
 use crate::bytes::cursor::SearchCursor;
 use crate::bytes::name::Name;
 use crate::bytes::pdu::{FrameRef, PduId};
 use crate::facts::errors::TopicPartition;
+use crate::state::occurrences::Occurrences;
 
 /// The maximum number of troubles in each [`Pool`].
 const MAX_PROBLEMS: usize = 11_000;
@@ -182,24 +182,18 @@ impl Journal {
         key: u64,
         subject: &Subject,
         at: FrameRef,
-        goes_on: &dyn Fn(&Streak) -> bool,
+        goes_on: &dyn Fn(&Occurrences) -> bool,
     ) -> (ProblemId, &Problem) {
         let known = self.open.get(&key).copied();
         let repeated = known.filter(|(id, room)| {
             let trouble = self.pools[*room as usize]
                 .get_mut(id)
                 .filter(|trouble| goes_on(&trouble.occurrences));
-            trouble
-                .map(|it| (it.occurrences.last, it.occurrences.count) = (at, it.occurrences.count.saturating_add(1)))
-                .is_some()
+            trouble.map(|it| it.occurrences.record(at)).is_some()
         });
         let (id, room) = repeated.unwrap_or_else(|| {
             let id = ProblemId(self.next);
-            let streak = Streak {
-                first: at,
-                last: at,
-                count: 1,
-            };
+            let streak = Occurrences::once(at);
             self.next += 1;
             self.open.insert(key, (id, Pool::Notes));
             (id, self.keep(id, Box::new(Problem::new(*subject, streak, key))))

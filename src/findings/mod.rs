@@ -9,5 +9,4 @@ pub mod reporter;
 pub mod rule;
 pub mod sentence;
 mod settings;
-pub mod streak;
 pub mod subject;

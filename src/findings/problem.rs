@@ -7,12 +7,12 @@ use smallvec::SmallVec;
 
 use super::rule::{Rule, Until};
 use super::sentence::{Certainty, Sentence};
-use super::streak::Streak;
 use super::subject::{Goal, Subject, Who};
 use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::name::{NameTable, TextSink};
 use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
 use crate::bytes::tape::ByteRange;
+use crate::state::occurrences::Occurrences;
 
 use crate::state::State;
 
@@ -81,7 +81,7 @@ pub struct Problem {
     /// Other clients on the same host whose connections fail in the same way.
     pub(crate) others: Vec<Who>,
     /// How often it was found.
-    pub occurrences: Streak,
+    pub occurrences: Occurrences,
     /// What rules have said of it, the most serious last. Something that happens once may not be worth a word yet.
     pub(crate) explanations: SmallVec<[Explanation; 1]>,
     /// Where the party has reached its purpose, if it has: the frame, and the PDU if one shows it.
@@ -96,7 +96,7 @@ pub struct Problem {
 
 impl Problem {
     /// One of which nothing is said yet.
-    pub(super) fn new(subject: Subject, streak: Streak, key: u64) -> Problem {
+    pub(super) fn new(subject: Subject, streak: Occurrences, key: u64) -> Problem {
         Problem {
             subject,
             others: Vec::new(),

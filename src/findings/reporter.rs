@@ -8,7 +8,6 @@ use super::journal::Journal;
 use super::problem::{Basis, EventLabel, Explanation, Finding, ProblemId, Site};
 use super::rule::{Rule, Until};
 use super::sentence::Sentence;
-use super::streak::Streak;
 use super::subject::{Goal, Subject, Who};
 use crate::bytes::expert::{ExpertGroup, Severity};
 use crate::bytes::name::Name;
@@ -16,6 +15,7 @@ use crate::bytes::pdu::{FrameRef, PduId};
 use crate::bytes::tape::ByteRange;
 use crate::facts::errors::TopicPartition;
 use crate::facts::library::Library;
+use crate::state::occurrences::Occurrences;
 
 /// The number of findings in a PDU beyond which each rule only gets its first one. The troubles are counted all the same.
 const MAX_FINDINGS: usize = 100;
@@ -198,12 +198,12 @@ impl<'a> Reporter<'a> {
 
     /// Counts what a message shows, together with earlier times of the same rule, party, target and `key` for which `goes_on` holds.
     /// Nothing is said of it until the rule [raises](Reporter::raise) it.
-    pub(crate) fn tally(&mut self, key: impl Hash, goes_on: impl Fn(&Streak) -> bool) -> Streak {
+    pub(crate) fn tally(&mut self, key: impl Hash, goes_on: impl Fn(&Occurrences) -> bool) -> Occurrences {
         self.count_key(self.key(key), &goes_on).1
     }
 
     /// What [`tally`](Reporter::tally) has counted for another rule with this key, unless it is over.
-    pub(crate) fn streak_of(&self, rule: &Rule, key: impl Hash) -> Option<Streak> {
+    pub(crate) fn streak_of(&self, rule: &Rule, key: impl Hash) -> Option<Occurrences> {
         Some(self.journal.current(self.key_of(rule, key))?.occurrences)
     }
 
@@ -220,7 +220,12 @@ impl<'a> Reporter<'a> {
     /// Counts an event of a connection, together with earlier ones of the same rule, host, server and `key` for which `goes_on`
     /// holds. They are over when the party reaches one of the purposes. Nothing is said of them until the rule
     /// [raises](Reporter::raise) them.
-    pub(crate) fn count(&mut self, key: impl Hash, until: &[Goal], goes_on: impl Fn(&Streak) -> bool) -> Streak {
+    pub(crate) fn count(
+        &mut self,
+        key: impl Hash,
+        until: &[Goal],
+        goes_on: impl Fn(&Occurrences) -> bool,
+    ) -> Occurrences {
         let key = self.key_of_path(self.rule, key);
         let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, &goes_on);
         let streak = trouble.occurrences;
@@ -239,7 +244,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// What [`count`](Reporter::count) has counted for a rule between this host and this server, unless it is over.
-    pub(crate) fn streak(&self, rule: &Rule, host: Name) -> Option<Streak> {
+    pub(crate) fn streak(&self, rule: &Rule, host: Name) -> Option<Occurrences> {
         Some(
             self.journal
                 .current(self.journal.key((rule.name, Some(host), self.subject.server, ())))?
@@ -300,7 +305,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// Counts a cause. Returns its trouble, how often it has happened, and whether something was said of it before.
-    fn count_key(&mut self, key: u64, goes_on: &dyn Fn(&Streak) -> bool) -> (ProblemId, Streak, bool) {
+    fn count_key(&mut self, key: u64, goes_on: &dyn Fn(&Occurrences) -> bool) -> (ProblemId, Occurrences, bool) {
         let (id, trouble) = self.journal.count(key, &self.subject, self.trigger.at, goes_on);
         let streak = trouble.occurrences;
         let is_said = !trouble.explanations.is_empty();

@@ -3,9 +3,9 @@
 use std::ops::Deref;
 
 use super::sentence::Certainty;
-use super::streak::Streak;
 use super::subject::Subject;
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
+use crate::state::occurrences::Occurrences;
 
 use crate::schema::generated;
 use crate::state::State;
@@ -38,7 +38,7 @@ pub(crate) enum Until {
     /// The same request of the same party has succeeded, for the same topic or partition if the finding is about one.
     Succeeds,
     /// The state shows it.
-    Shown(fn(&Subject, &Streak, &State) -> bool),
+    Shown(fn(&Subject, &Occurrences, &State) -> bool),
     /// It lasts as long as the capture, unless the rule names a purpose when it finds it.
     Never,
 }
@@ -53,9 +53,9 @@ pub(crate) enum Tier {
     /// Also among the notes, unless they are over.
     Note,
     /// The same, but among the troubles if this holds at the end. Some things are normal, but only for a while.
-    ProblemIf(fn(&Subject, &Streak, &State) -> bool),
+    ProblemIf(fn(&Subject, &Occurrences, &State) -> bool),
     /// Like a trouble if this holds at the end, also when it is over. Otherwise, like a note.
-    FailureIf(fn(&Subject, &Streak, &State) -> bool),
+    FailureIf(fn(&Subject, &Occurrences, &State) -> bool),
     /// Among the troubles, or the earlier ones.
     Problem,
 }

@@ -18,8 +18,8 @@ use crate::findings::journal::Journal;
 use crate::findings::problem::{Explanation, Finding, Problem, ProblemId};
 use crate::findings::rule::{Evidence, Rule, Tier};
 use crate::findings::sentence::{Sentence, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Party, Subject, Who};
+use crate::state::occurrences::Occurrences;
 
 use crate::state::changes::{BrokerChange, Change, ChangeId};
 
@@ -83,7 +83,7 @@ enum EventKey {
 #[derive(Debug)]
 struct PendingEvent {
     told: EventSource,
-    streak: Streak,
+    streak: Occurrences,
 }
 
 /// The events in the PDUs that were counted. Like a table, it counts them as they pass, so that they can be forgotten.
@@ -142,10 +142,11 @@ impl EventLog {
             of_connections.tell_connection(finding.into(), &mut last_lines, &analysis.journal);
         }
         let event = |PendingEvent { told, streak }: &PendingEvent| {
-            let Streak {
+            let Occurrences {
                 first: FrameRef { frame, time },
                 last,
                 count,
+                ..
             } = *streak;
             Some(Event {
                 time,
@@ -166,11 +167,7 @@ impl EventLog {
         self.singles += 1;
         let new = || PendingEvent {
             told,
-            streak: Streak {
-                first: at,
-                last: at,
-                count: 0,
-            },
+            streak: Occurrences::empty_at(at),
         };
         let line = self
             .lines
@@ -222,11 +219,7 @@ impl EventLog {
             streak.count = streak.count.saturating_add(count);
             streak.last = std::cmp::max_by_key(streak.last, last, |at| at.frame);
         } else {
-            self.tell(None, EventSource::Finding(found), said.at).streak = Streak {
-                first: said.at,
-                last,
-                count,
-            };
+            self.tell(None, EventSource::Finding(found), said.at).streak = Occurrences::new(said.at, last, count);
             last_lines.insert(key, EventKey::Single(self.singles));
         }
     }

@@ -6,10 +6,10 @@ use crate::bytes::expert::Severity::Note;
 use crate::bytes::time::TimeDelta;
 use crate::findings::check::{EventContext, RuleContext};
 use crate::findings::rule::{Rule, Tier};
-use crate::findings::streak::Streak;
 use crate::schema::messages::{
     ADD_RAFT_VOTER_RESPONSE, DESCRIBE_QUORUM_RESPONSE, REMOVE_RAFT_VOTER_RESPONSE, UPDATE_RAFT_VOTER_RESPONSE,
 };
+use crate::state::occurrences::Occurrences;
 
 /// After a longer pause, failures are counted anew.
 pub(crate) const PAUSE: TimeDelta = TimeDelta::from_secs(60);
@@ -28,20 +28,20 @@ pub(crate) const fn first_sign(name: &'static str, summary: &'static str) -> Rul
 }
 
 /// Tells whether an event belongs to the failures before it.
-pub(crate) fn goes_on(case: &EventContext) -> impl Fn(&Streak) -> bool + use<> {
+pub(crate) fn goes_on(case: &EventContext) -> impl Fn(&Occurrences) -> bool + use<> {
     let now = case.at.time;
     move |streak| now - streak.last.time <= PAUSE
 }
 
 /// Tells whether an error belongs to the errors before it.
-pub(crate) fn still_refused(case: &RuleContext) -> impl Fn(&Streak) -> bool + use<> {
+pub(crate) fn still_refused(case: &RuleContext) -> impl Fn(&Occurrences) -> bool + use<> {
     let now = case.now;
     move |streak| now - streak.last.time <= PAUSE
 }
 
 /// Whether failures have gone on for too long to pass by themselves.
-pub(crate) fn has_lasted(streak: &Streak) -> bool {
-    streak.count >= SEVERAL && streak.lasts() >= LASTING
+pub(crate) fn has_lasted(streak: &Occurrences) -> bool {
+    streak.count >= SEVERAL && streak.duration() >= LASTING
 }
 
 /// Whether a message is not one between a node and a controller. The rules for those have words for each error.

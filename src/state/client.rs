@@ -47,7 +47,7 @@ pub(crate) struct Client {
     /// Whether a server has answered more than its greeting and its login.
     pub(crate) is_served: bool,
     /// The controller that has answered its greetings, and those responses.
-    pub(crate) controller_contact: Option<Box<(Endpoint, Occurrences)>>,
+    pub(crate) controller_contact: Option<Box<(Endpoint, Occurrences<PduRef>)>>,
     /// The responses to its Fetch requests.
     pub(crate) fetches: Option<FetchHistory>,
     /// The last request with which it has ended a transaction, or has begun anew.

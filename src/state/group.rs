@@ -142,15 +142,15 @@ pub(crate) struct GroupProgress {
     /// What it has committed.
     pub(crate) committed: Option<CommittedOffset>,
     /// The commits of that offset while records waited.
-    pub(crate) stalled_commits: Option<Box<Occurrences>>,
+    pub(crate) stalled_commits: Option<Box<Occurrences<PduRef>>>,
     /// The responses to a client since it has got records beyond that offset.
-    pub(crate) uncommitted_backlog: Option<Box<(Occurrences, ClientKey)>>,
+    pub(crate) uncommitted_backlog: Option<Box<(Occurrences<PduRef>, ClientKey)>>,
     /// How often it has committed more, and for how long records have waited for that at most.
     pub(crate) advances: (u32, TimeDelta),
     /// How fast it commits.
-    pub(crate) commit_trend: Option<Box<(LagTrend, Occurrences)>>,
+    pub(crate) commit_trend: Option<Box<(LagTrend, Occurrences<PduRef>)>>,
     /// The commits of a lower offset than the one before, without long pauses between them.
-    pub(crate) backward_commits: Option<Box<Occurrences>>,
+    pub(crate) backward_commits: Option<Box<Occurrences<PduRef>>>,
     /// The offset at which consumers have started and got records, as long as nothing beyond it is committed; and the last of them.
     pub(crate) restarts: Option<Box<(RepeatedOffset, ClientKey)>>,
 }
@@ -300,9 +300,9 @@ pub(crate) struct ConsumerGroup {
     /// The client that has last joined it.
     pub(crate) last_joined: Option<ClientKey>,
     /// If partitions are being distributed now: the messages that show it, and the client of the last one.
-    pub(crate) rebalance: Option<(Occurrences, ClientKey)>,
+    pub(crate) rebalance: Option<(Occurrences<PduRef>, ClientKey)>,
     /// The last rebalances that a member had to go through, without long pauses between them, and the client of the last one.
-    pub(crate) rebalances: Option<(Occurrences, ClientKey)>,
+    pub(crate) rebalances: Option<(Occurrences<PduRef>, ClientKey)>,
     /// What its leader has last distributed, if the capture has that.
     pub(crate) assignment: Option<Box<Assignment>>,
     /// The topics that members have subscribed to since the last rebalance began.

@@ -18,7 +18,7 @@ pub(crate) mod heartbeat;
 pub(crate) mod lags;
 pub(crate) mod latency;
 pub(crate) mod log;
-pub(crate) mod occurrences;
+pub mod occurrences;
 pub(crate) mod partition;
 pub(crate) mod process;
 pub mod quorum;

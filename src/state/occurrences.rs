@@ -1,84 +1,114 @@
-//! Something that messages show again and again.
+//! Counts how often something has happened, and over which period.
 
-use crate::bytes::pdu::PduRef;
+use crate::bytes::pdu::{FrameRef, PduRef};
 use crate::bytes::time::{TimeDelta, Timestamp};
 
-/// How often it was shown, and at which pace.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Occurrences {
-    /// The first time.
-    pub(crate) first: PduRef,
-    /// The last time.
-    pub(crate) last: PduRef,
-    /// The number of times.
-    pub(crate) count: u32,
+/// A position in the capture at which something can occur: a frame or a PDU.
+pub trait CapturePosition: Copy {
+    /// The capture time of this position.
+    fn time(self) -> Timestamp;
+}
+
+impl CapturePosition for FrameRef {
+    fn time(self) -> Timestamp {
+        self.time
+    }
+}
+
+impl CapturePosition for PduRef {
+    fn time(self) -> Timestamp {
+        self.time
+    }
+}
+
+/// The repeated occurrences of one event or condition.
+///
+/// Problems count frames, because TCP events have no PDU. The state counts PDUs, so that a rule can cite them as evidence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Occurrences<P = FrameRef> {
+    /// The first occurrence.
+    pub(crate) first: P,
+    /// The latest occurrence.
+    pub last: P,
+    /// The number of occurrences.
+    pub count: u32,
+    /// The longest time between two consecutive calls of [`Occurrences::record`].
     longest_gap: TimeDelta,
 }
 
-impl Occurrences {
-    /// It is shown for the first time.
-    pub(crate) const fn once(seen: PduRef) -> Occurrences {
+impl<P: CapturePosition> Occurrences<P> {
+    /// Creates `count` occurrences from `first` to `last`. The gaps between them are unknown.
+    pub(crate) const fn new(first: P, last: P, count: u32) -> Self {
         Occurrences {
-            first: seen,
-            last: seen,
-            count: 1,
+            first,
+            last,
+            count,
             longest_gap: TimeDelta::ZERO,
         }
     }
 
-    /// It is about to be shown for the first time, which is not yet counted.
-    pub(crate) const fn empty_at(seen: PduRef) -> Occurrences {
-        Occurrences {
-            count: 0,
-            ..Occurrences::once(seen)
-        }
+    /// Creates a single occurrence.
+    pub(crate) const fn once(at: P) -> Self {
+        Self::new(at, at, 1)
     }
 
-    /// It is shown after the times `before`, if there are any.
-    pub(crate) fn after(before: Option<Occurrences>, seen: PduRef) -> Occurrences {
-        before.map_or(Occurrences::once(seen), |before| Occurrences {
-            first: before.first,
-            last: seen,
-            count: before.count.saturating_add(1),
-            longest_gap: before.longest_gap.max(seen.time - before.last.time),
-        })
+    /// Creates a count of zero, for a first occurrence at `at` that is about to be recorded.
+    pub(crate) const fn empty_at(at: P) -> Self {
+        Self::new(at, at, 0)
     }
 
-    /// It has been so from one message to another one.
-    pub(crate) const fn spanning(first: PduRef, last: PduRef) -> Occurrences {
-        Occurrences {
-            last,
-            ..Occurrences::once(first)
-        }
+    /// Creates a single occurrence of a condition that has held from `first` to `last`.
+    pub(crate) const fn spanning(first: P, last: P) -> Self {
+        Self::new(first, last, 1)
     }
 
-    /// The time from the first to the last.
+    /// Returns `previous` with one more occurrence, or a single occurrence if `previous` is `None`.
+    pub(crate) fn after(previous: Option<Self>, at: P) -> Self {
+        let Some(mut occurrences) = previous else {
+            return Self::once(at);
+        };
+        occurrences.record(at);
+        occurrences
+    }
+
+    /// Adds an occurrence.
+    pub(crate) fn record(&mut self, at: P) {
+        self.longest_gap = self.longest_gap.max(at.time() - self.last.time());
+        self.last = at;
+        self.count = self.count.saturating_add(1);
+    }
+
+    /// The time from the first occurrence to the latest.
     pub(crate) fn duration(&self) -> TimeDelta {
-        self.last.time - self.first.time
+        self.last.time() - self.first.time()
     }
 
-    /// Whether it may still come again at its pace.
+    /// Whether another occurrence can still be expected at `now`, judging by the longest gap so far.
     pub(crate) fn is_ongoing(&self, now: Timestamp) -> bool {
         const SLACK: TimeDelta = TimeDelta::from_secs(2);
-        now - self.last.time <= self.longest_gap * 2 + SLACK
+        now - self.last.time() <= self.longest_gap * 2 + SLACK
     }
 }
 
-/// An offset that messages show again and again.
+/// An offset that several messages in a row have contained.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RepeatedOffset {
     /// The offset.
     pub(crate) offset: i64,
-    /// The messages.
-    pub(crate) occurrences: Occurrences,
+    /// The messages that contained the offset.
+    pub(crate) occurrences: Occurrences<PduRef>,
 }
 
 impl RepeatedOffset {
-    /// A message shows an offset. The times `before` count if they had the same one.
-    pub(crate) fn after(before: Option<RepeatedOffset>, offset: i64, seen: PduRef) -> RepeatedOffset {
+    /// Returns `previous` with one more message. The count starts again if the offset has changed.
+    pub(crate) fn after(previous: Option<RepeatedOffset>, offset: i64, pdu: PduRef) -> RepeatedOffset {
+        let earlier = match previous {
+            Some(previous) if previous.offset == offset => Some(previous.occurrences),
+            _ => None,
+        };
         RepeatedOffset {
             offset,
-            occurrences: Occurrences::after(before.filter(|it| it.offset == offset).map(|it| it.occurrences), seen),
+            occurrences: Occurrences::after(earlier, pdu),
         }
     }
 }

@@ -31,7 +31,7 @@ pub(crate) struct OutOfSyncReplica {
     /// Its broker.
     pub(crate) broker: i32,
     /// The messages that say so.
-    pub(crate) occurrences: Occurrences,
+    pub(crate) occurrences: Occurrences<PduRef>,
     /// Who has told it.
     pub(crate) source: IsrSource,
     /// Whether it was in sync before, or its broker is down. Otherwise, it may be a new one that is being filled.

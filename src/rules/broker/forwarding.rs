@@ -9,11 +9,11 @@ use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::say;
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 use crate::schema::messages::BROKER_HEARTBEAT_REQUEST as BEATS;
 use crate::schema::{self};
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 
 /// A broker that sends heartbeats knows who leads.
 pub(crate) static KNOWS_LEADER: Rules = Rules::of(&BEATS)
@@ -65,7 +65,7 @@ fn forwarding_stuck(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// A controller has answered a forwarded request of the broker since.
-fn forwards_again(subject: &Subject, found: &Streak, state: &State) -> bool {
+fn forwards_again(subject: &Subject, found: &Occurrences, state: &State) -> bool {
     let Who::Broker(cluster, id) = subject.who else {
         return false;
     };

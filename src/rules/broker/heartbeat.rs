@@ -11,7 +11,6 @@ use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::{Argument, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 use crate::rules::until;
 use crate::schema::error_codes;
@@ -19,6 +18,7 @@ use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as REQUEST, BROKER_HEARTB
 use crate::state::State;
 use crate::state::broker::LastHeartbeat;
 use crate::state::heartbeat::SessionEnd;
+use crate::state::occurrences::Occurrences;
 
 /// Rules for the request.
 pub(crate) static ASKED: Rules = Rules::of(&REQUEST).checks(REQUEST_CHECKS);
@@ -348,7 +348,7 @@ fn shutdown_pending(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn has_shut_down(subject: &Subject, _: &Streak, state: &State) -> bool {
+fn has_shut_down(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     let Who::Broker(cluster, id) = subject.who else {
         return false;
     };

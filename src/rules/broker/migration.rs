@@ -7,10 +7,10 @@ use crate::bytes::time::TimeDelta;
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
-use crate::findings::streak::Streak;
 use crate::findings::subject::Subject;
 use crate::schema::messages::BROKER_HEARTBEAT_REQUEST;
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 
 /// Rules for brokers that have registered.
 pub(crate) static WAITS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST).checks(CHECKS);
@@ -48,7 +48,7 @@ fn migration_waits(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn has_begun(subject: &Subject, _: &Streak, state: &State) -> bool {
+fn has_begun(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     let cluster = subject
         .who
         .cluster()

@@ -15,7 +15,6 @@ use crate::findings::problem::Problem;
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Depth, Rule, Tier, Until};
 use crate::findings::sentence::{Argument, Sentence, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 use crate::rules::stages::{SEVERAL, still_refused};
 use crate::rules::words::the_client;
@@ -129,7 +128,7 @@ fn is_in_vain(case: &RuleContext, known: &Client, search: BootstrapAttempts) -> 
 }
 
 /// The client has found a broker after all.
-fn is_at_work(subject: &Subject, _: &Streak, state: &State) -> bool {
+fn is_at_work(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
     state
         .connections_of(client)

@@ -14,7 +14,6 @@ use crate::findings::journal::Journal;
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier};
 use crate::findings::sentence::say;
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 use crate::rules::until;
 use crate::schema::messages::METADATA_RESPONSE as METADATA;
@@ -87,7 +86,7 @@ fn topic_missing(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// A consumer may go on asking for a topic that was retired, while it reads its other ones.
-fn is_needed(subject: &Subject, streak: &Streak, state: &State) -> bool {
+fn is_needed(subject: &Subject, streak: &Occurrences, state: &State) -> bool {
     let was_read = subject
         .target
         .is_some_and(|target| state.consumed_topics.get(&target.topic).is_some());

@@ -28,7 +28,7 @@ pub(crate) static UNASSIGNED: EndCheck = EndCheck {
         Sequence,
         "Partition is assigned to no member of a group",
     )
-    .tier(Tier::ProblemIf(|_, streak, _| streak.lasts() >= LASTING)),
+    .tier(Tier::ProblemIf(|_, streak, _| streak.duration() >= LASTING)),
     look: unassigned,
 };
 

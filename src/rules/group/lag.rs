@@ -2,13 +2,13 @@
 
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Note;
+use crate::state::occurrences::Occurrences;
 
 use crate::facts::message::MessageContent;
 use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Depth, Rule, Tier, Until};
 use crate::findings::sentence::{Argument, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 
 use crate::schema::messages::FETCH_RESPONSE;
@@ -109,7 +109,7 @@ fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The group reads the partition as fast as others write it.
-fn has_caught_up(subject: &Subject, _: &Streak, state: &State) -> bool {
+fn has_caught_up(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     let pace = || {
         let (Who::Client(client), Some(target)) = (subject.who, subject.target) else {
             return None;

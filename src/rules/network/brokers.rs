@@ -229,6 +229,6 @@ fn used_once(case: &EventContext, report: &mut Reporter) -> Option<()> {
         host = Argument::Party(case.client.host)
     );
     let remedy = "Create one producer when the application starts, and reuse it";
-    (streak.count >= MANY && streak.lasts() <= HABIT * i64::from(streak.count))
+    (streak.count >= MANY && streak.duration() <= HABIT * i64::from(streak.count))
         .then(|| report.raise(&CONNECTION_PER_MESSAGE, cause, remedy))
 }

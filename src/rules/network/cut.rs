@@ -8,7 +8,6 @@ use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::{Argument, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Goal, Subject, Who};
 use crate::net::tcp::LOSS_TIMEOUT;
 use crate::rules::stages::{NOTABLE, SEVERAL, goes_on};
@@ -16,6 +15,7 @@ use crate::rules::words::{api_name, the_client};
 use crate::schema::messages::PRODUCE_REQUEST;
 use crate::state::State;
 use crate::state::connection::is_workload_api;
+use crate::state::occurrences::Occurrences;
 
 /// Finds connections that do not last.
 pub(crate) static BY_SERVER: EventCheck = EventCheck {
@@ -103,13 +103,13 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
             "That is how a broker refuses them. Set acks=1 to get the error, or see the log of the broker",
         ),
     };
-    (streak.count >= SEVERAL && streak.lasts() >= STOPS).then(|| report.raise(&CONNECTIONS_CUT, cause, remedy))
+    (streak.count >= SEVERAL && streak.duration() >= STOPS).then(|| report.raise(&CONNECTIONS_CUT, cause, remedy))
 }
 
 /// A later connection of the client has lasted much longer than those that were closed.
-fn a_connection_lasts(subject: &Subject, streak: &Streak, state: &State) -> bool {
+fn a_connection_lasts(subject: &Subject, streak: &Occurrences, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
-    let usual = TimeDelta(streak.lasts().0 / i64::from(streak.count.max(2) - 1));
+    let usual = TimeDelta(streak.duration().0 / i64::from(streak.count.max(2) - 1));
     let later = state
         .connections_of(client)
         .filter(|it| it.server() == Some(subject.server) && it.first_request_at > Some(streak.last.time));
@@ -149,7 +149,7 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
             client = case.client
         );
         report.raise(&CALL_GIVEN_UP, cause, why_late(call));
-    } else if streak.count >= SEVERAL && streak.lasts() >= NOTABLE {
+    } else if streak.count >= SEVERAL && streak.duration() >= NOTABLE {
         let cause = say!(
             "{who} gives up each {api} request after {seconds} s, before {server} answers it",
             who,
@@ -170,7 +170,7 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 /// The client has connected again, so it has not just ended.
-fn has_tried_again(subject: &Subject, streak: &Streak, state: &State) -> bool {
+fn has_tried_again(subject: &Subject, streak: &Occurrences, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
     streak.count > 1
         || state

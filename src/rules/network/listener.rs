@@ -12,7 +12,6 @@ use crate::findings::journal::Journal;
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::say;
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 use crate::schema;
 use crate::schema::messages::{
@@ -22,6 +21,7 @@ use crate::schema::messages::{
 };
 use crate::state::State;
 use crate::state::client::Client;
+use crate::state::occurrences::Occurrences;
 
 /// Rules for the supported APIs.
 pub(crate) static ANSWERED: Rules = Rules::of(&OFFERED).checks(OFFER_CHECKS);
@@ -108,7 +108,7 @@ fn api_not_offered(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The node has got on in the metadata log since, so it has found a controller.
-fn has_read(subject: &Subject, found: &Streak, state: &State) -> bool {
+fn has_read(subject: &Subject, found: &Occurrences, state: &State) -> bool {
     let reading = crate::rules::until::node(subject, state).and_then(|node| node.progress);
     reading.is_some_and(|reading| reading.last_at > found.last.time && reading.offset > 0 && reading.responses > 0)
 }
@@ -136,7 +136,7 @@ fn at_controller(state: &State, _: &Journal) -> Vec<Conclusion> {
 }
 
 /// An administrator would have gone on by now. Kafka's own producers and consumers never do.
-fn has_stopped_there(subject: &Subject, streak: &Streak, state: &State) -> bool {
+fn has_stopped_there(subject: &Subject, streak: &Occurrences, state: &State) -> bool {
     const SOON: TimeDelta = TimeDelta::from_secs(2);
     let Who::Client(ClientKey { id: Some(id), .. }) = subject.who else {
         return false;

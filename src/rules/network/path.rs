@@ -193,5 +193,5 @@ fn lost_in_part(case: &EventContext, size: u32, report: &mut Reporter) -> Option
         true => "Is the host down, a firewall in between, or the MTU of a link too small?",
         false => "Is the host down, or has a firewall, NAT or load balancer dropped the connection?",
     };
-    (streak.lasts() >= HANGS).then(|| report.raise(&REQUEST_LOST, cause, remedy))
+    (streak.duration() >= HANGS).then(|| report.raise(&REQUEST_LOST, cause, remedy))
 }

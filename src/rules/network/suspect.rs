@@ -4,10 +4,10 @@
 //! and those on a port that controllers usually have, or one near a controller's (a likely configuration error).
 
 use crate::findings::check::EventContext;
-use crate::findings::streak::Streak;
 use crate::net::ports::{may_be_typo_of, resembles_default_port};
 use crate::net::tcp::seen;
 use crate::rules::stages::LASTING;
+use crate::state::occurrences::Occurrences;
 use crate::state::server::ServerKind;
 
 /// A server to which a connection fails.
@@ -70,9 +70,9 @@ impl Suspect {
     }
 
     /// Whether it may be down for a restart, because another controller is the leader.
-    pub(crate) fn is_spared(&self, case: &EventContext, streak: &Streak) -> bool {
+    pub(crate) fn is_spared(&self, case: &EventContext, streak: &Occurrences) -> bool {
         self.was_up
-            && streak.lasts() < LASTING
+            && streak.duration() < LASTING
             && case
                 .state
                 .servers

@@ -102,7 +102,7 @@ static SILENT_CONTROLLER: Rule = Rule::new(
 /// Counts a connection that ends like this. Returns how many have, and whether that has gone on for so long.
 fn count(case: &EventContext, report: &mut Reporter, key: impl std::hash::Hash, long: TimeDelta) -> (u32, bool) {
     let streak = report.count(key, &[Goal::Served(case.server), Goal::Leader], goes_on(case));
-    (streak.count, streak.count >= SEVERAL && streak.lasts() >= long)
+    (streak.count, streak.count >= SEVERAL && streak.duration() >= long)
 }
 
 fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {

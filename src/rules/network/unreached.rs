@@ -8,12 +8,12 @@ use crate::findings::check::{EventCheck, EventContext};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::{Sentence, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::Goal;
 use crate::net::ports::is_common_broker_port;
 use crate::net::tcp::TcpEvent;
 use crate::rules::stages::{first_sign, goes_on};
 use crate::state::advertised::AdvertisedBroker;
+use crate::state::occurrences::Occurrences;
 use crate::state::server::ServerKind;
 
 /// Finds clients that do not reach their first broker.
@@ -101,7 +101,7 @@ pub(crate) fn client_fails(case: &EventContext) -> Option<bool> {
 }
 
 /// Tells whether an attempt belongs to the failures before it. A client that gets through over IPv4 each time has not failed.
-pub(crate) fn still_fails<'a>(case: &'a EventContext) -> impl Fn(&Streak) -> bool + 'a {
+pub(crate) fn still_fails<'a>(case: &'a EventContext) -> impl Fn(&Occurrences) -> bool + 'a {
     |streak| {
         goes_on(case)(streak)
             && !case
@@ -138,7 +138,7 @@ fn bootstrap(case: &EventContext, report: &mut Reporter) -> Option<()> {
     );
     // A client that tries 127.0.0.1, too, may take a moment for that.
     let over_ipv6 = only_over_ipv6(case);
-    (over_ipv6.is_none() || streak.lasts() >= TimeDelta::from_secs(1)).then_some(())?;
+    (over_ipv6.is_none() || streak.duration() >= TimeDelta::from_secs(1)).then_some(())?;
     let (cause, remedy) = over_ipv6.unwrap_or((cause, "Else check its listeners, and firewalls in between"));
     (streak.count >= ATTEMPTS).then(|| report.raise(&NO_BROKER_FOUND, cause, remedy))
 }
@@ -166,7 +166,7 @@ fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
     );
     // If the address has worked, or clients work with other brokers, it is likely right: the broker may be restarting.
     let is_right = case.known_server().is_up || case.state.clients.is_any_at_work;
-    if streak.count < ATTEMPTS || streak.lasts() < if is_right { DOWN } else { TimeDelta::from_secs(1) } {
+    if streak.count < ATTEMPTS || streak.duration() < if is_right { DOWN } else { TimeDelta::from_secs(1) } {
         return None;
     }
     let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
@@ -286,14 +286,14 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
 }
 
 /// Whether attempts come at the interval of Kafka's nodes. If only the port indicates a controller, this tells them from other programs.
-fn is_at_pace(streak: &Streak) -> bool {
+fn is_at_pace(streak: &Occurrences) -> bool {
     streak.count >= 6
-        && streak.lasts() >= TimeDelta::from_secs(2)
-        && streak.lasts() <= TimeDelta::from_millis(700) * i64::from(streak.count)
+        && streak.duration() >= TimeDelta::from_secs(2)
+        && streak.duration() <= TimeDelta::from_millis(700) * i64::from(streak.count)
 }
 
 /// Whether a server has refused connections for too long, since there are controllers or since there are none.
-fn is_too_long(case: &EventContext, suspect: Suspect, streak: &Streak) -> bool {
+fn is_too_long(case: &EventContext, suspect: Suspect, streak: &Occurrences) -> bool {
     let servers = &case.state.servers;
     let patience = match suspect.was_up {
         true => DOWN,
@@ -314,7 +314,7 @@ fn unanswered(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let server = case.server;
     let suspect = Suspect::controller(case)?;
     let streak = report.count((), &[Goal::Connects(server), Goal::Leader], goes_on(case));
-    let lasts = streak.lasts() >= WRONG && streak.count >= SYNS && !suspect.is_spared(case, &streak);
+    let lasts = streak.duration() >= WRONG && streak.count >= SYNS && !suspect.is_spared(case, &streak);
     let cause = say!("{server} does not answer connection attempts", server);
     match suspect.kind {
         ServerKind::NearControllerPort(port) if lasts && !suspect.was_up => {

@@ -23,7 +23,7 @@ const RESPONSE_CHECKS: &[Check] = &[
         )
         .until(Until::Succeeds)
         .tier(Tier::ProblemIf(|_, streak, _| {
-            streak.count >= SEVERAL && streak.lasts() >= NOTABLE
+            streak.count >= SEVERAL && streak.duration() >= NOTABLE
         })),
         version_refused,
     )

@@ -13,11 +13,11 @@ use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Until};
 use crate::findings::sentence::{Argument, Sentence, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::Subject;
 use crate::rules::until;
 use crate::schema::messages::{END_QUORUM_EPOCH_REQUEST, VOTE_RESPONSE};
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 use crate::state::quorum::{Leader, LeaderUpdate, LeaderlessPeriod, NodeState, Quorum};
 use crate::state::raft::{follows_another_leader, lost_leader, named_leader, resigned_leader};
 
@@ -243,7 +243,7 @@ fn candidate_cut_off(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The candidate has read the log since, or has got a vote.
-fn has_rejoined(subject: &Subject, found: &Streak, state: &State) -> bool {
+fn has_rejoined(subject: &Subject, found: &Occurrences, state: &State) -> bool {
     until::node(subject, state).is_some_and(|node| node.rejected_votes.is_none_or(|now| now.began > found.last.time))
 }
 

@@ -18,7 +18,6 @@ use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::{Argument, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::Subject;
 use crate::rules::until;
 use crate::schema::error_codes;
@@ -27,6 +26,7 @@ use crate::schema::messages::{
     FETCH_SNAPSHOT_RESPONSE as SNAPSHOT, PRODUCE_REQUEST, VOTE_RESPONSE as VOTE,
 };
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 
 /// Rules for the responses.
 pub(crate) static ANSWERED: Rules = Rules::of_each(&[FETCH.id, SNAPSHOT.id, VOTE.id, BEGIN.id, END.id])
@@ -574,7 +574,7 @@ fn never_registers(case: &RuleContext, report: &mut Reporter) {
     }
 }
 
-fn has_registered(subject: &Subject, _: &Streak, state: &State) -> bool {
+fn has_registered(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     subject
         .who
         .id()
@@ -582,7 +582,7 @@ fn has_registered(subject: &Subject, _: &Streak, state: &State) -> bool {
 }
 
 /// A broker gives up a minute after its start (`initial.broker.registration.timeout.ms`).
-fn has_given_up(subject: &Subject, _: &Streak, state: &State) -> bool {
+fn has_given_up(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     const PATIENCE: TimeDelta = TimeDelta::from_secs(45);
     subject
         .who

@@ -11,13 +11,13 @@ use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Rule, Tier, Until};
 use crate::findings::sentence::{Argument, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::Subject;
 use crate::rules::broker::twins;
 use crate::rules::network::path::carries_only_small;
 use crate::rules::until;
 use crate::schema::messages::{FETCH_REQUEST, FETCH_RESPONSE, FETCH_SNAPSHOT_REQUEST, FETCH_SNAPSHOT_RESPONSE};
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 use crate::state::quorum::{LONG_FETCH_PAUSE, NodeState, Quorum};
 use crate::state::raft::{SLOW_SNAPSHOT, fetches_from_itself, is_duplicate_node, log_fetch, silent_voters};
 
@@ -371,13 +371,13 @@ fn snapshot_slow(case: &RuleContext, report: &mut Reporter) {
 }
 
 /// The node has the whole snapshot, or reads the log behind it.
-fn has_snapshot(subject: &Subject, _: &Streak, state: &State) -> bool {
+fn has_snapshot(subject: &Subject, _: &Occurrences, state: &State) -> bool {
     let is_behind = |node: &NodeState, end| node.progress.is_some_and(|reading| reading.offset >= end);
     until::node(subject, state).is_some_and(|node| node.snapshot.is_none_or(|(end, ..)| is_behind(node, end)))
 }
 
 /// A leader was elected since, or most voters have fetched again.
-fn has_majority(subject: &Subject, found: &Streak, state: &State) -> bool {
+fn has_majority(subject: &Subject, found: &Occurrences, state: &State) -> bool {
     let Some((cluster, quorum)) = until::quorum(subject, state) else {
         return false;
     };

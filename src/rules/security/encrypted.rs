@@ -196,7 +196,7 @@ fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
     )
     .likely();
     let remedy = "Check its process, its load, its disks and its log. If it is a load balancer, check its targets";
-    let lasts = waited >= LONG || (streak.count >= SEVERAL && streak.lasts() >= LONG);
+    let lasts = waited >= LONG || (streak.count >= SEVERAL && streak.duration() >= LONG);
     lasts.then(|| report.raise(&BROKER_HANGS, cause, remedy))
 }
 
@@ -304,7 +304,7 @@ fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let is_new = !case.known_server().is_up && contact.opened_at.is_some_and(|at| streak.first.time - at <= SOON);
     // A broker that restarts refuses connections, too. But then its clients have others to go on with.
     let is_wrong = is_new && (!contact.has_moved_on || (is_local(server) && !is_local(contact.server)));
-    (streak.count >= SEVERAL && streak.lasts() >= if is_wrong { LOSS_TIMEOUT } else { DOWN }).then_some(())?;
+    (streak.count >= SEVERAL && streak.duration() >= if is_wrong { LOSS_TIMEOUT } else { DOWN }).then_some(())?;
     let fails = if is_refused { "refuses" } else { "does not answer" };
     if is_new {
         let cause = say!(

@@ -3,6 +3,7 @@
 use foldhash::HashMap;
 
 use crate::bytes::name::Name;
+use crate::bytes::pdu::PduRef;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
 use crate::findings::check::Conclusion;
@@ -26,7 +27,7 @@ pub(super) struct Backlog {
     pub(super) is_fetched: bool,
     group: Option<Name>,
     pace: LagTrend,
-    seen: Occurrences,
+    seen: Occurrences<PduRef>,
 }
 
 /// The largest backlog that grows of each consumer.

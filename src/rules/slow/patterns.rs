@@ -1,6 +1,7 @@
 //! Rules for what a client does once for each record, although once for many would do.
 
 use super::breakdowns::{SHORTEST, STEADY, cause, rate};
+use crate::bytes::pdu::PduRef;
 use crate::bytes::time::TimeDelta;
 use crate::facts::client::ClientKey;
 use crate::findings::check::{Conclusion, EndCheck};
@@ -58,7 +59,7 @@ fn are_single(calls: u32, sends: &ProducePattern) -> bool {
 }
 
 /// Whether calls take most of the time, for a while.
-fn fill(time: TimeDelta, seen: &Occurrences) -> bool {
+fn fill(time: TimeDelta, seen: &Occurrences<PduRef>) -> bool {
     seen.duration() >= STEADY && time.percent_of(seen.duration()) >= 70
 }
 

@@ -10,7 +10,6 @@ use crate::findings::check::{Check, RuleContext, Rules};
 use crate::findings::reporter::Reporter;
 use crate::findings::rule::{Depth, Rule, Tier, Until};
 use crate::findings::sentence::{Argument, Sentence, say};
-use crate::findings::streak::Streak;
 use crate::findings::subject::{Subject, Who};
 use crate::rules::stages::{LASTING, NOTABLE, SEVERAL, has_lasted, is_of_clients, still_refused};
 use crate::rules::words::{error_message, said, user_or_client};
@@ -18,6 +17,7 @@ use crate::schema::error_codes::{ClientReaction, ErrorCode, code};
 use crate::schema::errors::client_reaction;
 use crate::schema::{Direction, RESPONSE_IDS};
 use crate::state::State;
+use crate::state::occurrences::Occurrences;
 
 /// They come after all others.
 pub(crate) static REFUSED: Rules = Rules::of_each(&RESPONSE_IDS)
@@ -177,7 +177,7 @@ fn retried(case: &RuleContext, report: &mut Reporter) {
         });
         // Each of these answers comes only after a long wait.
         let is_timeout = refusal.code == const { code("REQUEST_TIMED_OUT") };
-        if has_lasted(&streak) || (is_timeout && streak.lasts() >= LASTING) {
+        if has_lasted(&streak) || (is_timeout && streak.duration() >= LASTING) {
             let tries = say!("has tried for {lasting} to", lasting = LASTING);
             report.raise_at(&KEEPS_FAILING, refusal.place, || {
                 (cause(case, refusal, tries), remedy(refusal, false))
@@ -199,14 +199,14 @@ fn often_fails(case: &RuleContext, report: &mut Reporter) {
     /// More than a restart or a rebalance brings.
     const OFTEN: u32 = 3 * SEVERAL;
     each(case, report, ClientReaction::Retriable, |refusal, report| {
-        let goes_on = |streak: &Streak| case.now - streak.last.time <= NOTABLE;
+        let goes_on = |streak: &Occurrences| case.now - streak.last.time <= NOTABLE;
         let streak = (!PASSING.contains(&refusal.code)).then(|| report.tally((case.kind.key, refusal.code), goes_on));
         let has_succeeded = || {
             report
                 .streak_of(&RETRIED, (case.kind.key, refusal.code))
                 .is_some_and(|own| Some(own.count) < streak.map(|it| it.count))
         };
-        if streak.is_some_and(|streak| streak.count >= OFTEN && streak.lasts() >= LASTING) && has_succeeded() {
+        if streak.is_some_and(|streak| streak.count >= OFTEN && streak.duration() >= LASTING) && has_succeeded() {
             report.raise_at(&OFTEN_FAILS, refusal.place, || {
                 (cause(case, refusal, say!("often fails to")), remedy(refusal, false))
             });
@@ -243,7 +243,7 @@ fn remedy(refusal: &ResponseError, may_pass: bool) -> Sentence {
 }
 
 /// The client has tried for a while in vain, and has then closed all its connections.
-fn has_given_up(subject: &Subject, streak: &Streak, state: &State) -> bool {
+fn has_given_up(subject: &Subject, streak: &Occurrences, state: &State) -> bool {
     const A_WHILE: TimeDelta = TimeDelta::from_secs(4);
     const AT_ONCE: TimeDelta = TimeDelta::from_secs(5);
     let Who::Client(client) = subject.who else { return false };
@@ -255,11 +255,11 @@ fn has_given_up(subject: &Subject, streak: &Streak, state: &State) -> bool {
                     .activity
                     .is_none_or(|work| work.last_request_at - streak.last.time <= AT_ONCE)
         });
-    streak.count >= 3 && streak.lasts() >= A_WHILE && has_left
+    streak.count >= 3 && streak.duration() >= A_WHILE && has_left
 }
 
 /// The client gets the same answer for a long time, and neither it nor anybody else gets to work.
-fn does_nothing_else(subject: &Subject, streak: &Streak, state: &State) -> bool {
+fn does_nothing_else(subject: &Subject, streak: &Occurrences, state: &State) -> bool {
     let Who::Client(client) = subject.who else { return false };
     let goes_on = state
         .connections_of(client)

@@ -5,6 +5,7 @@ use foldhash::HashMap;
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::{Note, Warn};
 use crate::bytes::name::Name;
+use crate::bytes::pdu::PduRef;
 
 use crate::bytes::time::Timestamp;
 use crate::facts::client::ClientKey;
@@ -100,7 +101,7 @@ fn would_show_fetches(key: ClientKey, client: &Client, member: &GroupMember, sta
 }
 
 /// The time in which a member has neither fetched nor committed more, and whether that is too long for sure.
-fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences, bool)> {
+fn pause(member: &GroupMember, state: &State) -> Option<(Occurrences<PduRef>, bool)> {
     let key = member.client;
     let client = state.clients.get(member.client)?;
     let signs = [

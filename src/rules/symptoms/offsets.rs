@@ -7,6 +7,7 @@ use foldhash::HashMap;
 use crate::bytes::expert::ExpertGroup::Sequence;
 use crate::bytes::expert::Severity::Warn;
 use crate::bytes::name::Name;
+use crate::bytes::pdu::PduRef;
 use crate::decode::schema_registry::is_internal_topic;
 use crate::facts::client::ClientKey;
 use crate::facts::errors::TopicPartition;
@@ -26,7 +27,7 @@ use crate::state::partition::{ConsumedPartition, RecordDefect};
 /// Finds groups that commit the same offset again and again while records wait.
 pub(crate) static STANDS: EndCheck = EndCheck {
     rule: of_partition("group_stuck", "Group commits the same offset while records wait")
-        .tier(Tier::ProblemIf(|_, streak, _| streak.lasts() >= LASTING)),
+        .tier(Tier::ProblemIf(|_, streak, _| streak.duration() >= LASTING)),
     look: stands,
 };
 /// Finds groups that have committed regularly, and no longer do.
@@ -49,7 +50,7 @@ pub(crate) static GOES_BACK: EndCheck = EndCheck {
 /// Finds consumers that fetch the same records again and again.
 pub(crate) static REWINDS: EndCheck = EndCheck {
     rule: of_partition("reads_again", "Consumer fetches the same records again and again")
-        .tier(Tier::ProblemIf(|_, streak, _| streak.lasts() >= LASTING)),
+        .tier(Tier::ProblemIf(|_, streak, _| streak.duration() >= LASTING)),
     look: rewinds,
 };
 
@@ -210,7 +211,7 @@ fn stops(state: &State, _: &Journal) -> Vec<Conclusion> {
 }
 
 /// Whether something still comes at its pace, as long as the consumer fetches. One that gives up has not got beyond it.
-fn goes_on(seen: &Occurrences, client: ClientKey, state: &State) -> bool {
+fn goes_on(seen: &Occurrences<PduRef>, client: ClientKey, state: &State) -> bool {
     let fetches = state.clients.get(client).and_then(|client| client.fetches);
     seen.count >= SEVERAL && fetches.is_none_or(|fetches| seen.is_ongoing(fetches.last.time))
 }

@@ -145,7 +145,7 @@ pub(crate) struct BreakdownKey {
 #[derive(Clone, Debug)]
 pub(crate) struct LatencyBreakdown {
     /// The messages that end its calls.
-    pub(crate) exchanges: Occurrences,
+    pub(crate) exchanges: Occurrences<PduRef>,
     /// Its time.
     pub(crate) phases: PhaseTimes,
     /// The time from the client to the broker and back, if both have acknowledged anything.
@@ -165,7 +165,7 @@ pub(crate) struct LatencyBreakdown {
     /// The followers that have confirmed writes last, with the time that each has owned.
     pub(crate) followers: SmallVec<[(i32, TimeDelta); 1]>,
     /// The other calls that have waited long behind a Fetch request, with the sum of their time in the queue.
-    pub(crate) behind_fetch: Option<Box<(Occurrences, TimeDelta)>>,
+    pub(crate) behind_fetch: Option<Box<(Occurrences<PduRef>, TimeDelta)>>,
     /// The last slow calls.
     pub(crate) slow: Option<Box<SlowRequests>>,
 }
@@ -224,7 +224,7 @@ pub(crate) struct FetchCounters {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SlowRequests {
     /// Their responses.
-    pub(crate) responses: Occurrences,
+    pub(crate) responses: Occurrences<PduRef>,
     /// The first byte of the first one.
     pub(crate) began: Timestamp,
     /// The number of all calls of the account before it, and up to the last one.

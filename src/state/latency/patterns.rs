@@ -37,14 +37,14 @@ pub(crate) struct ClientPatterns {
     /// How it commits.
     pub(crate) commits: Option<Box<CommitPattern>>,
     /// Its Metadata responses without an error, and the time that it has waited for them.
-    pub(crate) metadata: Option<Box<(Occurrences, TimeDelta)>>,
+    pub(crate) metadata: Option<Box<(Occurrences<PduRef>, TimeDelta)>>,
 }
 
 /// The Produce requests of a client that were answered.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProducePattern {
     /// Their responses.
-    pub(crate) responses: Occurrences,
+    pub(crate) responses: Occurrences<PduRef>,
     /// The number of their records.
     pub(crate) records: u64,
     /// The number of those that were sent before the response to the one before.
@@ -207,7 +207,7 @@ pub(crate) struct CommitProgress {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommitPattern {
     /// Their responses.
-    pub(crate) responses: Occurrences,
+    pub(crate) responses: Occurrences<PduRef>,
     /// The number of those for one record.
     pub(crate) single_record: u32,
     /// The number of those while more records waited.
