@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds and installs the plugin for this machine's Wireshark, and the command kraft-story. Usage: ./install.sh --help
+# Builds and installs the plugin for this machine's Wireshark, and the command kraftshark. Usage: ./install.sh --help
 # Start reading at the bottom: `main` calls the steps, which are defined above it.
 set -euo pipefail
 cd -- "$(dirname -- "$(readlink -f -- "$0")")"
@@ -7,13 +7,13 @@ source scripts/common.sh
 
 readonly CAPTURE=captures/ok/trouble-duplicate-id.pcap
 readonly PROFILE=packaging/profile/KRaft
-readonly COMMAND=bin/kraft-story MANUAL=share/man/man1/kraft-story.1 # below the prefix
+readonly COMMAND=bin/kraftshark MANUAL=share/man/man1/kraftshark.1 # below the prefix
 
 usage() {
     cat <<'END'
 Usage: ./install.sh [--test | --package | --uninstall | --help]
 
-  (no option)   build and install the plugin, its Wireshark profile and the command kraft-story, then explain an example
+  (no option)   build and install the plugin, its Wireshark profile and the command kraftshark, then explain an example
   --test        run all tests; nothing is installed
   --package     build a Debian package for this machine's version of Wireshark; the package is not installed
   --uninstall   remove the plugin, the profile and the command
@@ -21,8 +21,8 @@ Usage: ./install.sh [--test | --package | --uninstall | --help]
 
 The first three install missing build tools, after asking. Only that needs sudo.
 
-If you run the script as a normal user, it installs for you alone: kraft-story and its manual page go to ~/.local. As root, it
-installs for all users, because Wireshark ignores personal plugins when root runs it: kraft-story goes to /usr/local.
+If you run the script as a normal user, it installs for you alone: kraftshark and its manual page go to ~/.local. As root, it
+installs for all users, because Wireshark ignores personal plugins when root runs it: kraftshark goes to /usr/local.
 END
 }
 
@@ -102,26 +102,26 @@ check_command_is_ours() {
 # Installs a built command below a prefix. The previous one is only replaced if the new one runs there.
 put_command() (
     built=$1 command=$2/$COMMAND manual=$2/$MANUAL
-    step "Installing the command kraft-story"
+    step "Installing the command kraftshark"
     trap 'rm -f "$command.new"' EXIT
     install -D -m 755 "$built" "$command.new" || die "$command cannot be written. Check the permissions of its folder, then try again."
     "$command.new" --version >"$scratch/said" 2>&1 || die "$(<"$scratch/said")
-The new kraft-story does not run in ${command%/*}, so it was not installed."
+The new kraftshark does not run in ${command%/*}, so it was not installed."
     mv -f "$command.new" "$command"
     say "$command"
-    install -D -m 644 packaging/kraft-story.1 "$manual" || die "$manual cannot be written. Check the permissions of its folder, then try again."
+    install -D -m 644 packaging/kraftshark.1 "$manual" || die "$manual cannot be written. Check the permissions of its folder, then try again."
     say "$manual"
 )
 
-# Says so if typing kraft-story does not start the given file.
+# Says so if typing kraftshark does not start the given file.
 warn_of_path() {
     local found folder=${1%/*}
-    found=$(type -P kraft-story) || true
+    found=$(type -P kraftshark) || true
     if [[ -z $found ]]; then
-        warn "$folder is not in PATH, so your shell does not find kraft-story. Run this, and add it to ~/.profile:
+        warn "$folder is not in PATH, so your shell does not find kraftshark. Run this, and add it to ~/.profile:
     export PATH=${folder@Q}:\$PATH"
     elif [[ ! $found -ef $1 ]]; then
-        warn "Your shell finds another kraft-story, $found. Remove it, or put $folder first in PATH."
+        warn "Your shell finds another kraftshark, $found. Remove it, or put $folder first in PATH."
     fi
 }
 
@@ -208,12 +208,12 @@ remove_profiles() {
 show_example() {
     local command=$1 story
     step "Example: a broker does not start. Why?"
-    say "\$ kraft-story $CAPTURE"
-    story=$("$command" "$CAPTURE") || die "kraft-story could not read $CAPTURE."
-    sed '/^What happened/,$d' <<<"$story"
-    tshark -q -r "$CAPTURE" -z kraft,story >/dev/null 2>"$scratch/said" || die "$(<"$scratch/said")
+    say "\$ kraftshark $CAPTURE"
+    story=$("$command" "$CAPTURE") || die "kraftshark could not read $CAPTURE."
+    sed '/^Timeline/,$d' <<<"$story"
+    tshark -q -r "$CAPTURE" -z kraft,report >/dev/null 2>"$scratch/said" || die "$(<"$scratch/said")
 tshark could not decode $CAPTURE."
-    say "The plugin tells this story, too: tshark -q -r $CAPTURE -z kraft,story"
+    say "The plugin tells this story, too: tshark -q -r $CAPTURE -z kraft,report"
 }
 
 # What people need next, but the build does not. tcpdump may be in a folder that only root has in PATH.
@@ -230,10 +230,10 @@ show_next_steps() {
     step "Done"
     cat <<'END'
     Record your own:     sudo tcpdump -i any -s 0 -w kraft.pcap 'port 53 or (tcp and not port 22)'
-    What is wrong?       kraft-story kraft.pcap
-    For a ticket:        kraft-story --html --mask kraft.pcap > kraft.html
-    In Wireshark:        Kafka > What is wrong?
-    More:                README.md, man kraft-story
+    What is wrong?       kraftshark kraft.pcap
+    For a ticket:        kraftshark --html --mask kraft.pcap > kraft.html
+    In Wireshark:        Kafka > Diagnosis
+    More:                README.md, man kraftshark
 END
     name_absent
     say "The folder target ($(du -sh target | cut -f 1)) is only needed to build again. You may delete it."
@@ -256,7 +256,7 @@ install_all() {
     put_plugin target/release/libkraft.so "$plugin"
     warn_of_other_copies "$plugin"
     put_profile "$(profile_folder "$whose")"
-    put_command target/release/kraft-story "$prefix"
+    put_command target/release/kraftshark "$prefix"
     show_example "$prefix/$COMMAND"
     show_next_steps
     warn_of_path "$prefix/$COMMAND"

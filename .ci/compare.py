@@ -1,14 +1,14 @@
-"""Compares what the plugin and kraft-story print on Windows or macOS with what they print on Linux, line by line.
+"""Compares what the plugin and kraftshark print on Windows or macOS with what they print on Linux, line by line.
 
 compare.py write FOLDER                     writes what this tshark prints
 compare.py check FOLDER [TSHARK]            compares it with what this tshark prints, such as `wine tshark.exe`
-compare.py write-reports FOLDER             writes what this kraft-story prints
-compare.py check-reports FOLDER [COMMAND]   compares it with what this kraft-story prints
+compare.py write-reports FOLDER             writes what this kraftshark prints
+compare.py check-reports FOLDER [COMMAND]   compares it with what this kraftshark prints
 
 Run it at the top of the checkout.
 
 tshark reads all captures, also cut ones, and prints all tables. In some runs, it allows so few items in the tree that it interrupts the
-plugin in the middle of a message. kraft-story prints JSON for each capture, and text for several captures as one story.
+plugin in the middle of a message. kraftshark prints JSON for each capture, and text for several captures as one story.
 """
 import gzip
 import itertools
@@ -33,7 +33,7 @@ TREE_LIMITS = 150, 200, 300
 def main():
     do, folder, *program = sys.argv[1:]
     do, _, reports = do.partition("-")
-    folder, program = Path(folder, reports), program or ["kraft-story" if reports else "tshark"]
+    folder, program = Path(folder, reports), program or ["kraftshark" if reports else "tshark"]
     if do == "write":
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "version").write_text(re.search(r"\d+\.\d+\.\d+", output(program, ["--version"], folder))[0])
@@ -48,7 +48,7 @@ def main():
 
 
 def report_runs():
-    """The arguments of each run of kraft-story. It passes a pcapng file with secrets to tshark, which is not everywhere."""
+    """The arguments of each run of kraftshark. It passes a pcapng file with secrets to tshark, which is not everywhere."""
     for capture in CAPTURES:
         if capture.suffix == ".pcap":
             yield ["--json", capture.as_posix()]

@@ -131,7 +131,7 @@ class Installer:
 class Windows(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.dll", "tshark.exe", "-Uninstall"
     command = "pwsh", "-NoProfile", "-File", "../with-registry.ps1"
-    story_path = "Programs/kraft-story/kraft-story.exe"
+    story_path = "Programs/kraftshark/kraftshark.exe"
 
     def setUp(self):
         super().setUp()
@@ -179,7 +179,7 @@ class Windows(Installer, unittest.TestCase):
         self.put_tshark(REAL)
         self.data.mkdir(parents=True)
         self.assertIn("Installed for Wireshark 4.4", self.install(WIRESHARK_APPDATA=str(self.data)))
-        command = [self.program, "-q", "-r", self.home / "wireshark-kraft/example.pcap", "-z", "kraft,story"]
+        command = [self.program, "-q", "-r", self.home / "wireshark-kraft/example.pcap", "-z", "kraft,report"]
         story = subprocess.run(command, env={**os.environ, "WIRESHARK_APPDATA": str(self.data)}, capture_output=True, text=True).stdout
         self.assertIn("Two brokers have node.id 1", story)
 
@@ -187,7 +187,7 @@ class Windows(Installer, unittest.TestCase):
 class MacOS(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.so", "tshark", "--uninstall"
     command = "sh", "install.sh"
-    story_path = ".local/bin/kraft-story"
+    story_path = ".local/bin/kraftshark"
 
     def setUp(self):
         super().setUp()
@@ -198,7 +198,7 @@ class MacOS(Installer, unittest.TestCase):
         folder = self.home / "plugins/4.4"
         folder.mkdir(parents=True)
         (folder / self.name).write_text("a plugin")
-        story = self.home / "kraft-story"
+        story = self.home / "kraftshark"
         story.write_text('#!/bin/sh\ntest -z "$OTHER_PROCESSOR"\n')
         file = self.home / "macos.zip"
         subprocess.run([ROOT / "packaging/pack", "macos", folder.parent, story, file], check=True)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the window "What is wrong?" in a real Wireshark, on a virtual display.
+"""Tests the window "Diagnosis" in a real Wireshark, on a virtual display.
 
 Usage: .ci/window.py PLUGIN [unittest's arguments]. It needs wireshark, Xvfb, xdotool and xclip.
 With KRAFT_SCREENS=FOLDER, each test leaves a screenshot there; that needs imagemagick.
@@ -21,7 +21,7 @@ NOBODY = 65534
 # As root, Wireshark ignores personal plugins.
 AS_USER = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"] if os.geteuid() == 0 else []
 TITLE = "What is wrong"
-BUTTONS = ["Next trouble", "Its packets", "Mask", "Copy", "Save page"]
+BUTTONS = ["Next problem", "Show packets", "Mask", "Copy", "Save page"]
 TWO_BROKERS = "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094."
 CAPTURES = {"duplicate": "ok/trouble-duplicate-id.pcap", "address": "ok/clients-wrong-address.pcap"}
 
@@ -109,10 +109,10 @@ class Window(unittest.TestCase):
 
     def test_the_buttons_lead_through_the_troubles_and_to_their_packets(self):
         self.open("address.pcap", "-r", "address.pcap")
-        self.assertIn("\nNotes\n", self.copied("Trouble 1 of 1\n  localhost:9999 refuses clients"))
-        self.click("Next trouble")
+        self.assertIn("\nNotes\n", self.copied("Trouble 1 of 1\n  localhost:9999 refuses connections from clients"))
+        self.click("Next problem")
         self.assertIn("\nTrouble\n", self.copied("Note 1 of 1\n  Brokers 1, 2 advertise the same address"))
-        self.click("Next trouble", "Its packets")
+        self.click("Next problem", "Show packets")
         self.assertIn("Brokers 1, 2 advertise", self.copied("Trouble 1 of 1"), "a display filter hides nothing of the answer")
         self.press("address.pcap", "ctrl+slash", "ctrl+a", "ctrl+c")
         self.assertEqual(self.tool("xclip", "-out", "-selection", "clipboard"), "kraft.expert.advertised_address or frame.number == 17")
@@ -145,13 +145,13 @@ class Window(unittest.TestCase):
         self.press("Open Capture File", "ctrl+a")
         self.tool("xdotool", "type", f"{self.home}/address.pcap")
         self.until("the other file", lambda: self.find("address.pcap") or self.tool("xdotool", "key", "Return", "sleep", "1"))
-        self.assertNotIn(TWO_BROKERS, self.copied("localhost:9999 refuses clients"))
-        self.click("Its packets")
+        self.assertNotIn(TWO_BROKERS, self.copied("localhost:9999 refuses connections from clients"))
+        self.click("Show packets")
         self.press(TITLE, "Escape")
         self.press("address.pcap", "ctrl+r", "alt+k", "w", "alt+k", "w")
-        self.copied("localhost:9999 refuses clients")
+        self.copied("localhost:9999 refuses connections from clients")
         self.press("address.pcap", "ctrl+w")
-        self.click("Next trouble", "Its packets", "Mask", "Copy")
+        self.click("Next problem", "Show packets", "Mask", "Copy")
         self.press("Wireshark Network Analyzer", "ctrl+q")
         self.assertEqual(self.wireshark.wait(60), 0)
 
@@ -179,7 +179,7 @@ class Window(unittest.TestCase):
         self.addCleanup(os.close, pipe)
         os.write(pipe, capture[:12_000])
         self.open("live", "-k", "-i", "./live")
-        self.assertNotIn(TWO_BROKERS, self.copied("No trouble found"))
+        self.assertNotIn(TWO_BROKERS, self.copied("No problems detected"))
         os.write(pipe, capture[12_000:])
         self.copied(TWO_BROKERS)
         self.press(TITLE, "Escape")

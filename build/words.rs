@@ -44,9 +44,9 @@ const WORDS: &[(&[&str], &str)] = &[
             "acknowledge_error_message",
             "batch_index_error_message",
         ],
-        "The server's own words about the error",
+        "The server's description of the error",
     ),
-    (&["sasl.error"], "Why the server refused the login"),
+    (&["sasl.error"], "Why SASL authentication failed"),
     // Brokers and controllers.
     (&["broker_id"], "node.id of the broker"),
     (&["node_id"], "node.id of the broker or controller"),
@@ -119,7 +119,7 @@ const WORDS: &[(&[&str], &str)] = &[
     ),
     (
         &["security_protocol"],
-        "Whether connections are encrypted (SSL) and need a login (SASL)",
+        "Whether connections are encrypted (SSL) and require SASL authentication",
     ),
     (
         &["acl.host", "creation.host", "matching_acl.host"],
@@ -234,7 +234,7 @@ const WORDS: &[(&[&str], &str)] = &[
     // Topics and partitions.
     (
         &["topic_id"],
-        "Id of the topic: a topic that is deleted and created anew gets another one",
+        "Id of the topic: a topic that is deleted and recreated gets another one",
     ),
     (&["is_internal"], "Kafka itself uses the topic, for example for offsets"),
     (
@@ -313,7 +313,7 @@ const WORDS: &[(&[&str], &str)] = &[
     (&["low_watermark"], "Oldest offset that still exists"),
     (
         &["committed_offset"],
-        "Where the group continues to read; -1 if it has committed nothing",
+        "The offset at which the group resumes consuming; -1 if it has committed nothing",
     ),
     (
         &["committed_leader_epoch"],
@@ -366,7 +366,7 @@ const WORDS: &[(&[&str], &str)] = &[
         &["log_append_time_ms"],
         "When the broker stored the records; -1 if they keep the producer's time",
     ),
-    (&["batch_index"], "Number of the refused record in its batch, from 0"),
+    (&["batch_index"], "Index of the rejected record in its batch, from 0"),
     (
         &["partition.records", "partition_produce_data.records"],
         "Records, in batches",
@@ -446,7 +446,7 @@ const WORDS: &[(&[&str], &str)] = &[
     ),
     (
         &["producer_epoch", "v3_and_below_producer_epoch"],
-        "A producer with an older epoch is refused; -1 if it has none",
+        "A producer with an older epoch is fenced; -1 if it has none",
     ),
     (
         &["transactional_id", "v3_and_below_transactional_id"],
@@ -470,10 +470,7 @@ const WORDS: &[(&[&str], &str)] = &[
     ),
     // Groups.
     (&["group_id"], "Name of the group (group.id)"),
-    (
-        &["generation_id"],
-        "Increases whenever the partitions are distributed anew; -1 if unknown",
-    ),
+    (&["generation_id"], "Increases with each rebalance; -1 if unknown"),
     (
         &["member_epoch"],
         "State of the member: 0 joins the group, -1 leaves it",
@@ -532,17 +529,17 @@ const WORDS: &[(&[&str], &str)] = &[
         "How long the offset is kept; -1 for the broker's default",
     ),
     // Logins and permissions.
-    (&["mechanism"], "How the client logs in, such as PLAIN or SCRAM-SHA-512"),
+    (&["mechanism"], "The SASL mechanism, such as PLAIN or SCRAM-SHA-512"),
     (
         &["auth_bytes"],
-        "Part of the login. It may contain a password, so it is not shown",
+        "A SASL token. It may contain a password, so it is not shown",
     ),
     (
         &["session_lifetime_ms"],
-        "After this time, the client must log in again; 0 means never",
+        "After this time, the client must re-authenticate; 0 means never",
     ),
     (&["iterations"], "How often the password is hashed"),
-    (&["sasl.user"], "Who logs in"),
+    (&["sasl.user"], "The user that authenticates"),
     (&["principal"], "Who gets or loses the permission, such as User:alice"),
     (&["operation"], "What is allowed or denied"),
     (&["permission_type"], "Whether the operation is allowed or denied"),

@@ -19,7 +19,7 @@ readonly PACKAGES=(
 )
 readonly FOR_WINDOWS=(clang gcc-mingw-w64-ucrt64 binutils-mingw-w64-x86-64 rust-src zip)
 # shellcheck disable=SC2034 # for the scripts that source this file
-readonly WITH_STATIC=4.4 # the static kraft-story is built in the chroot of this version, with its glibc
+readonly WITH_STATIC=4.4 # the static kraftshark is built in the chroot of this version, with its glibc
 readonly HOME_THERE=/srv/kraft # our folder, as seen inside a chroot
 readonly SOURCE=$HOME_THERE/source
 

@@ -1,5 +1,5 @@
 //! Says why Kafka does not work, from a capture of its traffic. This is the analysis of the Wireshark plugin and of the command
-//! `kraft-story`, for regression tests over captures. Without default features, it needs neither Wireshark nor clang.
+//! `kraftshark`, for regression tests over captures. Without default features, it needs neither Wireshark nor clang.
 //!
 //! [`report()`] says what is wrong in a capture. If the test fails, it prints the story:
 //!
@@ -8,8 +8,8 @@
 //! fn this_capture_has_no_trouble() -> std::io::Result<()> {
 //!     let report = kraft::report("captures/ok/v4-kafka-4.4.pcap")?;
 //!     // `Healthy` also means that the capture has Kafka, and that none of it is known to be unread.
-//!     assert_eq!(report.verdict, kraft::Verdict::Healthy, "{report}");
-//!     assert!(report.earlier.is_empty(), "{report}");
+//!     assert_eq!(report.verdict, kraft::Verdict::Ok, "{report}");
+//!     assert!(report.resolved.is_empty(), "{report}");
 //!     Ok(())
 //! }
 //! ```

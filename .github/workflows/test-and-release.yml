@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 jobs:
-  # All tests. This also writes what the plugin and kraft-story print on Linux, with which Windows and macOS are compared.
+  # All tests. This also writes what the plugin and kraftshark print on Linux, with which Windows and macOS are compared.
   linux:
     runs-on: ubuntu-24.04
     # The tests of cost have numbers only for this Rust and for Debian 12's Wireshark (tests/instructions.txt).
@@ -74,7 +74,7 @@ jobs:
       - run: brew uninstall wireshark && brew install --cask wireshark-app
       - run: unzip target/macos/*.zip -d target && sh target/wireshark-kraft/install.sh
       - run: python3 .ci/compare.py check target/texts/4.6 /Applications/Wireshark.app/Contents/MacOS/tshark
-      - run: python3 .ci/compare.py check-reports target/texts/4.6 ~/.local/bin/kraft-story
+      - run: python3 .ci/compare.py check-reports target/texts/4.6 ~/.local/bin/kraftshark
       - uses: actions/upload-artifact@v4
         with: {name: "files-${{ matrix.machine }}", path: target/macos/*.zip}
 

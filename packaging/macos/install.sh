@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the Kafka plugin for the Wireshark of this Mac and the command kraft-story, or removes them. In a terminal, in this folder:
+# Installs the Kafka plugin for the Wireshark of this Mac and the command kraftshark, or removes them. In a terminal, in this folder:
 #   sh install.sh               install the command, the plugin and its profile for your user
 #   sh install.sh --uninstall   remove them
 set -eu
@@ -18,14 +18,14 @@ folder() { tshark -G folders 2>/dev/null | sed -n "s/^$1:[[:space:]]*//p"; }
 install_command() {
     mkdir -p "${command%/*}" "${manual%/*}"
     # Copies only the content: macOS marks downloaded files, and refuses to run or load them.
-    cat kraft-story >"$command.new"
+    cat kraftshark >"$command.new"
     chmod 755 "$command.new"
     if ! "$command.new" --version >/dev/null; then
         rm "$command.new"
-        stop "kraft-story does not run on this Mac, so nothing was installed. Is this the zip for its processor ($(uname -m))?"
+        stop "kraftshark does not run on this Mac, so nothing was installed. Is this the zip for its processor ($(uname -m))?"
     fi
     mv -f "$command.new" "$command"
-    cat kraft-story.1 >"$manual"
+    cat kraftshark.1 >"$manual"
     echo "Installed the command: $command"
     case :$users_path: in
     *:"${command%/*}":*) ;;
@@ -67,7 +67,7 @@ Install this version, or look for a newer release of the plugin."
         cp -R profiles/KRaft "$profile"
         echo "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
     fi
-    printf '\nStart Wireshark again, open a capture, and choose Kafka > What is wrong?\n'
+    printf '\nStart Wireshark again, open a capture, and choose Kafka > Diagnosis\n'
 }
 
 # Also removes copies for other versions, which an upgrade of Wireshark leaves behind.
@@ -91,8 +91,8 @@ uninstall_plugin() {
     fi
 }
 
-command=$HOME/.local/bin/kraft-story
-manual=$HOME/.local/share/man/man1/kraft-story.1
+command=$HOME/.local/bin/kraftshark
+manual=$HOME/.local/share/man/man1/kraftshark.1
 # The command comes first, because it needs no Wireshark.
 case ${1:-} in
 '')

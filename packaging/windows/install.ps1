@@ -1,4 +1,4 @@
-# Installs the Kafka plugin for the Wireshark of this machine and the command kraft-story, or removes them.
+# Installs the Kafka plugin for the Wireshark of this machine and the command kraftshark, or removes them.
 # Double-click install.cmd, or run in a terminal:
 #   install.cmd                     install the command, the plugin and its profile for your user
 #   install.cmd -Uninstall          remove them
@@ -86,23 +86,23 @@ function Read-UserPath {
 function Write-UserPath([string[]]$folders) {
     Set-ItemProperty 'HKCU:\Environment' -Name 'Path' -Value ($folders -join ';') -Type ExpandString
     # Removing a variable, even one that does not exist, tells Explorer to read all again. New terminals then have the new PATH.
-    [Environment]::SetEnvironmentVariable('KRAFT_STORY_INSTALLER', $null, 'User')
+    [Environment]::SetEnvironmentVariable('KRAFTSHARK_INSTALLER', $null, 'User')
 }
 
 function Install-Command {
-    Assert-Unused $command 'kraft-story'
-    Copy-Content (Join-Path $PSScriptRoot 'kraft-story.exe') $command
+    Assert-Unused $command 'kraftshark'
+    Copy-Content (Join-Path $PSScriptRoot 'kraftshark.exe') $command
     Write-Host "Installed the command: $command"
     $folders = @(Read-UserPath)
     if ($folders -notcontains $commandFolder) {
         Write-UserPath ($folders + $commandFolder)
-        Write-Host "Added its folder to your PATH. In a new terminal, run: kraft-story FILE"
+        Write-Host "Added its folder to your PATH. In a new terminal, run: kraftshark FILE"
     }
 }
 
 function Uninstall-Command {
     if (Test-Path -LiteralPath $command) {
-        Assert-Unused $command 'kraft-story'
+        Assert-Unused $command 'kraftshark'
         Remove-Item -LiteralPath $command
         if (-not (Get-ChildItem -LiteralPath $commandFolder -Force)) { Remove-Item -LiteralPath $commandFolder }
         Write-Host "Removed $command"
@@ -138,7 +138,7 @@ function Install-Plugin {
         Get-ChildItem -LiteralPath $ourProfile | ForEach-Object { Copy-Content $_.FullName (Join-Path $profileFolder $_.Name) }
         Write-Host "Installed the profile KRaft. To use it: Edit > Configuration Profiles."
     }
-    Write-Host "`nStart Wireshark again, open a capture, and choose Kafka > What is wrong?"
+    Write-Host "`nStart Wireshark again, open a capture, and choose Kafka > Diagnosis"
 }
 
 # Also removes copies for other versions, which an upgrade of Wireshark leaves behind.
@@ -162,8 +162,8 @@ function Uninstall-Plugin {
 }
 
 # The command comes first, because it needs no Wireshark.
-$commandFolder = [IO.Path]::GetFullPath((Join-Path $env:LOCALAPPDATA 'Programs/kraft-story'))
-$command = Join-Path $commandFolder 'kraft-story.exe'
+$commandFolder = [IO.Path]::GetFullPath((Join-Path $env:LOCALAPPDATA 'Programs/kraftshark'))
+$command = Join-Path $commandFolder 'kraftshark.exe'
 if ($Uninstall) { Uninstall-Command } else { Install-Command }
 
 $tshark = Find-Tshark

@@ -221,7 +221,7 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
         Protocol,
         "Snapshot response ends or starts inside a record batch",
     ),
-    ExpertInfo::new("other_protocol", Note, Protocol, "Server answers in another protocol"),
+    ExpertInfo::new("other_protocol", Note, Protocol, "Server responds in another protocol"),
     ExpertInfo::new(
         "too_many_values",
         Warn,

@@ -379,13 +379,13 @@ impl FieldList {
             "Queue time",
             generated::QUEUE_TIME,
             sys::FT_RELATIVE_TIME,
-            "Time in which the request has waited behind earlier ones on its connection",
+            "Time that the request waited behind earlier requests on its connection",
         );
         let service_time = self.field(
             "Service time",
             generated::SERVICE_TIME,
             sys::FT_RELATIVE_TIME,
-            "Time that the server has taken for the request, without the queue and the network",
+            "Time that the server took to process the request, excluding queue time and network latency",
         );
         let time_ms = self.add(
             "Time (ms)",
@@ -413,7 +413,7 @@ impl FieldList {
             sys::FT_INT64,
             sys::BASE_DEC,
             ptr::null(),
-            "How far the reader of a partition is behind: the high watermark less the offset that was asked for",
+            "Consumer or replica lag: the high watermark minus the fetch offset",
         );
         let fields = self.fields.leak();
         let ids = vec![-1; fields.len()].leak();
@@ -649,7 +649,7 @@ pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
     "internal_error",
     Severity::Error,
     ExpertGroup::Undecoded,
-    "A bug of this dissector: please report it with the capture",
+    "A bug in this dissector: please report it with the capture",
 );
 
 /// Registers all expert items, and returns them by the names of their rules.

@@ -28,7 +28,7 @@ pub(crate) fn register() {
     // SAFETY: everything in the tables is leaked.
     unsafe { sys::kraft_register_tables(tables.as_ptr(), tables.len() as u32) };
     for (name, listener) in [
-        (c"kraft,story", REPORT_TAP),
+        (c"kraft,report", REPORT_TAP),
         (c"kraft,json", JSON_TAP),
         (c"kraft,html", HTML_TAP),
         (c"kraft,events", EVENTS_TAP),
@@ -213,7 +213,7 @@ fn show(table: u32, sections: Vec<TableSection>) {
     for (number, mut section) in (0..).zip(sections) {
         if section.omitted_rows > 0 {
             let note = format!(
-                "This is not all: {} older rows did not fit. Use a filter, or split the capture with editcap",
+                "Incomplete: {} older rows were evicted. Use a filter, or split the capture with editcap",
                 section.omitted_rows
             );
             section.rows.push(only_text(&section, note));

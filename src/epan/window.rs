@@ -72,7 +72,7 @@ impl DiagnosisWindow {
     /// Saves the page, and says what has come of it.
     fn save(&self, path: &str, is_masked: bool) -> String {
         let Some(report) = self.report(is_masked) else {
-            return "There is no answer to save.".to_owned();
+            return "There is no report to save.".to_owned();
         };
         match write_page(&report, path) {
             Ok(()) if is_masked => format!("Saved {path}, with masked names."),

@@ -247,23 +247,19 @@ impl NetworkEvent {
     pub(crate) const fn description(&self) -> (&'static str, Option<bool>) {
         match self {
             NetworkEvent::Tcp(TcpEvent::Syn) => ("TCP: opens a connection", Some(true)),
-            NetworkEvent::Tcp(TcpEvent::SynRetransmitted) => {
-                ("TCP: tries again to connect, without an answer", Some(true))
-            }
+            NetworkEvent::Tcp(TcpEvent::SynRetransmitted) => ("TCP: retransmits the SYN", Some(true)),
             NetworkEvent::Tcp(TcpEvent::Accepted) => ("TCP: accepts the connection", Some(false)),
             NetworkEvent::Tcp(TcpEvent::Refused) => ("TCP: refuses the connection", Some(false)),
             NetworkEvent::Tcp(TcpEvent::Closed) => ("TCP: closes the connection", None),
-            NetworkEvent::Tcp(TcpEvent::DataRetransmitted) => {
-                ("TCP: repeats data that is not acknowledged", Some(true))
-            }
-            NetworkEvent::Tls(TlsEvent::Established) => ("TLS: the handshake works", Some(false)),
+            NetworkEvent::Tcp(TcpEvent::DataRetransmitted) => ("TCP: retransmits unacknowledged data", Some(true)),
+            NetworkEvent::Tls(TlsEvent::Established) => ("TLS: the handshake succeeds", Some(false)),
             NetworkEvent::Tls(TlsEvent::Failed(_)) => ("TLS: the handshake fails", None),
             NetworkEvent::Tls(TlsEvent::RequestRetried) => {
-                ("TLS: sends more, while a request has no answer", Some(true))
+                ("TLS: sends more data while a request is outstanding", Some(true))
             }
             NetworkEvent::Tls(TlsEvent::Undecrypted { .. }) => ("TLS: encrypted data", None),
-            NetworkEvent::ForeignResponse(_) => ("An answer in another protocol", Some(false)),
-            NetworkEvent::UnknownHost { .. } => ("DNS: the client looks for a name that does not exist", None),
+            NetworkEvent::ForeignResponse(_) => ("A response in another protocol", Some(false)),
+            NetworkEvent::UnknownHost { .. } => ("DNS: the name does not exist (NXDOMAIN)", None),
         }
     }
 }

@@ -162,7 +162,7 @@ impl Journal {
     pub(crate) fn evicted(&self) -> [(&'static str, u64); 2] {
         let [notes, open, over] =
             [Pool::Notes, Pool::Open, Pool::Resolved].map(|room| self.pools[room as usize].evictions());
-        [("troubles", open + over + self.awaited.evictions()), ("notes", notes)]
+        [("problems", open + over + self.awaited.evictions()), ("notes", notes)]
     }
 
     /// The key of a trouble. It is another one in each run, so no capture can be made to confuse two.

@@ -73,9 +73,11 @@ pub(crate) enum Argument {
     Process([u8; 16]),
     /// An error by its name in Kafka and its code: `NOT_CONTROLLER (41)`.
     Error(i64),
+    /// An error that clients retry: `NOT_CONTROLLER (retriable)`.
+    RetriableError(i64),
     /// A level of metadata.version, with its release if that is known: `21 (3.9-IV0)`.
     Level(i64),
-    /// A time in seconds: `2.5 s`.
+    /// A configured time: `500 ms`, `2.5 s`.
     Seconds(TimeDelta),
     /// A time that was measured, with two or three digits: `62 ms`, `12.4 s`. The cause is the same if it is another one next time.
     Time(TimeDelta),
@@ -118,17 +120,15 @@ impl Argument {
                 _ => write!(out.text(), ", {id}"),
             }),
             Argument::Number(number) | Argument::Measure(number) => write!(out.text(), "{number}"),
-            Argument::Error(code) => {
-                write!(
-                    out.text(),
-                    "{} ({code})",
-                    ValueNames::ErrorCodes.name_of(*code).unwrap_or("an unknown error")
-                )
-            }
+            Argument::Error(code) => write!(out.text(), "{} ({code})", error_name(*code)),
+            Argument::RetriableError(code) => write!(out.text(), "{} (retriable)", error_name(*code)),
             Argument::Level(level) => match values::metadata_version(*level) {
                 Some(release) => write!(out.text(), "{level} ({release})"),
                 None => write!(out.text(), "{level}"),
             },
+            Argument::Seconds(span) if span.as_secs_f64().abs() < 1.0 => {
+                write!(out.text(), "{} ms", span.rounded_millis())
+            }
             Argument::Seconds(span) => write!(out.text(), "{} s", (span.as_secs_f64() * 1e3).round() / 1e3),
             Argument::Time(span) => match span.as_secs_f64() {
                 ..0.00995 => write!(out.text(), "{:.1} ms", span.as_secs_f64() * 1e3),
@@ -145,6 +145,10 @@ impl Argument {
     }
 }
 
+fn error_name(code: i64) -> &'static str {
+    ValueNames::ErrorCodes.name_of(code).unwrap_or("an unknown error")
+}
+
 impl Hash for Argument {
     /// Only what makes a cause another one.
     fn hash<H: Hasher>(&self, hasher: &mut H) {
@@ -154,7 +158,10 @@ impl Hash for Argument {
             Argument::Term(term) => term.hash(hasher),
             Argument::Node(id) => id.hash(hasher),
             Argument::Nodes(ids) => ids.hash(hasher),
-            Argument::Number(number) | Argument::Error(number) | Argument::Level(number) => number.hash(hasher),
+            Argument::Number(number)
+            | Argument::Error(number)
+            | Argument::RetriableError(number)
+            | Argument::Level(number) => number.hash(hasher),
             Argument::Name(name) => name.hash(hasher),
             Argument::Machine(machine) => machine.hash(hasher),
             Argument::Uuid(id) | Argument::Process(id) => id.hash(hasher),
@@ -382,7 +389,7 @@ mod tests {
         let hash = |client: &[u8], topic: &[u8]| {
             let client = Argument::Party(names.intern(NameKind::Client, client));
             let topic = names.intern(NameKind::Topic, topic);
-            foldhash::fast::FixedState::default().hash_one(say!("{client} cannot write to {topic}", client, topic))
+            foldhash::fast::FixedState::default().hash_one(say!("{client} cannot produce to {topic}", client, topic))
         };
         assert_eq!(hash(b"shop", b"orders"), hash(b"till", b"orders"));
         assert_ne!(hash(b"shop", b"orders"), hash(b"shop", b"prices"));

@@ -228,10 +228,10 @@ fn describe(magic: &[u8]) -> &'static str {
     match magic {
         [] => "it is empty",
         [0xd4, 0xc3, 0xb2, 0xa1] | [0xa1, 0xb2, ..] | [0x4d, 0x3c, 0xb2, 0xa1] | b"\n\r\r\n" => {
-            "the header of the capture is cut or damaged"
+            "the file header is truncated or corrupt"
         }
-        [0x28, 0xb5, 0x2f, 0xfd] => "it is compressed with zstd. Use: zstdcat FILE | kraft-story -",
-        [0x04, 0x22, 0x4d, 0x18] => "it is compressed with lz4. Use: lz4cat FILE | kraft-story -",
+        [0x28, 0xb5, 0x2f, 0xfd] => "it is compressed with zstd. Use: zstdcat FILE | kraftshark -",
+        [0x04, 0x22, 0x4d, 0x18] => "it is compressed with lz4. Use: lz4cat FILE | kraftshark -",
         _ => {
             "it is not a capture in pcap or pcapng format. If Wireshark opens it, convert it: editcap -F pcapng FILE NEW"
         }

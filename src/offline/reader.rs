@@ -195,8 +195,8 @@ impl<W: PduObserver> Pipeline<'_, W> {
                 text: build_text(|out| {
                     out.write_name(NameKind::File, |text| text.push_str(name));
                     out.text += &match packets {
-                        0 => " is cut or damaged before its first packet: ".to_owned(),
-                        _ => format!(" is cut or damaged behind its packet {packets}: "),
+                        0 => " is truncated or corrupt before its first packet: ".to_owned(),
+                        _ => format!(" is truncated or corrupt after packet {packets}: "),
                     };
                     // It may repeat the name.
                     out.write_name(NameKind::ServerMessage, |text| text.push_str(&error.to_string()));
@@ -212,7 +212,7 @@ impl<W: PduObserver> Pipeline<'_, W> {
                 u32::from(link)
             )
             .into(),
-            remedy: "Use the plugin: tshark -q -r FILE -z kraft,story".into(),
+            remedy: "Use the plugin: tshark -q -r FILE -z kraft,report".into(),
             count,
         });
         damaged.chain(unknown)

@@ -47,7 +47,7 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
             } = *state.processes.get(process)?;
             let process = incarnation.map(|id| say!(" (process {process})", process = Argument::Process(id)));
             say!(
-                "Broker {id}{process} was refused: {error}",
+                "Broker {id}{process} was rejected: {error}",
                 id,
                 process,
                 error = Argument::Error(error)
@@ -57,7 +57,7 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
         Group(group, GroupChange::Joined(client)) => say!("{client} joined group {group}", client, group),
         Group(group, GroupChange::Left(client)) => say!("{client} left group {group}", client, group),
         Group(group, GroupChange::Rebalanced) => {
-            say!("Group {group} distributed its partitions anew (rebalance)", group)
+            say!("Group {group} rebalanced", group)
         }
         VoteRequested(round) => say!(
             "Node {node} requested {kind}s in epoch {epoch}",
@@ -71,7 +71,7 @@ pub(crate) fn sentence(change: Change, state: &State) -> Option<Sentence> {
             granted,
         } => {
             let voter = voter.map_or(say!("A node"), |voter| say!("Node {voter}", voter));
-            let does = if granted { "granted" } else { "refused" };
+            let does = if granted { "granted" } else { "rejected" };
             say!(
                 "{voter} {does} node {candidate} a {kind} in epoch {epoch}",
                 voter,

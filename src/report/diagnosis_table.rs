@@ -12,11 +12,11 @@ const COLUMNS: [(&str, ColumnType); 6] = [
     ("Frame", ColumnType::Count),
     ("Count", ColumnType::Count),
     ("Last frame", ColumnType::Count),
-    ("What happened", ColumnType::Text),
+    ("Description", ColumnType::Text),
     ("Filter", ColumnType::Text),
 ];
 
-/// The sections. A window of Wireshark sorts them by their titles, so these are in alphabetical order.
+/// The sections. A window of Wireshark sorts them by their titles, so the titles are numbered.
 pub fn sections(report: Report) -> Vec<TableSection> {
     let start = report.capture.start.unwrap_or_default();
     let row = |(time, frame): (Timestamp, u32), count: u64, last: u32, text: RedactableText, filter: String| {
@@ -62,22 +62,18 @@ pub fn sections(report: Report) -> Vec<TableSection> {
     };
     vec![
         section(
-            "troubles",
-            "Trouble",
-            report.troubles.into_iter().map(of_entry).chain(head).collect(),
+            "problems",
+            "1. Problems",
+            report.problems.into_iter().map(of_entry).chain(head).collect(),
         ),
         section(
-            "earlier",
-            "Trouble that is over",
-            report.earlier.into_iter().map(of_entry).collect(),
+            "resolved",
+            "2. Resolved",
+            report.resolved.into_iter().map(of_entry).collect(),
         ),
-        section("not_read", "What could not be read", not_read.collect()),
-        section(
-            "notes",
-            "What else may matter",
-            report.notes.into_iter().map(of_entry).collect(),
-        ),
-        section("events", "What happened", events.collect()),
+        section("not_read", "3. Not read", not_read.collect()),
+        section("notes", "4. Notes", report.notes.into_iter().map(of_entry).collect()),
+        section("events", "5. Timeline", events.collect()),
     ]
 }
 

@@ -5,7 +5,7 @@ use crate::findings::sentence::{Sentence, say};
 use crate::state::State;
 
 const WITH_KEYS: &str =
-    "Record them with their keys: kraft-story --record FILE -- PROGRAM. For other ways, see docs/tls.md";
+    "Capture them with their TLS keys: kraftshark capture FILE -- PROGRAM. For other ways, see docs/tls.md";
 const WITHOUT_GAPS: &str = "If packets are only out of order, tshark -o tcp.reassemble_out_of_order:TRUE reads on. If one is missing, \
                             capture again with a larger buffer (dumpcap -B 64)";
 
@@ -40,7 +40,7 @@ pub(super) fn of(state: &State) -> impl Iterator<Item = (NotReadReason, Sentence
             _ => say!("{count} connections, the first one to {server}", count, server),
         };
         let text = say!(
-            "Decryption stopped at a gap in {which}. What one side or both sent behind it was not read",
+            "Decryption stopped at a gap in {which}. The traffic after the gap was not read, in one or both directions",
             which
         );
         (NotReadReason::DecryptionStopped, text, WITHOUT_GAPS, count as u64)

@@ -178,6 +178,7 @@ fn cell(value: &Argument, names: &NameTable) -> Cell {
         Argument::Number(number)
         | Argument::Measure(number)
         | Argument::Error(number)
+        | Argument::RetriableError(number)
         | Argument::Level(number)
         | Argument::Size(number) => Cell::Number(number),
         Argument::Seconds(span) | Argument::Time(span) => Cell::Seconds(span.as_secs_f64()),
@@ -212,7 +213,7 @@ pub(crate) fn write_who(who: Who, names: &NameTable, out: &mut RedactableText) {
 /// Writes whom a cause hits, if they are several.
 fn write_parties(all: &[Who], names: &NameTable, out: &mut RedactableText) {
     if all.len() > 1 {
-        say!("It affects ").write_next(names, out);
+        say!("Affected: ").write_next(names, out);
         write_some(all, out, |who, out| write_who(*who, names, out));
     }
 }
@@ -227,7 +228,7 @@ fn write_targets(all: &[ExplainedProblem], names: &NameTable, out: &mut Redactab
         .skip(1)
         .collect();
     if !others.is_empty() {
-        say!("The same goes for ").write_next(names, out);
+        say!("Also affects ").write_next(names, out);
         write_some(&others, out, |target, out| Argument::Target(*target).write(names, out));
     }
 }

@@ -327,7 +327,7 @@ fn served(trouble: &Problem) -> Option<Sentence> {
     };
     let after = trouble.resolved_at?.0.time - trouble.occurrences.first.time;
     Some(say!(
-        "{client} can use {what}, {after} after it was refused",
+        "{client} can use {what}, {after} after the first error",
         client,
         what,
         after

@@ -48,7 +48,7 @@ pub(super) fn of(state: &State) -> impl Iterator<Item = (NotReadReason, Sentence
         (
             NotReadReason::PacketsCut,
             say!(
-                "Packets of {some} are cut, so errors and records behind the cut are not seen",
+                "Packets of {some} are cut, so errors and records beyond the snap length are not visible",
                 some = some(cut)
             ),
             "Capture without a snap length: tcpdump -s 0",
@@ -57,7 +57,7 @@ pub(super) fn of(state: &State) -> impl Iterator<Item = (NotReadReason, Sentence
         (
             NotReadReason::PacketsMissing,
             say!(
-                "The capture lacks packets in {places}. They have reached their receiver, so the network has not lost them",
+                "Packets are missing from the capture in {places}. The receiver acknowledged them, so they were dropped by the capture, not by the network",
                 places
             ),
             "Capture with a larger buffer and a narrower filter: tcpdump -B 262144 -w kraft.pcap port 9092. If it has several files, is one missing?",
@@ -71,7 +71,7 @@ pub(super) fn of(state: &State) -> impl Iterator<Item = (NotReadReason, Sentence
                 api,
                 version
             ),
-            "Use a newer wireshark-kraft, or teach it this release of Kafka (docs/newer-kafka.md)",
+            "Use a newer wireshark-kraft, or update its message definitions (docs/newer-kafka.md)",
             unknown,
         ),
     ];

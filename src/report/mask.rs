@@ -41,8 +41,8 @@ impl NameMasker {
             verdict: _,
             masked,
             capture: _,
-            troubles,
-            earlier,
+            problems,
+            resolved,
             notes,
             not_read,
             events,
@@ -50,7 +50,7 @@ impl NameMasker {
             timeline,
         } = report;
         *masked = true;
-        let mut entries: Vec<&mut Entry> = troubles.iter_mut().chain(earlier).chain(notes).collect();
+        let mut entries: Vec<&mut Entry> = problems.iter_mut().chain(resolved).chain(notes).collect();
         entries.iter_mut().for_each(|entry| self.mask_entry(entry));
         not_read.iter_mut().for_each(|it| self.prose(&mut it.text));
         events.iter_mut().for_each(|it| self.prose(&mut it.text));

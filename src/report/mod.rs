@@ -40,7 +40,7 @@ use crate::state::State;
 use crate::state::coverage::Coverage;
 
 /// The version of the layout.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 
 /// What a capture shows. The names of its fields are a contract: scripts read them in JSON. `{report}` prints it as text.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -51,15 +51,15 @@ pub struct Report {
     pub version: String,
     /// The answer in one word.
     pub verdict: Verdict,
-    /// Whether its names are masked. See [`ByteReader::mask`](crate::Reader::mask).
+    /// Whether its names are masked. See [`Reader::mask`](crate::Reader::mask).
     #[serde(default)]
     pub masked: bool,
     /// What was looked at.
     pub capture: CaptureSummary,
     /// What is wrong at the end, the worst first.
-    pub troubles: Vec<Entry>,
+    pub problems: Vec<Entry>,
     /// Troubles that are over, because the same party has reached its purpose.
-    pub earlier: Vec<Entry>,
+    pub resolved: Vec<Entry>,
     /// Facts that may explain a complaint, but may be intended.
     pub notes: Vec<Entry>,
     /// What could hide a trouble, or make numbers too small.
@@ -78,13 +78,13 @@ pub struct Report {
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// There are troubles.
-    Trouble,
+    Problems,
     /// There are none in what could be read, but that is not all.
     Incomplete,
     /// There are no messages.
     NoKafka,
     /// Nothing is wrong at the end, and [`Report::not_read`] is empty.
-    Healthy,
+    Ok,
 }
 
 /// What was looked at.
@@ -99,9 +99,9 @@ pub struct CaptureSummary {
     /// The number of requests and responses.
     pub messages: u64,
     /// The number of records that producers have sent, without those that were refused.
-    pub records_written: u64,
+    pub records_produced: u64,
     /// The number of records that consumers have got. Replication is not reading.
-    pub records_read: u64,
+    pub records_consumed: u64,
     /// The number of voters.
     pub controllers: usize,
     /// The number of brokers that register, send heartbeats, or are in the metadata log.
@@ -141,17 +141,17 @@ impl Report {
         tables: &mut [Box<dyn Table>],
         pictures: Option<&DetailCollectors>,
     ) -> Report {
-        let ([troubles, earlier, notes], timeline) = judged(analysis, selection, pictures);
+        let ([problems, resolved, notes], timeline) = judged(analysis, selection, pictures);
         let sections = tables.iter_mut().flat_map(|table| table.sections(analysis, selection));
         let tables: BTreeMap<&str, TableSection> = sections.map(|section| (section.name, section)).collect();
         let of_report = [
-            ("lines of the story", left_out),
-            ("rows of tables", tables.values().map(|it| it.omitted_rows).sum()),
+            ("timeline events", left_out),
+            ("table rows", tables.values().map(|it| it.omitted_rows).sum()),
         ];
-        let verdict = match (troubles.is_empty(), selection.messages) {
-            (false, _) => Verdict::Trouble,
+        let verdict = match (problems.is_empty(), selection.messages) {
+            (false, _) => Verdict::Problems,
             (true, 0) => Verdict::NoKafka,
-            (true, _) => Verdict::Healthy,
+            (true, _) => Verdict::Ok,
         };
         let version = env!("CARGO_PKG_VERSION").to_owned();
         let capture = CaptureSummary::of(&analysis.state, selection);
@@ -165,8 +165,8 @@ impl Report {
             verdict,
             masked: false,
             capture,
-            troubles,
-            earlier,
+            problems,
+            resolved,
             notes,
             not_read: Vec::new(),
             events,
@@ -182,7 +182,7 @@ impl Report {
     /// Adds something that was not read. Without troubles, the verdict is then [`Verdict::Incomplete`].
     pub fn add_not_read(&mut self, entry: NotRead) {
         self.not_read.push(entry);
-        if self.verdict != Verdict::Trouble {
+        if self.verdict != Verdict::Problems {
             self.verdict = Verdict::Incomplete;
         }
     }
@@ -240,8 +240,8 @@ impl CaptureSummary {
             end: (frames > 0).then_some(state.now),
             frames,
             messages: selection.messages,
-            records_written: selection.records_produced,
-            records_read: selection.records_consumed,
+            records_produced: selection.records_produced,
+            records_consumed: selection.records_consumed,
             controllers: state
                 .quorums
                 .clusters()
@@ -264,7 +264,7 @@ fn not_read(Analysis { state, journal, .. }: &Analysis, of_report: [(&'static st
     let forgotten = state.evictions().into_iter().chain(journal.evicted()).chain(of_report);
     let limits = forgotten.filter(|(_, count)| *count > 0).map(|(what, count)| {
         let text = say!(
-            "The capture has more {what} than can be kept: {count} had no room",
+            "The capture has more {what} than can be tracked: {count} were evicted",
             what,
             count = count as i64
         );

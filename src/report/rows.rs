@@ -76,7 +76,24 @@ impl Display for Cell {
             Cell::Unknown => Ok(()),
             Cell::Text(prose) => f.write_str(prose),
             Cell::Number(number) => write!(f, "{number}"),
-            Cell::Seconds(seconds) => write!(f, "{seconds:.3} s"),
+            Cell::Seconds(seconds) => write!(f, "{}", DisplayDuration(*seconds)),
+        }
+    }
+}
+
+/// Displays a duration, given in seconds, in a unit that suits its length: `0.42 ms`, `49 ms`, `19.065 s`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DisplayDuration(pub(crate) f64);
+
+impl Display for DisplayDuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seconds = self.0;
+        let millis = seconds * 1e3;
+        match millis.abs() {
+            0.0 => f.write_str("0 ms"),
+            ..9.995 => write!(f, "{millis:.2} ms"),
+            ..999.5 => write!(f, "{millis:.0} ms"),
+            _ => write!(f, "{seconds:.3} s"),
         }
     }
 }
@@ -285,10 +302,7 @@ impl TableSection {
 
     /// The keys of its columns in JSON: *Last seen* is `last_seen`.
     pub(crate) fn keys(&self) -> Arc<[String]> {
-        self.columns
-            .iter()
-            .map(|(name, _)| name.to_lowercase().replace([' ', '-'], "_").replace('%', "percent"))
-            .collect()
+        self.columns.iter().map(|(name, _)| json_key(name)).collect()
     }
 
     /// Its rows, as the report has them.
@@ -304,7 +318,16 @@ impl TableSection {
     }
 }
 
-/// A row of a table, or the values of a trouble. Its cells have the keys of JSON: `row["records_written"] == 67`.
+/// Converts the name of a column to its key in JSON: *Broker %* is `broker_percent`, and *Produced/s* is `produced_per_second`.
+fn json_key(column: &str) -> String {
+    let words = match column.strip_suffix("/s") {
+        Some(quantity) => format!("{quantity} per second"),
+        None => column.replace('/', " per ").replace('%', "percent"),
+    };
+    words.to_lowercase().replace([' ', '-'], "_")
+}
+
+/// A row of a table, or the values of a trouble. Its cells have the keys of JSON: `row["records_produced"] == 67`.
 #[derive(Clone, Debug, PartialEq, serde::Deserialize)]
 #[serde(from = "LinkedHashMap<String, Cell>")]
 pub struct Cells {

@@ -289,7 +289,7 @@ impl PduStats {
             Some(error) if self.error == Some(REQUEST_TIMED_OUT) => {
                 raise(&[BROKERS, broker, api, Text("Timed out"), error], 2);
             }
-            Some(error) => raise(&[BROKERS, broker, api, Text("Refused"), error], 2),
+            Some(error) => raise(&[BROKERS, broker, api, Text("Rejected"), error], 2),
             None if self.error.is_some() => raise(&[BROKERS, broker, api, Text("Accepted")], 1),
             None => {}
         }

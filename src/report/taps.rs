@@ -59,7 +59,7 @@ impl Tap {
     pub fn names(&self) -> (&'static str, &'static str) {
         self.tables
             .first()
-            .map_or(("story", "Kafka KRaft Story"), |table| table.names())
+            .map_or(("report", "Kafka KRaft Report"), |table| table.names())
     }
 
     /// Counts a PDU, unless it has.

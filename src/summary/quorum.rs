@@ -57,7 +57,7 @@ pub(crate) fn vote_response(response: &StructView, out: &mut String) {
         return out.push_str(", granted");
     }
     if !failed {
-        out.push_str(", refused");
+        out.push_str(", rejected");
     }
     phrases::leader(partition.int(LEADER), partition.int(EPOCH), out);
 }

@@ -87,7 +87,7 @@ fn every_error_at_every_place_of_every_api_is_a_trouble_if_it_lasts() {
                 is_refused(&mut talk, line, (api, version), field, *code);
             }
             tried += 1;
-            report(&talk).verdict != Verdict::Trouble
+            report(&talk).verdict != Verdict::Problems
         };
         let codes: Vec<i64> = codes
             .filter(|code| !is_part_of_protocol(api, *code))
@@ -107,12 +107,12 @@ fn every_final_error_counts_at_once_and_is_told_by_its_name() {
     let codes = ValueNames::ErrorCodes.all().chain([(UNKNOWN, "an unknown error")]);
     for (code, name) in codes.filter(|(code, _)| client_reaction(19, *code) == ClientReaction::Fatal) {
         let report = report(&creates(code as i16, None));
-        let [entry] = &report.troubles[..] else {
+        let [entry] = &report.problems[..] else {
             panic!("{name}: {report}")
         };
         let meaning = ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).meaning;
         let is_told = entry.text.contains(meaning) && entry.remedy.contains(name) && !entry.remedy.contains('`');
-        assert!(is_told || entry.rule != "call_refused", "{name}: {entry}");
+        assert!(is_told || entry.rule != "request_failed", "{name}: {entry}");
     }
 }
 
@@ -132,7 +132,7 @@ fn creates(code: i16, words: Option<String>) -> Talk {
 fn the_words_of_the_server_are_never_cut() {
     let words = format!("{}the end", "Much comes before ".repeat(1000));
     assert!(
-        report(&creates(44, Some(words.clone()))).troubles[0]
+        report(&creates(44, Some(words.clone()))).problems[0]
             .text
             .ends_with(&words)
     );
@@ -153,7 +153,7 @@ fn tries(errors: &[i16], seconds: i64) -> (Talk, Line) {
 fn an_error_that_clients_retry_is_a_note_until_it_lasts() {
     let sections = |errors: &[i16], seconds| {
         let report = report(&tries(errors, seconds).0);
-        [report.troubles, report.earlier, report.notes].map(|entries| entries.len())
+        [report.problems, report.resolved, report.notes].map(|entries| entries.len())
     };
     assert_eq!(sections(&[6, 6, 6], 14), [0, 0, 1]);
     assert_eq!(sections(&[6, 6, 6, 0], 14), [0, 0, 0]);
@@ -165,7 +165,7 @@ fn an_error_that_clients_retry_is_a_note_until_it_lasts() {
 
 #[test]
 fn a_client_that_gives_up_has_a_trouble() {
-    for (by, rules) in [(Side::A, &["call_retried"][..]), (Side::B, &[])] {
+    for (by, rules) in [(Side::A, &["retriable_error"][..]), (Side::B, &[])] {
         let (mut talk, line) = tries(&[6, 6, 6], 3);
         talk.close(line, by);
         assert_eq!(troubles(&talk), rules);
@@ -174,9 +174,9 @@ fn a_client_that_gives_up_has_a_trouble() {
 
 #[test]
 fn one_error_in_many_partitions_is_one_entry() {
-    let text = &report(&tries(&[6, 6, 6], 15).0).troubles[0].text;
+    let text = &report(&tries(&[6, 6, 6], 15).0).problems[0].text;
     assert!(
-        text.ends_with("The same goes for orders-1, orders-2, orders-3 and 996 more"),
+        text.ends_with("Also affects orders-1, orders-2, orders-3 and 996 more"),
         "{text}"
     );
 }
@@ -199,7 +199,7 @@ fn advice_has_the_names_of_the_library_of_the_client() {
         talk.answer(line, &ApiVersionsResponse::default());
         talk.ask(line, 5, &JoinGroupRequest::default());
         talk.answer(line, &JoinGroupResponse::default().with_error_code(26));
-        let remedy = &report(&talk).troubles[0].remedy;
+        let remedy = &report(&talk).problems[0].remedy;
         assert!(
             remedy.contains(&format!("Set {setting} between group.min.session.timeout.ms")),
             "{remedy}"

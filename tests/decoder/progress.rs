@@ -22,7 +22,7 @@ fn found(talk: &Talk) -> Vec<String> {
     let report = report(talk);
     let notes = report.notes.iter().map(|note| format!("({})", note.rule));
     report
-        .troubles
+        .problems
         .iter()
         .map(|trouble| trouble.rule.clone())
         .chain(notes)
@@ -119,7 +119,7 @@ fn consumers_that_start_at_the_same_offset_again_and_again_are_stuck() {
     fn starts<'c, 't>(consumer: &'c mut Consumer<'t>, times: i64) -> &'c mut Consumer<'t> {
         consumer.repeats(times, 2, |it, _| it.resumes(Some(5)).fetches(5, records(5..9), 9))
     }
-    assert_eq!(after(|it| starts(it, 3)), ["group_restarts"]);
+    assert_eq!(after(|it| starts(it, 3)), ["consumer_restart_loop"]);
     assert_eq!(after(|it| starts(it, 2)), NOTHING);
     assert_eq!(after(|it| starts(it, 3).commits(6)), NOTHING);
     assert_eq!(
@@ -137,12 +137,12 @@ fn the_record_without_a_schema_and_its_producer_are_named() {
         writes(&mut talk, None, now, [0, 5, 0], 0);
         let batches = batch(5, 0, &[record(0, values[0]), record(1, values[1])]);
         Consumer::joins(&mut talk, 1).repeats(3, 2, |it, _| it.resumes(Some(5)).fetches(5, batches.clone(), 7));
-        report(&talk).troubles[0].text.text.clone()
+        report(&talk).problems[0].text.text.clone()
     };
     let avro = b"\0\0\0\0\x01\x12green tea";
     assert!(
         text([b"{}", avro])
-            .ends_with("offset 5, which shop has written, lacks the Schema Registry prefix that others have")
+            .ends_with("offset 5, which shop produced, lacks the Schema Registry prefix that others have")
     );
     assert!(!text([b"{}", b"{}"]).contains("Schema") && !text([avro, avro]).contains("Schema"));
 }
@@ -151,7 +151,7 @@ fn the_record_without_a_schema_and_its_producer_are_named() {
 fn a_consumer_that_fetches_the_same_records_again_and_again_is_stuck() {
     assert_eq!(
         after(|it| it.repeats(8, 5, |it, _| it.fetches(3, records(3..9), 9).fetches(9, Vec::new(), 9))),
-        ["reads_again"]
+        ["refetch_loop"]
     );
     assert_eq!(
         after(|it| it.repeats(8, 5, |it, _| it.seeks_end().fetches(3, records(3..9), 9))),
@@ -167,20 +167,20 @@ fn a_consumer_that_fetches_the_same_records_again_and_again_is_stuck() {
 
 #[test]
 fn an_offset_that_goes_back_is_a_trouble_if_it_keeps_doing_so() {
-    assert_eq!(after(|it| it.commits(9).commits(0).commits(9)), ["(offset_goes_back)"]);
+    assert_eq!(after(|it| it.commits(9).commits(0).commits(9)), ["(offset_rewind)"]);
     assert_eq!(
         after(|it| it.repeats(3, 1, |it, time| it.commits(100 + time).commits(time))),
-        ["offset_goes_back"]
+        ["offset_rewind"]
     );
 }
 
 #[test]
 fn a_member_that_does_not_fetch_is_idle() {
     assert_eq!(after(|it| it.learns_of(1).waits(30)), ["member_idle"]);
-    assert_eq!(after(|it| it.learns_of(1).waits(29)), ["(member_pauses)"]);
+    assert_eq!(after(|it| it.learns_of(1).waits(29)), ["(member_paused)"]);
     assert_eq!(
         after(|it| it.learns_of(3).waits(30)),
-        ["(member_pauses)"],
+        ["(member_paused)"],
         "the capture may lack the other brokers"
     );
     assert_eq!(
@@ -222,7 +222,7 @@ fn a_partition_that_no_member_has_is_a_trouble_if_it_is_written() {
 
 #[test]
 fn a_group_has_to_become_stable() {
-    for (seconds, rules) in [(30, &["rebalance_hangs"][..]), (29, &[])] {
+    for (seconds, rules) in [(30, &["rebalance_stuck"][..]), (29, &[])] {
         let mut talk = Talk::new();
         Consumer::joins(&mut talk, 1).asks_to_join().talk.pause(seconds * 1000);
         let now = talk.time_ms();
@@ -235,10 +235,10 @@ fn a_group_has_to_become_stable() {
                 .repeats(then, 5, |it, _| it.fetches(9, Vec::new(), 9))
         })
     };
-    assert_eq!(rebalances(8, 0), ["(group_rebalances_often)"], "it gets on");
+    assert_eq!(rebalances(8, 0), ["(frequent_rebalances)"], "it gets on");
     assert_eq!(rebalances(5, 0), NOTHING);
     assert_eq!(rebalances(8, 3), NOTHING, "it has come to rest");
-    assert_eq!(after(|it| it.repeats(8, 6, |it, _| it.rejoins(1))), ["group_restless"]);
+    assert_eq!(after(|it| it.repeats(8, 6, |it, _| it.rejoins(1))), ["rebalance_storm"]);
 }
 
 #[test]
@@ -257,9 +257,9 @@ fn an_open_transaction_holds_back_those_who_read_committed_records() {
         });
         talk
     };
-    assert_eq!(found(&scene(true, 7)), ["transaction_holds_back"]);
+    assert_eq!(found(&scene(true, 7)), ["transaction_blocks_consumers"]);
     assert!(
-        report(&scene(true, 7)).troubles[0]
+        report(&scene(true, 7)).problems[0]
             .text
             .starts_with("An open transaction of shop (transactional.id pay-1) holds orders-0 at offset 20")
     );
@@ -293,8 +293,8 @@ fn records_that_are_refused_do_not_count_as_written() {
     let report = report(&talk);
     assert_eq!(
         (
-            report.capture.records_written,
-            &*first_cell(&talk, "topics", "Records written")
+            report.capture.records_produced,
+            &*first_cell(&talk, "topics", "Records produced")
         ),
         (2, "2")
     );
@@ -405,7 +405,7 @@ fn a_wrong_checksum_at_which_a_consumer_stands_is_named() {
     *batches.last_mut().expect("it has bytes") ^= 1;
     Consumer::joins(&mut talk, 1).repeats(3, 2, |it, _| it.resumes(Some(5)).fetches(5, batches.clone(), 9));
     assert!(
-        report(&talk).troubles[0]
+        report(&talk).problems[0]
             .text
             .ends_with("The batch at offset 5 has a wrong checksum")
     );
@@ -421,7 +421,7 @@ fn a_group_that_fetches_and_no_longer_commits_is_stuck() {
             })
         })
     };
-    assert_eq!(fetches(3), ["commits_stop"]);
+    assert_eq!(fetches(3), ["commits_stopped"]);
     assert_eq!(
         [0, 1, 12].map(fetches),
         [NOTHING; 3],
@@ -439,13 +439,13 @@ fn a_group_that_commits_ever_further_behind_falls_behind() {
             })
         })
     };
-    assert_eq!(handles(2), ["backlog_grows"]);
+    assert_eq!(handles(2), ["backlog_growing"]);
     assert_eq!(handles(9), NOTHING);
 }
 
 #[test]
 fn a_group_whose_last_consumer_has_died_is_a_trouble_if_records_are_written() {
-    for (by, rules) in [(Side::A, &["group_deserted"][..]), (Side::B, &[])] {
+    for (by, rules) in [(Side::A, &["group_abandoned"][..]), (Side::B, &[])] {
         let mut talk = Talk::new();
         Consumer::joins(&mut talk, 1)
             .fetches(0, records(0..9), 9)

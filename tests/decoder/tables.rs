@@ -39,12 +39,12 @@ pub fn first_cell(talk: &Talk, table: &str, column: &str) -> String {
 
 /// The rules of what is wrong at the end.
 pub fn troubles(talk: &Talk) -> Vec<String> {
-    report(talk).troubles.iter().map(|entry| entry.rule.clone()).collect()
+    report(talk).problems.iter().map(|entry| entry.rule.clone()).collect()
 }
 
 /// What happened.
 pub fn story(talk: &Talk) -> Vec<String> {
-    cells(&rows(talk, "story", |_| true), &["What happened"])
+    cells(&rows(talk, "story", |_| true), &["Timeline"])
 }
 
 /// A listener that has counted the messages that `passes` chooses.
@@ -131,7 +131,7 @@ fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
             talk.ask(line, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
             talk.answer(line, &refused(error));
         }
-        let all = cells(&rows(&talk, "story", |_| true), &["Count", "What happened"]);
+        let all = cells(&rows(&talk, "story", |_| true), &["Count", "Timeline"]);
         all.into_iter()
             .filter(|sentence| sentence.contains("is reserved"))
             .collect::<Vec<_>>()
@@ -204,7 +204,7 @@ fn a_broker_that_keeps_trying_to_register_is_a_trouble() {
     for (answers, expected) in cases {
         assert_eq!(troubles(&attempts(1000, answers)), expected, "{answers:?}");
     }
-    let why = |answers| report(&attempts(1000, answers)).troubles.swap_remove(0).text.text;
+    let why = |answers| report(&attempts(1000, answers)).problems.swap_remove(0).text.text;
     assert!(why(&[NOT_CONTROLLER; 3]).contains("active controller"));
     assert!(why(&[None; 3]).contains("tries to register again"));
 }
@@ -349,7 +349,7 @@ fn the_attempts_of_a_process_are_told_once_with_their_number() {
     }
     let told = cells(
         &rows(&talk, "story", |_| true),
-        &["Frame", "Count", "Last frame", "What happened"],
+        &["Frame", "Count", "Last frame", "Timeline"],
     );
     // Not the findings.
     let is_change = |line: &&String| {
@@ -363,7 +363,7 @@ fn the_attempts_of_a_process_are_told_once_with_their_number() {
         told,
         [
             &format!("1 | 2 | 3 | Broker 1 requested registration, host broker-1:9092, process AQEBAQ, {cluster}"),
-            "2 | 2 | 4 | Broker 1 (process AQEBAQ) was refused: DUPLICATE_BROKER_REGISTRATION (101). node.id 1 is taken. \
+            "2 | 2 | 4 | Broker 1 (process AQEBAQ) was rejected: DUPLICATE_BROKER_REGISTRATION (101). node.id 1 is taken. \
              Change it if another broker has it; after a restart, wait until the old session times out (default 9 s)",
             &format!("5 | 1 | 5 | Broker 1 requested registration, host broker-1:9092, process AgICAg, {cluster}"),
             "6 | 1 | 6 | Broker 1 was accepted with epoch 7",
@@ -431,7 +431,7 @@ fn a_group_has_its_members_and_how_far_it_is_behind() {
 fn a_group_that_is_behind_at_the_end_is_a_trouble() {
     let mut talk = Talk::new();
     reads(&mut talk, 2000, [183, 399]);
-    assert_eq!(troubles(&talk), ["backlog_grows"]);
+    assert_eq!(troubles(&talk), ["backlog_growing"]);
     reads(&mut talk, 10, [36, 40]);
     assert!(troubles(&talk).is_empty());
 }
@@ -457,10 +457,10 @@ fn topics_and_clients_have_what_was_written_and_read() {
     talk.answer(line, &fetched("orders", records).with_error_code(3));
     let columns = [
         "Topic",
-        "Written by",
-        "Records written",
-        "Read by",
-        "Records read",
+        "Producers",
+        "Records produced",
+        "Consumers",
+        "Records consumed",
         "Errors",
         "Filter",
     ];
@@ -469,7 +469,7 @@ fn topics_and_clients_have_what_was_written_and_read() {
         cells(&topics, &columns),
         ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]
     );
-    let speeds = cells(&topics, &["Written per second", "Read per second", "Write to read"]);
+    let speeds = cells(&topics, &["Produced/s", "Consumed/s", "End-to-end latency"]);
     assert_eq!(speeds, ["2.0 records, 0.1 kB |  | 2.250 s, at most 2.250 s"]);
     let clients = rows(&talk, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | 0", "worker-2 | ::2 | 1 | 1"];

@@ -60,7 +60,7 @@ const CAUSES: &[Cause] = &[
         capture: "trouble-clean-restart.pcap",
         log: "Another broker is registered with that broker id. If the broker was recently restarted this should \
               self-resolve once the heartbeat manager expires the broker's session.",
-        rule: "session_lingers",
+        rule: "session_not_expired",
         says: "must wait until its old session times out (default 9 s).",
         by: Some("BrokerHeartbeat v2 Response, "),
         foreseen: &[],
@@ -104,7 +104,7 @@ const CAUSES: &[Cause] = &[
         log: "Principal = User:{} is Denied operation = CLUSTER_ACTION from host = {} on resource = \
               Cluster:LITERAL:kafka-cluster for request = BrokerRegistration ",
         rule: "not_authorized",
-        says: "SASL user {0} lacks ClusterAction on the cluster",
+        says: "SASL user {0} is not authorized for ClusterAction on the cluster",
         by: None,
         foreseen: &[],
     },
@@ -158,7 +158,7 @@ const NAMED: &[Named] = &[
         scene: "no-cluster-action",
         log: "Principal = User:{} is Denied operation = CLUSTER_ACTION from host = ",
         rule: "quorum_not_authorized",
-        says: &["SASL user {0} of node 2 lacks ClusterAction on the cluster"],
+        says: &["SASL user {0} of node 2 is not authorized for ClusterAction on the cluster"],
         by: None,
         again: false,
     },
@@ -175,7 +175,7 @@ const NAMED: &[Named] = &[
         log: "(Authentication failed: Invalid username or password)",
         rule: "sasl_failed",
         says: &[
-            "SASL user broker-2 was refused",
+            "SASL user broker-2 failed to authenticate",
             "The server says: Authentication failed: Invalid username or password",
         ],
         by: None,
@@ -231,13 +231,13 @@ const SPOKEN: &[(&str, &str, &str)] = &[
     ),
     (
         "no-commit",
-        "majority_silent",
+        "majority_not_fetching",
         "No majority, because voters 3001, 3002 have stopped fetching",
     ),
     ("no-majority", "no_leader", "No leader"),
     (
         "removed-voter",
-        "removed_voter_goes_on",
+        "removed_voter_running",
         "Node 3001 was removed from the voters but is still running, as an observer",
     ),
     (
@@ -256,19 +256,23 @@ const SPOKEN: &[(&str, &str, &str)] = &[
 const GO_NOWHERE: &[(&str, &str, &str)] = &[
     (
         "controller-down",
-        "nobody_listens",
+        "controller_refuses_connections",
         "127.0.0.1:9093 refuses all connections: ",
     ),
-    ("dead-port", "nobody_listens", "127.0.0.1:9099 refuses all connections"),
-    ("deaf-port", "nobody_answers", "127.0.0.1:9099 does not answer"),
+    (
+        "dead-port",
+        "controller_refuses_connections",
+        "127.0.0.1:9099 refuses all connections",
+    ),
+    ("deaf-port", "controller_unreachable", "127.0.0.1:9099 does not respond"),
     (
         "silent-controller",
-        "silent_controller",
-        "127.0.0.1:9093 accepts connections but does not answer.",
+        "controller_unresponsive",
+        "127.0.0.1:9093 accepts connections but does not respond.",
     ),
     (
         "tls-to-plaintext",
-        "tls_client",
+        "tls_to_plaintext_listener",
         "127.0.0.1:9093 speaks plaintext, but the client speaks TLS.",
     ),
 ];
@@ -281,11 +285,11 @@ const BESIDE: &[(&str, &str)] = &[
     ("cluster-id", "quorum_wrong_cluster"),
     ("no-authority", "quorum_not_authorized"),
     // Both read the log before the second one registers.
-    ("duplicate-id", "node_id_twice"),
+    ("duplicate-id", "duplicate_node_id"),
     ("full-disk", "log_dir_offline"),
-    ("controller-id", "controller_id_twice"),
+    ("controller-id", "duplicate_controller_id"),
     // Those that have crashed.
-    ("no-majority", "nobody_listens"),
+    ("no-majority", "controller_refuses_connections"),
     // The broker asks again before the first answer comes, and 3.3 registers it again.
     ("no-commit", "epoch_changed"),
     // The broker waits for an answer that does not come.
@@ -328,13 +332,13 @@ const REBUILT: &[(&str, &str, usize, &str)] = &[
         "did not process the heartbeat in time",
     ),
     ("timed-out-on-the-controller.pcap", "refused", 0, ""),
-    ("timed-out-on-the-controller.pcap", "heartbeat_refused", 0, ""),
+    ("timed-out-on-the-controller.pcap", "heartbeat_rejected", 0, ""),
     ("timed-out-on-the-controller.pcap", "still_fenced", 0, ""),
     (
         "seen-on-both-sides-of-nat.pcap",
         "retry",
         1,
-        "its last attempt had no answer yet",
+        "its last attempt has had no response yet",
     ),
 ];
 
@@ -647,7 +651,7 @@ impl Cause {
         let fill = |says: String, (i, word): (usize, &&str)| says.replace(&format!("{{{i}}}"), word);
         let says = words.iter().enumerate().fold(self.says.to_owned(), fill);
         // Who has shut down cleanly has only to wait.
-        let severity = if self.rule == "session_lingers" {
+        let severity = if self.rule == "session_not_expired" {
             Severity::Note
         } else {
             Severity::Error
@@ -741,7 +745,7 @@ fn answer<'a>(talk: &'a Conversation, registration: &Value) -> &'a Dissected {
     talk.talk
         .iter()
         .find(is_it)
-        .unwrap_or_else(|| panic!("the capture has no answer to {registration}"))
+        .unwrap_or_else(|| panic!("the capture has no response to {registration}"))
 }
 
 /// What is said above a note in a capture.

@@ -44,27 +44,27 @@ fn a_trouble_is_over_when_the_same_party_reaches_its_purpose() {
     let refused = (HOST_1, "orders", DENIED);
     let counts = |writings: &[_]| {
         let report = after(writings);
-        (report.verdict, report.troubles.len(), report.earlier.len())
+        (report.verdict, report.problems.len(), report.resolved.len())
     };
-    assert_eq!(counts(&[refused, (HOST_1, "orders", 0)]), (Verdict::Healthy, 0, 1));
+    assert_eq!(counts(&[refused, (HOST_1, "orders", 0)]), (Verdict::Ok, 0, 1));
     assert_eq!(
         counts(&[refused, (HOST_2, "orders", 0)]),
-        (Verdict::Trouble, 1, 0),
+        (Verdict::Problems, 1, 0),
         "another host"
     );
     assert_eq!(
         counts(&[refused, (HOST_1, "images", 0)]),
-        (Verdict::Trouble, 1, 0),
+        (Verdict::Problems, 1, 0),
         "another topic"
     );
     assert_eq!(
         counts(&[refused, (HOST_1, "orders", MOVED)]),
-        (Verdict::Trouble, 1, 0),
+        (Verdict::Problems, 1, 0),
         "another error"
     );
     assert_eq!(
         counts(&[refused, (HOST_1, "orders", 0), refused]),
-        (Verdict::Trouble, 1, 0),
+        (Verdict::Problems, 1, 0),
         "it is back"
     );
 }
@@ -76,8 +76,8 @@ fn one_cause_that_hits_many_producers_is_one_entry() {
             .map(|host| (host, "orders", TOO_FEW_REPLICAS))
             .collect::<Vec<_>>(),
     );
-    let [entry] = &report.troubles[..] else {
-        panic!("{} entries", report.troubles.len())
+    let [entry] = &report.problems[..] else {
+        panic!("{} entries", report.problems.len())
     };
     assert_eq!((entry.count, entry.who.len()), (2000, 2000));
     assert!(entry.text.text.ends_with(" and 1997 more"), "{}", entry.text.text);
@@ -102,7 +102,7 @@ fn a_trouble_that_is_over_waits_for_no_other_purpose() {
 #[test]
 fn a_name_does_not_change_how_sure_a_finding_is() {
     assert_eq!(
-        after(&[(HOST_1, "most likely", DENIED)]).troubles[0].certainty,
+        after(&[(HOST_1, "most likely", DENIED)]).problems[0].certainty,
         Certainty::Proven
     );
 }
@@ -115,12 +115,12 @@ fn harmless_events_do_not_use_the_room_of_troubles() {
     (0..50).for_each(|topic| writes(&mut talk, line, &topic.to_string(), 0..1000, MOVED));
     writes(&mut talk, line, "last", [0], DENIED);
     let report = report(&talk);
-    let texts: Vec<&str> = report.troubles.iter().map(|entry| &*entry.text.text).collect();
+    let texts: Vec<&str> = report.problems.iter().map(|entry| &*entry.text.text).collect();
     assert_eq!(
         texts,
         [
-            "Client broker lacks WRITE on topic first",
-            "Client broker lacks WRITE on topic last"
+            "Client broker is not authorized for WRITE on topic first",
+            "Client broker is not authorized for WRITE on topic last"
         ]
     );
 }
@@ -133,7 +133,7 @@ fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
     let report = report(&talk);
     assert!(
         report
-            .troubles
+            .problems
             .iter()
             .any(|entry| entry.text.text.ends_with("topic 11009"))
     );

@@ -1,4 +1,4 @@
-//! Tests the command `kraft-story` on a machine without tshark.
+//! Tests the command `kraftshark` on a machine without tshark.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -11,7 +11,7 @@ const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
 const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
 
 fn start(arguments: &[&str]) -> Child {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kraft-story"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
     command.args(arguments).env("PATH", "/nowhere");
     command
         .stdin(Stdio::piped())
@@ -84,7 +84,7 @@ fn only_with_check_the_exit_status_tells_the_verdict() {
 #[test]
 fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
     for (arguments, words) in [
-        (&[][..], "Usage: kraft-story"),
+        (&[][..], "Usage: kraftshark"),
         (&["--table", "broker", HEALTHY], "brokers"),
         (&["--table", "brokers", "--json", HEALTHY], "cannot be used with"),
         (&["--port", "70000", HEALTHY], "70000"),
@@ -142,7 +142,7 @@ fn follow_tells_a_trouble_while_the_capture_runs_and_ctrl_c_prints_the_report() 
         .by_ref()
         .lines()
         .map_while(Result::ok)
-        .any(|line| line.contains(&*report.troubles[0].text));
+        .any(|line| line.contains(&*report.problems[0].text));
     assert!(is_told);
     let interrupted = Command::new("sh")
         .args(["-c", &format!("kill -INT {}", child.id())])

@@ -21,9 +21,9 @@ fn report(scene: impl FnOnce(&mut CaptureWriter)) -> Report {
 fn rules(scene: impl FnOnce(&mut CaptureWriter)) -> Vec<String> {
     let report = report(scene);
     report
-        .troubles
+        .problems
         .iter()
-        .chain(&report.earlier)
+        .chain(&report.resolved)
         .map(|entry| entry.rule.to_string())
         .collect()
 }
@@ -45,11 +45,11 @@ fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
     for (name, says) in [
         (
             "wrong-password",
-            "boot.kafka.lab.test:9096 likely refuses the SASL login",
+            "boot.kafka.lab.test:9096 likely rejects the SASL login",
         ),
         (
             "wrong-password-1.2",
-            "kafka.lab.test:9098 likely refuses the SASL login",
+            "kafka.lab.test:9098 likely rejects the SASL login",
         ),
         ("no-sasl", "kafka.lab.test:9096 likely requires SASL"),
         ("broker-hangs", "boot.kafka.lab.test:9092 likely hangs"),
@@ -63,7 +63,7 @@ fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
         ),
         (
             "advertised-localhost",
-            "127.0.0.1:9092 refuses clients, but boot-b.kafka.lab.test:9096 likely advertises",
+            "127.0.0.1:9092 refuses connections from clients, but boot-b.kafka.lab.test:9096 likely advertises",
         ),
         (
             "advertised-name",
@@ -71,7 +71,7 @@ fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
         ),
     ] {
         let report = recorded(name);
-        let [trouble] = &report.troubles[..] else {
+        let [trouble] = &report.problems[..] else {
             panic!("{name}: {report}")
         };
         assert!(
@@ -84,9 +84,9 @@ fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
 #[test]
 fn a_broker_that_answers_again_hangs_no_longer() {
     for report in ["hangs-kafkajs", "hangs-sarama"].map(recorded) {
-        assert!(report.troubles.is_empty(), "{report}");
+        assert!(report.problems.is_empty(), "{report}");
         assert!(
-            report.earlier.iter().any(|entry| entry.rule == "tls_broker_hangs"),
+            report.resolved.iter().any(|entry| entry.rule == "tls_broker_hangs"),
             "{report}"
         );
     }
@@ -120,7 +120,7 @@ fn connections_without_an_answer_are_not_read_either() {
 fn healthy_connections_are_only_not_read() {
     let report = recorded("healthy");
     assert!(
-        report.verdict == Verdict::Incomplete && report.earlier.is_empty() && report.notes.is_empty(),
+        report.verdict == Verdict::Incomplete && report.resolved.is_empty() && report.notes.is_empty(),
         "{report}"
     );
     let unread = &report.not_read[0];
@@ -134,10 +134,10 @@ fn healthy_connections_are_only_not_read() {
 fn other_protocols_and_other_ports_are_left_alone() {
     let verdict = |port, protocol, length| report(|writer| refused_login(writer, port, protocol, length)).verdict;
     for port in [9092, 9094, 9096, 9098] {
-        assert_eq!(verdict(port, None, 50), Verdict::Trouble);
+        assert_eq!(verdict(port, None, 50), Verdict::Problems);
         assert_eq!(verdict(port, Some("h2"), 50), Verdict::NoKafka);
     }
-    assert_eq!(verdict(9096, Some("istio"), 50), Verdict::Trouble);
+    assert_eq!(verdict(9096, Some("istio"), 50), Verdict::Problems);
     assert_eq!(
         verdict(9096, None, 200),
         Verdict::Incomplete,
@@ -157,7 +157,7 @@ fn a_slow_answer_is_no_refusal_if_the_client_ends_the_connection() {
         })
     };
     assert_eq!(ended_by(End::Client), NONE);
-    assert_eq!(ended_by(End::Server), ["tls_login_refused"]);
+    assert_eq!(ended_by(End::Server), ["tls_sasl_failed"]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn of(capture: &[u8]) -> Report {
 
 fn expected() -> Report {
     let expected = report(TROUBLE).expect("it is bundled");
-    assert_eq!(expected.troubles[0].rule, "duplicate_registration");
+    assert_eq!(expected.problems[0].rule, "duplicate_registration");
     expected
 }
 
@@ -128,8 +128,8 @@ fn gzip_is_read_also_in_several_parts_and_up_to_a_cut() {
     assert_eq!((of(&whole), of(&parts)), (expected.clone(), expected.clone()));
     let cut = of(&whole[..whole.len() - 200]);
     assert_eq!(
-        (&cut.troubles[0].text, reasons(&cut)),
-        (&expected.troubles[0].text, vec![NotReadReason::FileDamaged])
+        (&cut.problems[0].text, reasons(&cut)),
+        (&expected.problems[0].text, vec![NotReadReason::FileDamaged])
     );
 }
 
@@ -148,7 +148,7 @@ fn a_file_that_is_cut_anywhere_has_all_packets_before_the_cut() {
             match reasons(&report)[..] {
                 [] => clean_ends += 1,
                 [NotReadReason::FileDamaged] => {
-                    assert!(report.capture.frames == frames && report.verdict != Verdict::Healthy)
+                    assert!(report.capture.frames == frames && report.verdict != Verdict::Ok)
                 }
                 _ => panic!("{report}"),
             }
@@ -216,11 +216,11 @@ fn packets_that_two_machines_have_captured_count_once() {
     let told = |report: &Report| {
         (
             report.capture.messages,
-            report.troubles[0].text.to_string(),
-            report.troubles[0].count,
+            report.problems[0].text.to_string(),
+            report.problems[0].count,
         )
     };
-    assert_eq!((told(&report), report.troubles.len()), (told(&expected), 1));
+    assert_eq!((told(&report), report.problems.len()), (told(&expected), 1));
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn a_named_port_is_read_like_that_of_kafka() {
             .report()
             .expect("it is a capture");
         report
-            .troubles
+            .problems
             .into_iter()
             .chain(report.notes)
             .map(|trouble| trouble.rule)
@@ -258,8 +258,8 @@ fn an_empty_file_of_a_ring_buffer_does_not_end_the_story() {
         .report()
         .expect("one is a capture");
     assert_eq!(
-        (reasons(&report), report.troubles),
-        (vec![NotReadReason::FileDamaged], expected().troubles)
+        (reasons(&report), report.problems),
+        (vec![NotReadReason::FileDamaged], expected().problems)
     );
 }
 

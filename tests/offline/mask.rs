@@ -36,7 +36,7 @@ fn a_marker_in_each_text_of_each_api_is_gone_whatever_the_error() {
                 .stream("MARKER.pcap", &capture[..capture.len() - 1])
                 .report()
                 .expect("it is a capture");
-            rules.extend(report.troubles.iter().map(|it| it.rule.clone()));
+            rules.extend(report.problems.iter().map(|it| it.rule.clone()));
             all_output(&report)
         });
         assert!(plain.contains("MARKER.pcap") && plain.contains("BwcHBw"));
@@ -89,7 +89,7 @@ fn no_word_and_no_address_of_a_recording_is_left() {
         let (report, plain) = (masked(path), kraft::report(path).expect("it is bundled"));
         let rules = |report: &Report| {
             report
-                .troubles
+                .problems
                 .iter()
                 .map(|it| (it.rule.clone(), it.count))
                 .collect::<Vec<_>>()
@@ -110,7 +110,7 @@ fn no_word_and_no_address_of_a_recording_is_left() {
 #[test]
 fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
     let report = masked("captures/cases/report-poison-pill.pcap");
-    let trouble = &report.troubles[0];
+    let trouble = &report.problems[0];
     let group = &report.tables["groups"][0];
     assert!(
         trouble
@@ -128,7 +128,7 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
     );
     assert!(report.timeline.lags[0].group == "group-1" && report.tables["topics"][0]["topic"] == "topic-1");
     assert_eq!(
-        masked("captures/ok/trouble-duplicate-id.pcap").troubles[0].filter,
+        masked("captures/ok/trouble-duplicate-id.pcap").problems[0].filter,
         "frame.number in {123, 213}"
     );
     assert_eq!(
@@ -151,5 +151,5 @@ fn news_have_the_same_numbers_as_the_report_behind_them() {
         news[0].problem.text,
         "Two brokers have node.id 1, change one: host-1:19092 and host-1:19094"
     );
-    assert_eq!(news[0].problem.text, reading.report().troubles[0].text);
+    assert_eq!(news[0].problem.text, reading.report().problems[0].text);
 }

@@ -78,7 +78,7 @@ fn a_million_messages_with_trouble_that_comes_and_goes_take_little_memory() {
         );
     });
     assert_eq!(
-        (report.capture.messages, &*report.troubles[0].rule),
+        (report.capture.messages, &*report.problems[0].rule),
         (1_000_000, "access_denied")
     );
     assert!(megabytes < 24, "{megabytes} MB");
@@ -102,7 +102,7 @@ fn closed_connections_are_forgotten_without_a_word() {
     );
     assert!(
         report
-            .troubles
+            .problems
             .iter()
             .all(|it| it.rule == "connection_per_message" && it.count == 40_000),
         "{report}"
@@ -121,10 +121,10 @@ fn a_request_that_waits_is_not_forgotten_among_idle_connections() {
         }
         capture.pause(Duration::from_millis(100));
     });
-    let trouble = &report.troubles[0];
+    let trouble = &report.problems[0];
     assert_eq!(
         (&*trouble.rule, trouble.first_frame, report.not_read.len()),
-        ("never_answered", 6, 0)
+        ("no_response", 6, 0)
     );
 }
 
@@ -138,7 +138,7 @@ fn requests_that_nobody_answers_have_a_limit() {
         }
     });
     assert_eq!(
-        (report.not_read[0].reason, report.troubles[0].first_frame),
+        (report.not_read[0].reason, report.problems[0].first_frame),
         (NotReadReason::Limit, 3),
         "{report}"
     );

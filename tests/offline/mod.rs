@@ -1,4 +1,4 @@
-//! Tests of the library and of the command `kraft-story`, as their users call them.
+//! Tests of the library and of the command `kraftshark`, as their users call them.
 
 mod api;
 mod command;

@@ -28,7 +28,7 @@ fn a_trouble_is_told_each_time_it_begins_and_ends() {
             .iter()
             .map(|it| (&*it.problem.rule, it.resolved_at.is_some()))
             .collect();
-        let rule = &*report.troubles[0].rule;
+        let rule = &*report.problems[0].rule;
         assert_eq!(
             told,
             [(rule, false), (rule, true), (rule, false)],
@@ -50,19 +50,19 @@ fn the_news_lead_to_the_report_however_seldom_they_are_asked_for() {
         let begun = told(false);
         let ended = told(true);
         assert!(
-            report.troubles.iter().all(|it| begun.contains(&*it.rule)),
+            report.problems.iter().all(|it| begun.contains(&*it.rule)),
             "{}",
             name(path)
         );
         // What a worse trouble of the same node has hidden was not told, so its end is not told either.
-        let is_all_told = report.earlier.iter().all(|it| ended.contains(&*it.rule));
+        let is_all_told = report.resolved.iter().all(|it| ended.contains(&*it.rule));
         assert!(is_all_told || frames < usize::MAX, "{}", name(path));
         let open = news
             .iter()
             .map(|it| if it.resolved_at.is_some() { -1 } else { 1 })
             .sum::<i32>();
         assert!(
-            open >= report.troubles.len() as i32 && (open == 0) == report.troubles.is_empty(),
+            open >= report.problems.len() as i32 && (open == 0) == report.problems.is_empty(),
             "{}",
             name(path)
         );

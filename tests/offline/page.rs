@@ -40,7 +40,7 @@ fn the_page_has_the_verdict_the_pictures_and_the_tables() {
         "Response time",
         "Lag of groups",
         "<polyline",
-        "<h2>Where the time goes",
+        "<h2>Latency breakdown",
         "<h2>Groups",
         "pill-0: 64",
     ];
@@ -123,7 +123,7 @@ fn many_clients(count: u16, name: &str) -> Report {
 fn ten_thousand_clients_fit_and_the_page_says_what_it_leaves_out() {
     let text = page(&many_clients(10_000, "-shop"));
     assert!(
-        text.len() < 300_000 && text.contains("Left out: 9900 rows"),
+        text.len() < 300_000 && text.contains("Not shown: 9900 rows"),
         "{} bytes",
         text.len()
     );
@@ -136,12 +136,12 @@ fn the_longest_texts_everywhere_give_less_than_2_mb() {
     let trouble = kraft::Entry {
         text: long(),
         remedy: long(),
-        ..report.troubles[0].clone()
+        ..report.problems[0].clone()
     };
-    [report.troubles, report.earlier, report.notes] = [(); 3].map(|()| vec![trouble.clone(); 60]);
+    [report.problems, report.resolved, report.notes] = [(); 3].map(|()| vec![trouble.clone(); 60]);
     let text = page(&report);
     assert!(
-        text.len() < 2_000_000 && text.contains("(cut; JSON has all)") && text.contains("Left out: "),
+        text.len() < 2_000_000 && text.contains("(cut; JSON has all)") && text.contains("Not shown: "),
         "{} bytes",
         text.len()
     );

@@ -1,4 +1,4 @@
-//! Tests `kraft-story --record` without rights to capture and without Wireshark: scripts stand in for dumpcap and editcap.
+//! Tests `kraftshark --record` without rights to capture and without Wireshark: scripts stand in for dumpcap and editcap.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -40,7 +40,7 @@ impl Scene {
 
     /// Records `app` into `out`.
     fn start(&self, options: &[&str]) -> Child {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_kraft-story"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
         command
             .args(options)
             .args(["--record", "out", "--", "app", "--json"])

@@ -29,7 +29,7 @@ fn only_a_whole_report_of_this_format_is_read_back() {
 #[test]
 fn the_parts_of_a_report_compare_with_plain_values() {
     let report = report("trouble-duplicate-id.pcap");
-    let trouble = &report.troubles[0];
+    let trouble = &report.problems[0];
     let broker = &report.tables["brokers"][1];
     assert!(
         trouble.rule == "duplicate_registration" && trouble.text.contains("node.id 1"),
@@ -63,7 +63,7 @@ fn two_brokers_with_one_id_have_a_row_each() {
 #[test]
 fn a_late_poll_is_no_connection_that_failed() {
     for report in ["clients-late-poll.pcap", "clients-late-poll-librdkafka.pcap"].map(report) {
-        let mut entries = report.troubles.iter().chain(&report.earlier).chain(&report.notes);
+        let mut entries = report.problems.iter().chain(&report.resolved).chain(&report.notes);
         assert!(entries.any(|entry| entry.text.contains("poll()")), "{report}");
         assert_eq!(report.tables["failed_connections"], [], "{report}");
     }
@@ -77,7 +77,7 @@ fn refused_connections_are_counted() {
         writer.pause(Duration::from_millis(500));
     }
     let report = report_from(&writer.finish()[..]).expect("it is a capture");
-    let [trouble] = &report.troubles[..] else {
+    let [trouble] = &report.problems[..] else {
         panic!("{report}")
     };
     assert_eq!((trouble.count, trouble.last_frame), (80, 160));
@@ -107,7 +107,7 @@ fn the_story_names_a_first_broker_that_refuses_connections() {
 fn all_clients_of_a_host_are_named_if_their_connections_fail() {
     let report = report("client-without-sasl.pcap");
     assert_eq!(
-        report.troubles[0].who,
+        report.problems[0].who,
         ["orders-app (127.0.0.1)", "rdk-plain (127.0.0.1)"]
     );
     let rows: Vec<Value> = report.tables["clients"]

@@ -6,20 +6,20 @@ use crate::support::frames::{frames, pcap};
 
 /// Each recording with the rule of its only trouble, and some of its words.
 const TROUBLES: &[(&str, &str, &str)] = &[
-    ("acks-0", "window_limits", "send.buffer.bytes"),
-    ("application", "backlog_grows", "its application is slow"),
-    ("broker", "writes_slow", "and another broker only"),
+    ("acks-0", "window_too_small", "send.buffer.bytes"),
+    ("application", "backlog_growing", "its application is slow"),
+    ("broker", "produce_slow", "and another broker only"),
     ("java-consumer", "consumer_slow", "falls behind"),
-    ("linger-sync", "records_linger", "linger.ms"),
-    ("metadata", "metadata_storm", "times a second"),
-    ("transaction-each", "transaction_per_record", "14 a second"),
-    ("commit-each", "commits_each_record", "17 a second"),
+    ("linger-sync", "linger_delay", "linger.ms"),
+    ("metadata", "metadata_storm", "times per second"),
+    ("transaction-each", "transaction_per_record", "14 per second"),
+    ("commit-each", "commit_per_record", "17 per second"),
     ("follower-at-leader", "follower_slow", "follower 3"),
     ("hot-partition", "hot_partition", "More consumers do not help"),
-    ("packet-loss", "packet_loss", "No setting of Kafka helps"),
-    ("receive-buffer", "window_limits", "receive window of 86 kB is full"),
-    ("request-queue", "requests_queue_up", "queue up for 12.3 s"),
-    ("send-buffer-midstream", "window_limits", "21 kB per round trip"),
+    ("packet-loss", "packet_loss", "No Kafka setting helps"),
+    ("receive-buffer", "window_too_small", "receive window of 86 kB is full"),
+    ("request-queue", "request_queueing", "queue up for 12.3 s"),
+    ("send-buffer-midstream", "window_too_small", "21 kB per round trip"),
     (
         "small-fetch",
         "fetches_too_small",
@@ -27,15 +27,15 @@ const TROUBLES: &[(&str, &str, &str)] = &[
     ),
     (
         "sync-send",
-        "waits_for_each_record",
-        "15 a second at a round trip of 60 ms",
+        "synchronous_send",
+        "15 per second at a round trip of 60 ms",
     ),
 ];
 
 /// The same for those in which nobody is held up.
 const NOTES: &[(&str, &str, &str)] = &[
-    ("fetch-min-bytes", "fetch_waits_for_bytes", "up to 3.0 s late"),
-    ("nagle", "nagle_delays", "socket.nagle.disable"),
+    ("fetch-min-bytes", "fetch_min_bytes_delay", "up to 3.0 s late"),
+    ("nagle", "nagle_delay", "socket.nagle.disable"),
 ];
 
 fn report(name: &str) -> Report {
@@ -55,12 +55,12 @@ fn each_slow_client_gets_its_cause_and_no_other() {
     for (name, rule, says) in TROUBLES {
         let report = report(&format!("slow-{name}"));
         let is_right = report
-            .troubles
+            .problems
             .iter()
             .all(|entry| entry.rule == *rule && entry.to_string().contains(says));
-        let has_other = report.notes.iter().any(|entry| entry.rule == "nagle_delays");
+        let has_other = report.notes.iter().any(|entry| entry.rule == "nagle_delay");
         assert!(
-            is_right && !has_other && report.verdict == Verdict::Trouble,
+            is_right && !has_other && report.verdict == Verdict::Problems,
             "{name}: {report}"
         );
     }
@@ -74,7 +74,7 @@ fn what_holds_nobody_up_is_a_note() {
             .notes
             .iter()
             .any(|entry| entry.rule == *rule && entry.to_string().contains(says));
-        assert!(is_noted && report.verdict == Verdict::Healthy, "{name}: {report}");
+        assert!(is_noted && report.verdict == Verdict::Ok, "{name}: {report}");
     }
 }
 
@@ -83,7 +83,7 @@ fn a_large_share_alone_is_no_finding() {
     let far = report("busy-far");
     let batching = report("busy-batching");
     assert!(number(&far.tables["time"][0], "network_percent") > 60.0);
-    assert_eq!([far.verdict, batching.verdict], [Verdict::Healthy; 2]);
+    assert_eq!([far.verdict, batching.verdict], [Verdict::Ok; 2]);
     assert!(batching.notes.is_empty(), "{batching}");
 }
 
@@ -131,7 +131,7 @@ fn the_service_is_that_of_the_request_log_and_the_calls_take_what_the_client_mea
         number(produce, "median") < number(produce, "99th_percentile"),
         "{produce:?}"
     );
-    assert_eq!(report.tables["slowest_calls"][0]["time"], produce["maximum"]);
+    assert_eq!(report.tables["slowest_requests"][0]["time"], produce["maximum"]);
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn a_copy_of_each_packet_is_no_loss() {
         .collect();
     let report = report_from(&pcap(&twice)[..]).expect("it is a capture");
     assert!(
-        report.tables["time"].iter().all(|row| row["loss_percent"] == 0),
+        report.tables["time"].iter().all(|row| row["retransmit_percent"] == 0),
         "{:?}",
         report.tables["time"]
     );
@@ -151,12 +151,12 @@ fn a_copy_of_each_packet_is_no_loss() {
 #[test]
 fn two_causes_are_both_named() {
     let mut rules: Vec<String> = report("slow-loss-and-sync")
-        .troubles
+        .problems
         .into_iter()
         .map(|entry| entry.rule)
         .collect();
     rules.sort();
-    assert_eq!(rules, ["packet_loss", "waits_for_each_record"]);
+    assert_eq!(rules, ["packet_loss", "synchronous_send"]);
 }
 
 #[test]
@@ -164,6 +164,6 @@ fn a_producer_that_sends_by_a_timer_does_not_wait_for_its_records() {
     let whole = frames("captures/cases/busy-timer.pcap");
     for part in [&whole[..], &whole[whole.len() / 4..]] {
         let report = report_from(&pcap(part)[..]).expect("it is a capture");
-        assert_eq!(report.verdict, Verdict::Healthy, "{report}");
+        assert_eq!(report.verdict, Verdict::Ok, "{report}");
     }
 }

@@ -69,7 +69,7 @@ fn a_leader_without_a_majority_resigns() {
 #[test]
 fn a_trouble_that_names_the_address_of_a_controller_is_in_its_lane() {
     let lane = &report("ok/trouble-controller-down").timeline.lanes[0];
-    assert!(lane.name == "Controller 3000" && lane.earlier == [0], "{lane:?}");
+    assert!(lane.name == "Controller 3000" && lane.resolved == [0], "{lane:?}");
 }
 
 #[test]
@@ -77,14 +77,14 @@ fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
     let report = report("ok/trouble-duplicate-id");
     assert_eq!(
         lanes(&report)[2],
-        ("Broker 1 at 127.0.0.1:19094", vec![LaneState::Refused])
+        ("Broker 1 at 127.0.0.1:19094", vec![LaneState::Rejected])
     );
     assert_eq!(
         report
             .timeline
             .lanes
             .iter()
-            .map(|lane| lane.troubles.len())
+            .map(|lane| lane.problems.len())
             .collect::<Vec<_>>(),
         [0, 1, 1]
     );
@@ -95,7 +95,7 @@ fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
         123 broker 1 at 127.0.0.1:19094 <- 127.0.0.1:9093 BrokerRegistration v4 response: DUPLICATE_BROKER_REGISTRATION (101)
         212 broker 1 at 127.0.0.1:19094 -> 127.0.0.1:9093 BrokerRegistration v4 request
         213 broker 1 at 127.0.0.1:19094 <- 127.0.0.1:9093 BrokerRegistration v4 response: DUPLICATE_BROKER_REGISTRATION (101)
-    "#]].assert_eq(&proof(&report.troubles[0]));
+    "#]].assert_eq(&proof(&report.problems[0]));
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn a_stuck_group_has_its_trouble_its_lag_and_the_records_that_wait() {
         lanes(&report).last(),
         Some(&("Group pill", vec![LaneState::Rebalancing, LaneState::Stable]))
     );
-    assert_eq!(lane.troubles, [0]);
+    assert_eq!(lane.problems, [0]);
     assert!(
         report.timeline.lags[0].lag.ends_with(&[Some(64); 50]),
         "{:?}",
@@ -120,7 +120,7 @@ fn a_stuck_group_has_its_trouble_its_lag_and_the_records_that_wait() {
         165 consumer-pill-1 (10.77.0.26) -> 10.77.0.13:9092 OffsetCommit v9 request, group pill
         167 consumer-pill-1 (10.77.0.26) <- 10.77.0.13:9092 OffsetCommit v9 response
     "#]]
-    .assert_eq(&proof(&report.troubles[0]));
+    .assert_eq(&proof(&report.problems[0]));
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn a_refused_address_is_shown_with_the_response_that_has_told_it() {
         12 orders-app (127.0.0.1) <- 127.0.0.1:9192 Metadata v13 response
         29 orders-app (127.0.0.1) <- 127.0.0.1:9999 TCP: refuses the connection
     "#]]
-    .assert_eq(&proof(&report("ok/clients-wrong-address").troubles[0]));
+    .assert_eq(&proof(&report("ok/clients-wrong-address").problems[0]));
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
     in_parallel(&[all_captures(), cases()].concat(), |path| {
         let report = kraft::report(path).expect("it is bundled");
         let name = path.display();
-        for entry in [&report.troubles, &report.earlier, &report.notes]
+        for entry in [&report.problems, &report.resolved, &report.notes]
             .into_iter()
             .flat_map(|all| all.iter().take(50))
         {
@@ -148,14 +148,12 @@ fn each_entry_has_a_proof_and_the_intervals_add_up() {
                 proof(entry)
             );
         }
-        let sums = report
-            .timeline
-            .intervals
-            .iter()
-            .fold((0, 0), |sum, it| (sum.0 + it.records_written, sum.1 + it.records_read));
+        let sums = report.timeline.intervals.iter().fold((0, 0), |sum, it| {
+            (sum.0 + it.records_produced, sum.1 + it.records_consumed)
+        });
         assert_eq!(
             sums,
-            (report.capture.records_written, report.capture.records_read),
+            (report.capture.records_produced, report.capture.records_consumed),
             "{name}"
         );
         for lags in &report.timeline.lags {
@@ -190,7 +188,7 @@ fn the_proof_of_an_early_trouble_outlasts_many_messages() {
     }
     let report = report_from(&writer.finish()[..]).expect("it is a capture");
     assert_eq!(
-        report.earlier[0].proof.iter().map(|it| it.frame).collect::<Vec<_>>(),
+        report.resolved[0].proof.iter().map(|it| it.frame).collect::<Vec<_>>(),
         [201, 202, 219, 220, 221, 222]
     );
 }

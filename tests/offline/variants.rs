@@ -60,11 +60,11 @@ fn no_variant_of_a_recording_invents_a_trouble_or_calls_one_fine() {
     let mut wrong = Vec::new();
     for path in recordings() {
         let (frames, whole) = whole(&path);
-        let is_quiet = whole.troubles.is_empty() && whole.earlier.is_empty();
+        let is_quiet = whole.problems.is_empty() && whole.resolved.is_empty();
         let third = frames.len() / 3;
         for (reason, report) in damaged(&frames) {
-            let is_invented = is_quiet && !report.troubles.is_empty();
-            let is_missed = !whole.troubles.is_empty() && report.verdict == Verdict::Healthy;
+            let is_invented = is_quiet && !report.problems.is_empty();
+            let is_missed = !whole.problems.is_empty() && report.verdict == Verdict::Ok;
             wrong.extend((is_invented || is_missed).then(|| format!("{} with {reason:?}: {report}", name(&path))));
         }
         for part in [&frames[third..], &frames[..2 * third]]
@@ -74,9 +74,9 @@ fn no_variant_of_a_recording_invents_a_trouble_or_calls_one_fine() {
             // A node that is down at the cut is a trouble, and so is a topic that is missing if nothing shows that it was deleted.
             let report = report_of(part.to_vec(), usize::MAX);
             let is_invented = report
-                .troubles
+                .problems
                 .iter()
-                .any(|entry| !["broker_silent", "topic_missing"].contains(&&*entry.rule));
+                .any(|entry| !["heartbeats_stopped", "topic_missing"].contains(&&*entry.rule));
             wrong.extend(is_invented.then(|| format!("a part of {}: {report}", name(&path))));
         }
     }
@@ -88,7 +88,7 @@ fn the_report_says_what_a_busy_capture_lacks_and_nothing_else() {
     for (reason, report) in damaged(&frames("captures/cases/busy-client.pcap")) {
         let reasons: Vec<NotReadReason> = report.not_read.iter().map(|entry| entry.reason).collect();
         assert_eq!(
-            (reasons, &report.troubles),
+            (reasons, &report.problems),
             (Vec::from_iter(reason), &Vec::new()),
             "{report}"
         );
@@ -135,17 +135,17 @@ fn topics_that_are_only_known_by_their_ids_count() {
             .sum()
     };
     // An independent reader of the whole recording counts 940 and 867 in this time, with the requests that its ends cut.
-    let counted = [sum("records_written"), sum("records_read")];
+    let counted = [sum("records_produced"), sum("records_consumed")];
     assert!(
         (900..=940).contains(&counted[0]) && (850..=885).contains(&counted[1]),
         "{counted:?}"
     );
     assert_eq!(
         counted,
-        [report.capture.records_written, report.capture.records_read].map(|count| count as i64)
+        [report.capture.records_produced, report.capture.records_consumed].map(|count| count as i64)
     );
     assert!(
-        report.notes.iter().any(|entry| entry.rule == "topic_unnamed"),
+        report.notes.iter().any(|entry| entry.rule == "topic_name_unknown"),
         "{report}"
     );
 }

@@ -8,12 +8,12 @@ use crate::support::frames::{Frame, frames, pcap};
 
 /// Recordings in which a trouble goes away, and its rule.
 const RECOVER: [(&str, &str); 6] = [
-    ("trouble-controller-down.pcap", "nobody_listens"),
-    ("trouble-silent-controller.pcap", "silent_controller"),
-    ("trouble-controller-down-3.3.pcap", "nobody_listens"),
+    ("trouble-controller-down.pcap", "controller_refuses_connections"),
+    ("trouble-silent-controller.pcap", "controller_unresponsive"),
+    ("trouble-controller-down-3.3.pcap", "controller_refuses_connections"),
     ("trouble-fast-restart.pcap", "duplicate_registration"),
     ("trouble-stopped-process.pcap", "heartbeat_gap"),
-    ("trouble-no-commit-3.3.pcap", "majority_silent"),
+    ("trouble-no-commit-3.3.pcap", "majority_not_fetching"),
 ];
 /// Those that are about the way from one machine to another.
 const OF_PATHS: &[(&str, &str)] = RECOVER.split_at(3).0;
@@ -44,7 +44,7 @@ fn the_recovery_of_a_twin_ends_no_trouble() {
         let (whole, until) = recovering(name, rule);
         let twin = whole.iter().map(|packet| copy(packet, Duration::ZERO, 1));
         let report = report_of(whole[..until].iter().cloned().chain(twin).collect());
-        let open = report.troubles.iter().filter(|entry| entry.rule == *rule);
+        let open = report.problems.iter().filter(|entry| entry.rule == *rule);
         let servers: Vec<String> = open.map(|entry| entry.values["server"].to_string()).collect();
         assert_eq!(servers, ["127.0.0.1:9093"], "{name}: {report}");
     }
@@ -54,8 +54,8 @@ fn the_recovery_of_a_twin_ends_no_trouble() {
 fn a_broker_that_hangs_until_the_end_is_a_trouble() {
     let fenced = frames("captures/ok/trouble-stopped-process.pcap")[..329].to_vec();
     let report = report_of(fenced);
-    assert_eq!(rules(&report), ["broker_silent"]);
-    assert_eq!(report.troubles[0].certainty, Certainty::Symptom);
+    assert_eq!(rules(&report), ["heartbeats_stopped"]);
+    assert_eq!(report.problems[0].certainty, Certainty::Symptom);
 }
 
 #[test]
@@ -64,55 +64,67 @@ fn other_successes_end_no_trouble() {
         ("down-twice.pcap", "broker_unreachable", "is broker 1 down?"),
         (
             "never-answered.pcap",
-            "never_answered",
-            "has not answered a Produce request of client rdkafka for 119 s",
+            "no_response",
+            "has not responded to a Produce request of client rdkafka for 119 s",
         ),
-        ("one-cut-off.pcap", "nobody_answers", "10.9.0.12:9093 does not answer"),
+        (
+            "one-cut-off.pcap",
+            "controller_unreachable",
+            "10.9.0.12:9093 does not respond",
+        ),
         (
             "same-client-id.pcap",
             "access_denied",
-            "User alice lacks WRITE on topic orders",
+            "User alice is not authorized for WRITE on topic orders",
         ),
-        ("seventeenth.pcap", "records_refused", "is too large for topic orders"),
+        ("seventeenth.pcap", "records_rejected", "is too large for topic orders"),
         (
             "tls-on-9092.pcap",
-            "tls_answer",
+            "plaintext_to_tls_listener",
             "speaks TLS, but the client speaks plaintext",
         ),
         ("voters-swapped.pcap", "quorum_voter_key", "is not voter 3000"),
         (
             "two-topic-ids.pcap",
-            "too_few_replicas",
-            "cannot write to topic AQIDBAUGBwgJCgsMDQ4PEA",
+            "not_enough_replicas",
+            "cannot produce to topic AQIDBAUGBwgJCgsMDQ4PEA",
         ),
         ("twin-logs-in.pcap", "sasl_required", "likely requires SASL"),
         (
             "hangs-on-produce.pcap",
             "broker_hangs",
-            "receives Produce requests but does not answer",
+            "receives Produce requests but does not respond",
         ),
-        ("other-user-logs-in.pcap", "sasl_failed", "SASL user alice was refused"),
-        ("other-group-joined.pcap", "access_denied", "lacks READ on group g"),
+        (
+            "other-user-logs-in.pcap",
+            "sasl_failed",
+            "SASL user alice failed to authenticate",
+        ),
+        (
+            "other-group-joined.pcap",
+            "access_denied",
+            "is not authorized for READ on group g",
+        ),
         (
             "other-transaction.pcap",
             "access_denied",
-            "lacks WRITE on transactional.id x",
+            "is not authorized for WRITE on transactional.id x",
         ),
         (
             "down-without-metadata.pcap",
             "broker_unreachable",
-            "refuses clients: is a broker down?",
+            "refuses connections from clients: is a broker down?",
         ),
     ] {
         let report = of_file(&format!("cases/{name}"));
         let is_it = |entry: &Entry| entry.rule == rule && entry.text.contains(says);
-        assert!(report.troubles.iter().any(is_it), "{name}: {report}");
+        assert!(report.problems.iter().any(is_it), "{name}: {report}");
     }
 }
 
 #[test]
 fn a_lost_request_is_no_trouble_if_it_succeeds_on_a_new_connection() {
-    assert_eq!(of_file("cases/lost-then-written.pcap").verdict, Verdict::Healthy);
+    assert_eq!(of_file("cases/lost-then-written.pcap").verdict, Verdict::Ok);
 }
 
 #[test]
@@ -127,7 +139,7 @@ fn recovering(name: &str, rule: &str) -> (Vec<Frame>, usize) {
     let report = of_file(&name);
     assert!(!rules(&report).contains(&rule), "{name}");
     let over = report
-        .earlier
+        .resolved
         .iter()
         .find(|entry| entry.rule == rule)
         .expect("it was a trouble");
@@ -157,7 +169,7 @@ fn of_file(name: &str) -> Report {
 
 /// The rules of the troubles that are not over.
 fn rules(report: &Report) -> Vec<&str> {
-    report.troubles.iter().map(|entry| &*entry.rule).collect()
+    report.problems.iter().map(|entry| &*entry.rule).collect()
 }
 
 /// Troubles from public reports, recorded with real Kafka: the rule of the first trouble or note, and some of its words.
@@ -167,16 +179,24 @@ const REPORTED: [(&str, &str, &str); 22] = [
         "client_at_controller",
         "is a controller, not a broker",
     ),
-    ("zookeeper-port", "closed_unanswered_again", "likely ZooKeeper"),
+    ("zookeeper-port", "closed_without_response_again", "likely ZooKeeper"),
     ("localhost-ipv6", "no_broker_found", "use 127.0.0.1"),
     (
         "one-address",
         "wrong_broker",
         "Brokers 1, 2, 3 advertise the same address",
     ),
-    ("two-clusters", "two_clusters", "writes topic split in two clusters"),
-    ("connection-limit", "closed_unanswered_again", "max.connections.per.ip"),
-    ("mtu-black-hole", "only_small_packets", "MTU"),
+    (
+        "two-clusters",
+        "two_clusters",
+        "produces to topic split in two clusters",
+    ),
+    (
+        "connection-limit",
+        "closed_without_response_again",
+        "max.connections.per.ip",
+    ),
+    ("mtu-black-hole", "mtu_black_hole", "MTU"),
     ("oauth-audience", "sasl_failed", "audience"),
     (
         "offsets-topic-replicas",
@@ -185,15 +205,19 @@ const REPORTED: [(&str, &str, &str); 22] = [
     ),
     (
         "old-broker-blocks-upgrade",
-        "call_refused",
+        "request_failed",
         "Broker 2 does not support this feature",
     ),
     (
         "transaction-timeout-too-large",
-        "call_refused",
+        "request_failed",
         "transaction.max.timeout.ms",
     ),
-    ("open-transaction", "transaction_holds_back", "payments-0 at offset 20"),
+    (
+        "open-transaction",
+        "transaction_blocks_consumers",
+        "payments-0 at offset 20",
+    ),
     (
         "poison-pill",
         "group_stuck",
@@ -201,7 +225,7 @@ const REPORTED: [(&str, &str, &str); 22] = [
     ),
     (
         "unknown-magic-byte",
-        "group_restarts",
+        "consumer_restart_loop",
         "which legacy-import has written, lacks the Schema Registry prefix",
     ),
     (
@@ -209,17 +233,25 @@ const REPORTED: [(&str, &str, &str); 22] = [
         "member_without_partition",
         "more members than partitions",
     ),
-    ("starts-at-latest", "starts_at_end", "skips 20 older records"),
+    ("starts-at-latest", "starts_at_latest", "skips 20 older records"),
     ("late-poll-new-protocol", "commit_after_leave", "max.poll.interval.ms"),
     (
         "new-partitions-unread",
         "partition_unassigned",
         "has partition shipments-2",
     ),
-    ("streams-changelog-partitions", "rebalance_hangs", "its leader fail"),
+    ("streams-changelog-partitions", "rebalance_stuck", "its leader fail"),
     ("timestamps-in-seconds", "records_expired", "passes seconds"),
-    ("codec-unknown-to-consumer", "group_restarts", "compressed with snappy"),
-    ("proxy-cuts-long-fetch", "connections_cut", "below its timeout"),
+    (
+        "codec-unknown-to-consumer",
+        "consumer_restart_loop",
+        "compressed with snappy",
+    ),
+    (
+        "proxy-cuts-long-fetch",
+        "connections_closed_repeatedly",
+        "below its timeout",
+    ),
 ];
 
 #[test]
@@ -227,7 +259,7 @@ fn troubles_from_public_reports_are_named_and_nothing_beside_them() {
     for (name, rule, says) in REPORTED {
         let report = of_file(&format!("cases/report-{name}.pcap"));
         let first = report
-            .troubles
+            .problems
             .iter()
             .chain(&report.notes)
             .next()
@@ -244,8 +276,8 @@ fn troubles_from_public_reports_are_named_and_nothing_beside_them() {
 fn a_request_that_is_given_up_and_then_succeeds_was_a_trouble() {
     let report = of_file("cases/report-short-hang.pcap");
     assert_eq!(
-        (report.verdict, &*report.earlier[0].rule),
-        (Verdict::Healthy, "call_given_up")
+        (report.verdict, &*report.resolved[0].rule),
+        (Verdict::Ok, "request_abandoned")
     );
 }
 
@@ -263,7 +295,7 @@ fn healthy_scenes_have_no_trouble_wherever_they_are_cut() {
         // What is before the place at which a file is cut is read.
         for end in (1000..=file.len()).rev().step_by(file.len() / 40) {
             let report = report_from(&file[..end]).expect("it is a capture");
-            assert!(report.troubles.is_empty(), "{name} up to byte {end}: {report}");
+            assert!(report.problems.is_empty(), "{name} up to byte {end}: {report}");
         }
     }
 }
@@ -272,8 +304,8 @@ fn healthy_scenes_have_no_trouble_wherever_they_are_cut() {
 fn a_batch_that_the_producer_splits_and_sends_again_is_not_lost() {
     let report = of_file("cases/healthy-batches-split.pcap");
     assert_eq!(
-        (report.verdict, &*report.earlier[0].rule),
-        (Verdict::Healthy, "call_refused")
+        (report.verdict, &*report.resolved[0].rule),
+        (Verdict::Ok, "request_failed")
     );
 }
 

@@ -31,7 +31,7 @@ fn a_window_draws_its_rows_once_however_many_messages_the_last_frame_has() {
     let began = Instant::now();
     let [_, story] = tshark.sharkd([
         ("load", json!({"file": file})),
-        ("tap", json!({"tap0": "nstat:kraft,story"})),
+        ("tap", json!({"tap0": "nstat:kraft,report"})),
     ]);
     assert_eq!(story["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(9600));
     assert!(began.elapsed() < 10 * TIME, "{:?}", began.elapsed());

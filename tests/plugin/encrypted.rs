@@ -23,7 +23,7 @@ fn one_preference_names_any_other_port() {
             |options: &[&str]| report(&tshark().run(&[&["-q", "-z", "kraft,json", "-r", &file], options].concat()));
         assert_eq!(with(&[]).verdict, Verdict::NoKafka);
         let of_command = report(&tshark().run_command(&["--json", "--port", &port.to_string(), &file]));
-        assert!(of_command.troubles[0].rule == "tls_login_refused", "{of_command}");
+        assert!(of_command.problems[0].rule == "tls_sasl_failed", "{of_command}");
         assert_eq!(with(&["-o", &format!("kraft.tls.port:{port}")]), of_command);
     }
 }
@@ -32,7 +32,7 @@ fn one_preference_names_any_other_port() {
 fn decryption_that_stops_at_a_gap_is_not_read() {
     let stopped = |capture: &str| {
         let report = report(json_of(Path::new(capture)));
-        assert!(report.troubles.is_empty(), "{report}");
+        assert!(report.problems.is_empty(), "{report}");
         report
             .not_read
             .iter()
@@ -46,7 +46,7 @@ fn decryption_that_stops_at_a_gap_is_not_read() {
 #[test]
 fn a_repeated_nonce_is_blamed_instead_of_the_password_and_is_not_shown() {
     let json = json_of(Path::new("captures/cases/tls-keys-old-librdkafka.pcapng"));
-    let trouble = &report(json).troubles[0];
+    let trouble = &report(json).problems[0];
     assert!(
         trouble.text.contains("librdkafka repeats the SCRAM nonce") && trouble.remedy.contains("2.6.1"),
         "{trouble}"

@@ -42,8 +42,8 @@ fn both_hosts_give_the_same_report_unless_there_are_secrets() {
         if READ_BETTER.contains(&name(capture)) {
             assert!(ours.capture.messages > theirs.capture.messages);
             assert_eq!(
-                (ours.verdict, ours.troubles.len()),
-                (theirs.verdict, theirs.troubles.len())
+                (ours.verdict, ours.problems.len()),
+                (theirs.verdict, theirs.problems.len())
             );
         } else if !has_secrets {
             let ours = json(&ours);
@@ -103,7 +103,7 @@ fn both_hosts_see_the_same_on_connections_that_fail() {
         let file = tshark().write(&format!("scene-{name}.pcap"), &writer.finish());
         let ours = kraft::report(&file).expect("it is a capture");
         // A response that only the capture has lost is no trouble.
-        assert_eq!(ours.troubles.is_empty(), name == "gap", "{name}: {ours}");
+        assert_eq!(ours.problems.is_empty(), name == "gap", "{name}: {ours}");
         assert_eq!(json(&ours), json(&read(&["-r", &file, "-z", "kraft,json"])), "{name}");
     }
 }
@@ -151,7 +151,7 @@ fn a_recording_contains_the_keys_of_its_program() {
     let folder = tshark().folder("record");
     let script = format!(
         r#"cd '{}' && rm -f out* && printf '#!/bin/sh\ncat "{packets}"; exec sleep 60\n' >dumpcap && chmod +x dumpcap &&
-        PATH=$PWD:'{}':$PATH kraft-story --json --record out -- sh -c 'cat "{keys}" >>"$SSLKEYLOGFILE"' && stat -c '%n %a' out* >&2"#,
+        PATH=$PWD:'{}':$PATH kraftshark --json --record out -- sh -c 'cat "{keys}" >>"$SSLKEYLOGFILE"' && stat -c '%n %a' out* >&2"#,
         folder.display(),
         tshark().commands().display()
     );

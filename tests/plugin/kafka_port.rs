@@ -72,7 +72,7 @@ fn story_of_tshark(file: &str) -> String {
 fn story_of_window(file: &str) -> String {
     let [_, story] = tshark().sharkd([
         ("load", json!({"file": file})),
-        ("tap", json!({"tap0": "nstat:kraft,story"})),
+        ("tap", json!({"tap0": "nstat:kraft,report"})),
     ]);
     let list = |value: &Value| value.as_array().unwrap_or_else(|| panic!("{file}: {story}")).clone();
     let cells = list(&story["taps"][0]["tables"]).into_iter().flat_map(|section| {

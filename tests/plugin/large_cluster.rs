@@ -76,7 +76,7 @@ fn shown(key: u8, request: &impl Encodable, response: &impl Encodable) -> (Strin
         writer.send(&mut line, End::Server, part);
     }
     let file = tshark().write(&format!("large-{key}.pcap"), &writer.finish());
-    let (story, said) = tshark().output(&["-n", "-q", "-r", &file, "-z", "kraft,story", "-z", "expert,note,kraft"]);
+    let (story, said) = tshark().output(&["-n", "-q", "-r", &file, "-z", "kraft,report", "-z", "expert,note,kraft"]);
     assert!(!story.contains("KRaft  "), "{story}");
     let tree = tshark().run(&["-n", "-O", "kraft", "-r", &file]);
     assert!(!tree.contains("Dissector bug") && said.is_empty(), "{said}");

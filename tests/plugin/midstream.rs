@@ -34,7 +34,7 @@ fn answer_burst(writer: &mut CaptureWriter, connection: &mut Connection) {
     (1..=4).for_each(|id| send(writer, connection, Server, &response(VERSION, id, 1)));
 }
 
-/// The reports of `kraft-story`, and of tshark in one pass and in two.
+/// The reports of `kraftshark`, and of tshark in one pass and in two.
 fn reports(file: &str) -> [Report; 3] {
     let of_tshark = |passes: &[&str]| read(&[passes, &["-r", file, "-z", "kraft,json"]].concat());
     [
@@ -46,7 +46,7 @@ fn reports(file: &str) -> [Report; 3] {
 
 /// The messages and the written records in each report.
 fn counts(file: &str) -> [(u64, u64); 3] {
-    reports(file).map(|report| (report.capture.messages, report.capture.records_written))
+    reports(file).map(|report| (report.capture.messages, report.capture.records_produced))
 }
 
 /// The correlation ids of the responses that have their request, as a second pass shows them.
@@ -84,7 +84,7 @@ fn snapped(capture: &[u8], length: usize) -> Vec<u8> {
 #[test]
 fn a_real_producer_is_found_on_another_port() {
     let report = read_back(Path::new("captures/cases/producer-midstream.pcap"));
-    assert_eq!((report.verdict, report.capture.messages), (Verdict::Healthy, 8));
+    assert_eq!((report.verdict, report.capture.messages), (Verdict::Ok, 8));
 }
 
 #[test]

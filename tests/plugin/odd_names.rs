@@ -47,7 +47,7 @@ fn filters_get_names_as_they_are() {
 #[test]
 fn with_mask_tshark_prints_no_name() {
     let file = tshark().write("marked-names.pcap", &capture("MARKER", 29));
-    for option in ["kraft,story", "kraft,events", "kraft,json", "kraft,html"] {
+    for option in ["kraft,report", "kraft,events", "kraft,json", "kraft,html"] {
         let printed = |more| tshark().run(&["-q", "-r", &file, "-z", &format!("{option}{more}")]);
         assert!(printed("").contains("MARKER"));
         for masked in [printed(",mask"), printed(",mask,tcp.port == 9093")] {

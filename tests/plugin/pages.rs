@@ -217,7 +217,7 @@ fn printed(command: &str) -> String {
         tshark().commands().display()
     );
     let (text, _) = tshark().output_under(&["sh", "-c", &line], &[]);
-    let is_silent = !["tshark", "kraft-story"].iter().any(|it| command.starts_with(it))
+    let is_silent = !["tshark", "kraftshark"].iter().any(|it| command.starts_with(it))
         || command.contains(" -w ")
         || command.contains(" > ");
     assert!(is_silent || !text.trim().is_empty(), "{command} prints nothing");
@@ -483,7 +483,7 @@ fn rules() -> Vec<&'static ExpertInfo> {
         "internal_error",
         Severity::Error,
         ExpertGroup::Undecoded,
-        "A bug of this dissector: please report it with the capture",
+        "A bug in this dissector: please report it with the capture",
     );
     let all = kraft::internals::rules::rules()
         .map(|rule| &rule.info)
@@ -538,7 +538,7 @@ fn is_extreme(capture: &Path) -> bool {
 /// The warnings and errors in the report of a capture, each with the name of its rule, and without a label such as `Broker 3: `.
 fn troubles_in(capture: &Path) -> Vec<(String, String)> {
     let report = read_back(capture);
-    let entries = [report.troubles, report.earlier, report.notes].into_iter().flatten();
+    let entries = [report.problems, report.resolved, report.notes].into_iter().flatten();
     let trouble = |entry: Entry| {
         let text = entry.to_string();
         (entry.rule, strip_prefixes(&text).trim_end_matches('.').to_owned())

@@ -23,7 +23,7 @@ const PAGE: &str = include_str!("../../docs/report.md");
 /// The lists of entries, each with its section in the story's window.
 const LISTS: [(&str, &str); 3] = [
     ("troubles", "Trouble"),
-    ("earlier", "Trouble that is over"),
+    ("earlier", "Resolved"),
     ("notes", "What else may matter"),
 ];
 
@@ -197,7 +197,7 @@ fn the_window_of_the_story_says_what_the_report_says() {
         }
         let events = list(&report["events"]).iter().map(|event| text(&event["text"]));
         assert!(
-            section(&story, "What happened").map(|row| row[4].clone()).eq(events),
+            section(&story, "Timeline").map(|row| row[4].clone()).eq(events),
             "{}",
             name(capture)
         );
@@ -205,7 +205,7 @@ fn the_window_of_the_story_says_what_the_report_says() {
             section(&story, "What could not be read").count(),
             list(&report["not_read"]).len()
         );
-        let is_healthy = section(&story, "Trouble").any(|row| row[4].starts_with("No trouble found"));
+        let is_healthy = section(&story, "Trouble").any(|row| row[4].starts_with("No problems detected"));
         assert_eq!(is_healthy, report["verdict"] == "healthy", "{}", name(capture));
     });
 }
@@ -269,7 +269,7 @@ fn records_are_counted_beyond_32_bits() {
         writer.send(&mut line, End::Client, &produce(i32::MAX));
     }
     let file = tshark().write("many-records.pcap", &writer.finish());
-    assert_total(&["-r", &file], ("topics", "records_written"), 3 * i32::MAX as u64);
+    assert_total(&["-r", &file], ("topics", "records_produced"), 3 * i32::MAX as u64);
 }
 
 /// The first row of a table has this number, in JSON and when it is printed.

@@ -66,13 +66,13 @@ fn a_command_that_does_not_run_does_not_replace_the_old_one() {
 
     let run = in_script("install.sh", &put("/bin/true"));
     assert!(run.status.success(), "{run:?}");
-    assert_eq!(mode(&prefix.join("bin/kraft-story")), 0o755);
-    assert_eq!(mode(&prefix.join("share/man/man1/kraft-story.1")), 0o644);
+    assert_eq!(mode(&prefix.join("bin/kraftshark")), 0o755);
+    assert_eq!(mode(&prefix.join("share/man/man1/kraftshark.1")), 0o644);
 
     let said = refusal(&put("/bin/false"));
-    assert!(said.contains("The new kraft-story does not run"), "{said}");
+    assert!(said.contains("The new kraftshark does not run"), "{said}");
     assert!(
-        Command::new(prefix.join("bin/kraft-story"))
+        Command::new(prefix.join("bin/kraftshark"))
             .status()
             .expect("the old one is there")
             .success()
@@ -89,9 +89,9 @@ fn the_command_of_a_package_is_neither_replaced_nor_removed() {
     let prefix = fresh("owned").canonicalize().expect("a folder has a path");
     fs::create_dir(prefix.join("packaged")).expect("a folder can be made");
     std::os::unix::fs::symlink("packaged", prefix.join("bin")).expect("a link can be made");
-    fs::write(prefix.join("bin/kraft-story"), "").expect("a file can be written");
+    fs::write(prefix.join("bin/kraftshark"), "").expect("a file can be written");
     let machine = format!(
-        "prefix() {{ echo '{0}'; }}; copies() {{ :; }}; package_of() {{ [[ $1 != '{0}/packaged/kraft-story' ]] || echo theirs; }}",
+        "prefix() {{ echo '{0}'; }}; copies() {{ :; }}; package_of() {{ [[ $1 != '{0}/packaged/kraftshark' ]] || echo theirs; }}",
         prefix.display()
     );
 
@@ -100,7 +100,7 @@ fn the_command_of_a_package_is_neither_replaced_nor_removed() {
 
     let run = in_script("install.sh", &format!("{machine}; remove_programs"));
     assert!(
-        run.status.success() && prefix.join("bin/kraft-story").exists(),
+        run.status.success() && prefix.join("bin/kraftshark").exists(),
         "{run:?}"
     );
 }
@@ -130,7 +130,7 @@ fn a_user_is_told_if_the_shell_does_not_find_the_new_command() {
     let folder = fresh("path");
     let warning = |path: &str| {
         let put = "put_command /bin/true \"$FOLDER/new\"; put_command /bin/true \"$FOLDER/old\"";
-        let commands = format!("{put}; PATH=\"{path}\" warn_of_path \"$FOLDER/new/bin/kraft-story\"");
+        let commands = format!("{put}; PATH=\"{path}\" warn_of_path \"$FOLDER/new/bin/kraftshark\"");
         let run = script(&root(), "install.sh", &commands)
             .env("FOLDER", &folder)
             .output()
@@ -139,7 +139,7 @@ fn a_user_is_told_if_the_shell_does_not_find_the_new_command() {
     };
 
     assert!(warning("$FOLDER").contains("new/bin is not in PATH"));
-    assert!(warning("$FOLDER/old/bin:$FOLDER/new/bin").contains("finds another kraft-story"));
+    assert!(warning("$FOLDER/old/bin:$FOLDER/new/bin").contains("finds another kraftshark"));
     assert_eq!(warning("$FOLDER/new/bin:$FOLDER/old/bin"), "");
 }
 

@@ -110,7 +110,7 @@ fn wireshark_shows_no_password_that_a_server_repeats() {
         );
     }
     let file = tshark().write("echoes.pcap", &writer.finish());
-    let story = ["-q", "-z", "kraft,story", "-z", "expert"];
+    let story = ["-q", "-z", "kraft,report", "-z", "expert"];
     for output in [
         &[][..],
         &["-V"],

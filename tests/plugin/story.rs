@@ -1,4 +1,4 @@
-//! Tests the tables and the story of a real tshark (`-z kraft,brokers`, `kraft,quorum`, `kraft,story`) with every capture. What they say
+//! Tests the tables and the story of a real tshark (`-z kraft,brokers`, `kraft,quorum`, `kraft,report`) with every capture. What they say
 //! of each is in its golden text.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,7 +77,7 @@ fn a_filter_chooses_which_repetitions_are_counted() {
                 "{filter}"
             );
             // The trouble is what it is at the end, whatever the filter.
-            let troubles = report.troubles.iter().filter(|it| is_it(&it.text));
+            let troubles = report.problems.iter().filter(|it| is_it(&it.text));
             assert!(
                 troubles
                     .map(|it| (it.first_frame, it.count, it.last_frame))
@@ -203,7 +203,7 @@ fn the_tables_of_other_traffic_only_say_that_there_is_no_kafka() {
     let text = text_of_tables(&recording, &[], "");
     assert!(tables_in(&text).iter().all(|table| rows(table).is_empty()), "{text}");
     assert!(
-        text.contains("\nNo Kafka messages found") && text.ends_with("What happened: none in this capture\n"),
+        text.contains("\nNo Kafka messages found") && text.ends_with("Timeline: none in this capture\n"),
         "{text}"
     );
 }

@@ -43,15 +43,15 @@ fn only_a_healthy_story_begins_with_no_trouble_found() {
     in_parallel(&all_captures(), |capture| {
         let report = read_back(capture);
         let beginning = match report.verdict {
-            Verdict::Healthy => "No trouble found.\nKafka, ",
-            Verdict::Incomplete => "No trouble in what could be read.\nKafka, ",
+            Verdict::Ok => "No problems detected.\nKafka, ",
+            Verdict::Incomplete => "No problems in the traffic that could be read.\nKafka, ",
             Verdict::NoKafka => "No Kafka messages found",
-            Verdict::Trouble => "Kafka, ",
+            Verdict::Problems => "Kafka, ",
         };
         assert!(report.to_string().starts_with(beginning), "{report}");
         assert_eq!(
             report.to_string().contains("\nTrouble\n"),
-            report.verdict == Verdict::Trouble,
+            report.verdict == Verdict::Problems,
             "{report}"
         );
     });
@@ -63,7 +63,10 @@ fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
         let report = read_back(capture);
         let text = report.to_string();
         let history = text.split_once("\nWhat happened").map_or("", |(_, history)| history);
-        for entry in [&report.troubles, &report.earlier, &report.notes].into_iter().flatten() {
+        for entry in [&report.problems, &report.resolved, &report.notes]
+            .into_iter()
+            .flatten()
+        {
             let parts = [
                 format!("\n  {}", entry.text),
                 entry.remedy.to_string(),
@@ -83,7 +86,7 @@ fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
 fn the_history_keeps_a_refusal_but_not_its_reason() {
     let text = read_back(Path::new(OLD_BROKER)).to_string();
     assert!(
-        text.contains("was refused: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)\n"),
+        text.contains("was rejected: UNSUPPORTED_VERSION (35) (3 times, frames 108 to 121)\n"),
         "{text}"
     );
     assert_eq!(
@@ -123,7 +126,7 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
 #[test]
 fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
     let mut report = read_back(Path::new(OLD_BROKER));
-    report.troubles = vec![report.troubles[0].clone(); 5000];
+    report.problems = vec![report.problems[0].clone(); 5000];
     report.events = vec![report.events[0].clone(); 3000];
     let [pipe, screen] = [Style::PLAIN, SCREEN].map(|style| text_of(&report, style));
     assert_eq!(
@@ -133,7 +136,7 @@ fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
     let foot = |entries, events| {
         format!(
             "\nLeft out: {entries}. See --json, or tshark -z kraft,json\n\
-             Left out: {events}. See --table events, or tshark -z kraft,events\n"
+             Not shown: {events}. See --table events, or tshark -z kraft,events\n"
         )
     };
     assert!(pipe.ends_with(&foot("4950 troubles", "2950 events")), "{pipe}");
@@ -165,7 +168,7 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
 #[test]
 fn news_say_when_a_trouble_begins_and_that_it_is_over() {
     let trouble = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"))
-        .troubles
+        .problems
         .remove(0);
     let trouble = Entry {
         text: "It fails".to_owned().into(),
@@ -180,8 +183,8 @@ fn news_say_when_a_trouble_begins_and_that_it_is_over() {
     assert_eq!(
         news,
         [
-            "Trouble since 21:04:36 UTC: It fails.\n  Mend it.\n",
-            "Over at 21:04:42 UTC: It fails.\n"
+            "Problem since 21:04:36 UTC: It fails.\n  Mend it.\n",
+            "Resolved at 21:04:42 UTC: It fails.\n"
         ]
     );
 }
@@ -200,7 +203,7 @@ fn control_characters_in_json_do_not_reach_the_terminal() {
         let tables = ["brokers", "events"].map(|name| written(|out| report.write_table(name, style, out)));
         let news = written(|out| {
             kraft::ProblemUpdate {
-                problem: report.troubles[0].clone(),
+                problem: report.problems[0].clone(),
                 resolved_at: None,
             }
             .write_text(style, out)
@@ -228,7 +231,7 @@ fn a_terminal_gets_its_size_and_colors_unless_they_are_unwanted() {
         ]
         .concat();
         tshark()
-            .output_under(&under, &["-q", "-r", &file, "-z", "kraft,story"])
+            .output_under(&under, &["-q", "-r", &file, "-z", "kraft,report"])
             .0
             .replace("\r\n", "\n")
     };

@@ -130,7 +130,7 @@ fn tls_on_a_plaintext_listener_is_reported() {
     let file = tshark().readable(Path::new("captures/cases/tls-against-plaintext.pcap"));
     let said = said(&file, &["-2"]);
     let [first] = &said[..] else { panic!("{said:?}") };
-    let text = "10.1.0.1:9093 closed a TLS connection without an answer. Is the listener plaintext?";
+    let text = "10.1.0.1:9093 closed a TLS connection without a response. Is the listener plaintext?";
     assert!(first[0] == "5" && first[2].ends_with(text), "{first:?}");
 }
 
@@ -151,7 +151,7 @@ fn a_listener_that_requires_sasl_closes_plain_connections() {
     // The last request is a Metadata request, which a controller refuses with or without a login.
     let [first] = &said[..] else { panic!("{said:?}") };
     assert!(
-        first.contains("10.1.0.1:9093 closed the connection instead of answering."),
+        first.contains("10.1.0.1:9093 closed the connection instead of responding."),
         "{first}"
     );
 }
@@ -194,8 +194,8 @@ fn unfinished_logins_are_reported() {
     writer.close(&connection, End::Client);
     let file = tshark().write("logins.pcap", &writer.finish());
     let says = [
-        "10.20.0.2:9093 did not answer the SASL login before the client closed the connection",
-        "10.20.0.2:9093 closed the connection instead of answering the SASL login. See its log for the reason",
+        "10.20.0.2:9093 did not respond to SASL authentication before the client closed the connection",
+        "10.20.0.2:9093 closed the connection during SASL authentication. See its log for the reason",
     ];
     for passes in [&[][..], &["-2"]] {
         let said = said(&file, passes);
@@ -235,7 +235,7 @@ fn unanswered_registrations_say_why() {
         let closed = texts("no-sasl-on-sasl-listener.pcap", passes);
         assert_eq!(
             closed
-                .matches("got no answer: the server closed the last connection.")
+                .matches("got no response: the server closed the last connection.")
                 .count(),
             1,
             "{closed}"
@@ -243,7 +243,7 @@ fn unanswered_registrations_say_why() {
         let given_up = texts("registration-never-answered.pcap", passes);
         assert_eq!(
             given_up
-                .matches("got no answer and closed the last connection.")
+                .matches("got no response and closed the last connection.")
                 .count(),
             3,
             "{given_up}"

@@ -119,13 +119,13 @@ impl Tshark {
         self.output(arguments).0
     }
 
-    /// A folder with the command `kraft-story` that its user can read.
+    /// A folder with the command `kraftshark` that its user can read.
     pub fn commands(&self) -> &Path {
         self.commands.get_or_init(|| {
             // A file cannot be run while a process has it open for writing, and other tests start processes. So `cp` writes it.
             let folder = self.folder("bin");
             let copied = Command::new("cp")
-                .arg(env!("CARGO_BIN_EXE_kraft-story"))
+                .arg(env!("CARGO_BIN_EXE_kraftshark"))
                 .arg(&folder)
                 .status();
             assert!(
@@ -136,12 +136,12 @@ impl Tshark {
         })
     }
 
-    /// What `kraft-story` prints for the user of this tshark.
+    /// What `kraftshark` prints for the user of this tshark.
     ///
     /// # Panics
     /// If it fails.
     pub fn run_command(&self, arguments: &[&str]) -> String {
-        let program = self.commands().join("kraft-story");
+        let program = self.commands().join("kraftshark");
         let output = self
             .with_home(&[&[&*program.to_string_lossy()], arguments].concat())
             .output();

@@ -1,4 +1,4 @@
-"""Reads many captures with kraft-story on Spark, and writes their troubles as Parquet.
+"""Reads many captures with kraftshark on Spark, and writes their troubles as Parquet.
 
 The table has a row for each trouble, and one for each file that has none or cannot be read. docs/many-captures.md explains it.
 """
@@ -16,7 +16,7 @@ import sys
 import tempfile
 from datetime import datetime
 
-COMMAND = "kraft-story"
+COMMAND = "kraftshark"
 PASSED_ON = "--port", "--controller-port", "--session-timeout"
 REPORT_FORMAT = 1
 CAPTURES_IN_A_PARQUET_FILE = 10_000
@@ -62,7 +62,7 @@ def cells(entry, columns):
 
 
 def report_of(file, command, timeout):
-    """What kraft-story says. If it cannot be started at all, that is not the fault of the file, and the job fails."""
+    """What kraftshark says. If it cannot be started at all, that is not the fault of the file, and the job fails."""
     with source_of(file) as (argument, stream):
         try:
             run = subprocess.run([*command, "--json", argument], stdin=stream, capture_output=True, timeout=timeout)
@@ -80,7 +80,7 @@ def report_of(file, command, timeout):
 
 @contextlib.contextmanager
 def source_of(file):
-    """The argument and the standard input with which kraft-story reads a file. No file is copied or kept in memory."""
+    """The argument and the standard input with which kraftshark reads a file. No file is copied or kept in memory."""
     if not is_url(as_text(file)):
         yield file, subprocess.DEVNULL
         return
@@ -92,7 +92,7 @@ def source_of(file):
         try:
             yield "-", hadoop.stdout
         finally:
-            # If hadoop has failed, kraft-story has seen too early an end, and what it says is not about the file.
+            # If hadoop has failed, kraftshark has seen too early an end, and what it says is not about the file.
             if has_failed(hadoop):
                 said.seek(0)
                 lines = [line for line in as_text(said.read()).splitlines() if not line.startswith("\t")]  # without Java's stack

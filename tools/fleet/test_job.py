@@ -92,7 +92,7 @@ class WithSpark(InFolder):
         page = (ROOT / "docs/many-captures.md").read_text()
         line, printed = re.search(r"```sh\ntools/fleet/run (.*)\n```\n\n```text\n([^`]*)```", page).groups()
         (self.folder / "captures").symlink_to(CAPTURES.parent)
-        (self.bin / "kraft-story").symlink_to(COMMAND)
+        (self.bin / "kraftshark").symlink_to(COMMAND)
         words = subprocess.check_output(["sh", "-c", f"printf '%s\\n' {line}"], cwd=self.folder, text=True).splitlines()
 
         self.assertEqual(self.start(*words).stdout, printed)

@@ -507,7 +507,7 @@ def controller_at(port):
     ), with_config({"controller.quorum.bootstrap.servers": f"127.0.0.1:{port}"})
 
 
-# It fetches thousands of times a second.
+# It fetches thousands of times per second.
 BRIEFLY = FIRST_STARTS + (("sleep", 2), ("launch", "broker-2"), ("sleep", 8), ("kill", "broker-2"))
 LOOPS = "broker-2", "still catching up because we still don't know the high water mark yet"
 UNKNOWN = "broker-1", '"clientId":"raft-client-2","requestApiKeyName":"FETCH".*"errorCode":100,'
@@ -735,7 +735,7 @@ MORE_TROUBLE = {
                               AT_NOBODY_DYNAMIC, ports=(DEAD_PORT,), quotes=(NOBODY,)),
     "trouble-dead-port-3.3": lost("broker 2 looks for the controller on a port where nobody listens", "3.3.2",
                                   AT_NOBODY, ports=(DEAD_PORT,), quotes=(NOBODY,)),
-    "trouble-deaf-port": lost("broker 2 looks for the controller on a port that does not answer", "4.4.0",
+    "trouble-deaf-port": lost("broker 2 looks for the controller on a port that does not respond", "4.4.0",
                               AT_NOBODY_DYNAMIC,
                               FIRST_STARTS + (("launch", "broker-2"), ("sleep", 20), ("kill", "broker-2")),
                               ports=(DEAD_PORT,), deaf=DEAD_PORT,
@@ -873,7 +873,7 @@ CLIENTS = {
         "a consumer works on a record for longer than max.poll.interval.ms (librdkafka)",
         ORDERS, produce("orders"), application("with_librdkafka.py dawdle", "maximum poll interval"),
     ),
-    "clients-broker-hangs": of_client("broker 2 hangs (SIGSTOP): its client gets no answer", ("pause", "broker-2")),
+    "clients-broker-hangs": of_client("broker 2 hangs (SIGSTOP): its client gets no response", ("pause", "broker-2")),
     "clients-broker-cut-off": of_client(
         "a firewall drops all packets to broker 2, but the client reaches broker 1", ("cut_off", "broker-2"),
     ),

@@ -159,7 +159,7 @@ typedef struct {
     guint32 row;
 } kraft_place;
 
-/* What the window "What is wrong?" shows. The texts are valid until the next call of a function of the window. */
+/* What the window "Diagnosis" shows. The texts are valid until the next call of a function of the window. */
 typedef struct {
     const char *text;       /* NULL if there is no report */
     guint32 entries;        /* the number of troubles and notes */

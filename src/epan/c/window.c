@@ -10,9 +10,9 @@
 #include <epan/plugin_if.h>
 #include <wsutil/report_message.h>
 
-#define TITLE "What is wrong?"
-#define READING "Reading the capture ... If you have stopped that, choose Kafka > What is wrong? again."
-#define NO_CAPTURE "Open a capture, or start one. The answer will be here."
+#define TITLE "Diagnosis"
+#define READING "Reading the capture ... If you have stopped that, choose Kafka > Diagnosis again."
+#define NO_CAPTURE "Open a capture, or start one. The report will appear here."
 
 /* There is at most one window. */
 static struct {
@@ -143,7 +143,7 @@ next_trouble(funnel_text_window_t *text _U_, void *data _U_)
 
     window.chosen++;
     view = current_view();
-    show(view.entries > 1 ? NULL : "There is no other trouble or note.");
+    show(view.entries > 1 ? NULL : "There are no other problems or notes.");
     if (view.frame > 0)
         plugin_if_goto_frame(view.frame);
     return TRUE;
@@ -156,7 +156,7 @@ its_packets(funnel_text_window_t *text _U_, void *data _U_)
     char *filter = g_strdup(view.filter);
 
     if (!filter) {
-        show("There is no trouble or note, so there are no packets to show.");
+        show("There are no problems or notes, so there are no packets to show.");
         return TRUE;
     }
     plugin_if_apply_filter(filter, TRUE);
@@ -181,7 +181,7 @@ copy(funnel_text_window_t *clicked _U_, void *data _U_)
 
     if (answer->len > 0)
         funnel_get_funnel_ops()->copy_to_clipboard(answer);
-    show(answer->len > 0 ? "Copied to the clipboard." : "There is no answer to copy.");
+    show(answer->len > 0 ? "Copied to the clipboard." : "There is no report to copy.");
     g_string_free(answer, TRUE);
     g_free(text);
     return TRUE;
@@ -221,7 +221,7 @@ save_page(funnel_text_window_t *text _U_, void *data _U_)
     char *path = free_path();
     const char *names[] = { "File", NULL }, *values[] = { path, NULL };
 
-    ops->new_dialog(ops->ops_id, "Save the answer as a web page", names, values, save_as, NULL, NULL);
+    ops->new_dialog(ops->ops_id, "Save the report as HTML", names, values, save_as, NULL, NULL);
     g_free(path);
     return TRUE;
 }
@@ -269,7 +269,7 @@ static void
 open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
 {
     static const struct { const char *label; funnel_bt_cb_t click; } buttons[] = {
-        { "Next trouble", next_trouble }, { "Its packets", its_packets }, { "Mask", mask }, { "Copy", copy }, { "Save page...", save_page },
+        { "Next problem", next_trouble }, { "Show packets", its_packets }, { "Mask", mask }, { "Copy", copy }, { "Save HTML...", save_page },
     };
     const funnel_ops_t *ops = funnel_get_funnel_ops();
 
@@ -298,7 +298,7 @@ kraft_register_window(void)
 {
     if (g_strcmp0(g_get_prgname(), "tshark") == 0)
         return;
-    ext_menubar_add_entry(ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE), "&" TITLE, "Says why Kafka does not work in this capture",
+    ext_menubar_add_entry(ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE), "&" TITLE, "Diagnose the Kafka traffic in this capture",
         open_window, NULL);
     register_init_routine(file_opens);
     register_cleanup_routine(file_closes);

@@ -81,19 +81,19 @@ fn charts(timeline: &Timeline, room: PageLimits) -> [Chart; 4] {
     let has_records = timeline
         .intervals
         .iter()
-        .any(|it| it.records_written > 0 || it.records_read > 0);
+        .any(|it| it.records_produced > 0 || it.records_consumed > 0);
     let records = [
-        line("written", COLORS[0], |it| Some(it.records_written as f64)),
-        line("read", COLORS[1], |it| Some(it.records_read as f64)),
+        line("produced", COLORS[0], |it| Some(it.records_produced as f64)),
+        line("consumed", COLORS[1], |it| Some(it.records_consumed as f64)),
     ];
     let has_calls = timeline
         .intervals
         .iter()
-        .any(|it| it.mean_time.is_some() || it.errors > 0);
+        .any(|it| it.mean_latency.is_some() || it.errors > 0);
     let errors = has_calls.then(|| line("responses with an error", ERRORS, |it| Some(it.errors as f64)));
     let times = vec![
-        line("longest", COLORS[1], |it| it.longest_time),
-        line("mean", COLORS[0], |it| it.mean_time),
+        line("max", COLORS[1], |it| it.max_latency),
+        line("mean", COLORS[0], |it| it.mean_latency),
     ];
     let lags = timeline.lags.iter().zip(COLORS).map(|(it, color)| ChartLine {
         name: room.truncate(&it.group),
@@ -101,9 +101,9 @@ fn charts(timeline: &Timeline, room: PageLimits) -> [Chart; 4] {
         values: it.lag.iter().map(|lag| lag.map(|lag| lag as f64)).collect(),
     });
     let per = if timeline.interval == 1.0 {
-        "a second".to_owned()
+        "/s".to_owned()
     } else {
-        format!("in {} s", timeline.interval)
+        format!(" per {} s", timeline.interval)
     };
     let counts = |title: String, lines| Chart {
         title,
@@ -113,17 +113,17 @@ fn charts(timeline: &Timeline, room: PageLimits) -> [Chart; 4] {
     };
     [
         counts(
-            format!("Records {per}"),
+            format!("Records{per}"),
             records.into_iter().filter(|_| has_records).collect(),
         ),
-        counts(format!("Errors {per}"), errors.into_iter().collect()),
+        counts(format!("Errors{per}"), errors.into_iter().collect()),
         Chart {
-            title: "Response time, without the wait for records".to_owned(),
+            title: "Request latency, excluding long polls".to_owned(),
             lines: times,
             label: time,
             least: 0.003,
         },
-        counts("Lag of groups, in records".to_owned(), lags.collect()),
+        counts("Consumer lag (records)".to_owned(), lags.collect()),
     ]
 }
 

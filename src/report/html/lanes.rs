@@ -37,8 +37,8 @@ const fn look(state: LaneState) -> (&'static str, &'static str) {
         LaneState::Rebalancing => ("rebalancing", "yellow"),
         LaneState::WaitingForTopics => ("waiting for topics", "orange"),
         LaneState::Fenced => ("fenced", "orange"),
-        LaneState::Refused => ("refused", "red"),
-        LaneState::Errors => ("answers with errors", "red"),
+        LaneState::Rejected => ("rejected", "red"),
+        LaneState::Errors => ("responds with errors", "red"),
     }
 }
 
@@ -52,7 +52,7 @@ pub(super) fn section(report: &Report, axis: &TimeAxis, room: PageLimits) -> Mar
     html! {
         @if !(lanes.is_empty() && troubles.entries.is_empty() && earlier.entries.is_empty()) {
             section {
-                h2 { "Timeline" }
+                h2 { "State over time" }
                 (legend(shown))
                 (ruler(axis))
                 @for (list, end) in lists {
@@ -65,7 +65,7 @@ pub(super) fn section(report: &Report, axis: &TimeAxis, room: PageLimits) -> Mar
                 }
                 @for it in shown { (lane(it, lists, axis, room)) }
                 (ruler(axis))
-                (omitted_note((lanes.len() - shown.len()) as u64 + report.timeline.lanes_left_out, "lane"))
+                (omitted_note((lanes.len() - shown.len()) as u64 + report.timeline.lanes_omitted, "lane"))
             }
         }
     }
@@ -138,7 +138,7 @@ fn lane(lane: &Lane, lists: [ListWithEnd; 2], axis: &TimeAxis, room: PageLimits)
                         }
                     }
                 }
-                @for (lasting, places) in lists.into_iter().zip([&lane.troubles, &lane.earlier]) {
+                @for (lasting, places) in lists.into_iter().zip([&lane.problems, &lane.resolved]) {
                     @for place in places.iter().take(IN_LANE) { (stripe(lasting, *place, axis, html! {})) }
                 }
             }

@@ -11,41 +11,53 @@ const MOST_BARS: usize = 12;
 
 /// The shares: the name that their key begins with, the class with their color, and what they are.
 const PHASES: [(&str, &str, &str); 11] = [
-    ("client", "orange", "the client has work, but does not ask"),
-    ("network", "sky", "a message is on its way"),
-    ("transfer", "blue", "a large message passes"),
-    ("loss", "red", "a lost packet is not yet sent again"),
-    ("broker", "pink", "the broker serves a request"),
     (
-        "replicas",
-        "purple",
-        "the broker stores a write or a commit, and waits for its followers",
+        "client",
+        "orange",
+        "the client has work to do but has not sent its next request",
     ),
-    ("group", "yellow", "the coordinator waits for other members"),
-    ("throttle", "black", "a quota makes the client pause"),
-    ("asked", "green", "the broker waits for records, as asked"),
+    ("network", "sky", "a request or response is in flight"),
+    ("transfer", "blue", "a large request or response is being transferred"),
+    ("retransmit", "red", "waiting for a TCP retransmission"),
+    ("broker", "pink", "the broker is processing a request"),
+    (
+        "replication",
+        "purple",
+        "the broker is appending records or offsets, and waiting for replication",
+    ),
+    (
+        "rebalance",
+        "yellow",
+        "the coordinator is waiting for other members to join",
+    ),
+    ("throttle", "black", "the client is throttled by a quota"),
+    (
+        "long poll",
+        "green",
+        "the broker holds a Fetch request until records arrive",
+    ),
     ("idle", "pale", "the client has nothing to do"),
-    ("unseen", "grey", "the capture lacks messages"),
+    ("not captured", "grey", "messages are missing from the capture"),
 ];
 
 /// The section, with the clients that have waited longest. Brokers and nodes come last.
 pub(super) fn section(report: &Report, room: PageLimits) -> Markup {
     let mut rows: Vec<&Cells> = report
         .tables
-        .get("time")
+        .get("latency")
         .into_iter()
         .flatten()
         .filter(|row| shares(row).next().is_some())
         .collect();
     rows.sort_by(|one, other| waited(other).total_cmp(&waited(one)));
-    rows.sort_by_key(|row| row.get("job").is_some_and(|job| *job == "cluster"));
+    rows.sort_by_key(|row| row.get("role").is_some_and(|job| *job == "cluster"));
     let shown = &rows[..rows.len().min(MOST_BARS).min(room.rows)];
     let is_used = |name: &str| shown.iter().any(|row| percent(row, name) > 0);
     html! {
         @if !shown.is_empty() {
             section {
-                h2 { "Where the time goes" }
-                p { "Each moment of a connection has one owner. A large share is no trouble by itself." }
+                h2 { "Latency breakdown" }
+                p { "The time of each connection, split into phases. A large share is not a problem in itself." }
                 ul.legend {
                     @for (name, color, meaning) in PHASES.into_iter().filter(|(name, ..)| is_used(name)) {
                         li { i class=(color) {} b { (name) } ": " (meaning) }
@@ -59,7 +71,7 @@ pub(super) fn section(report: &Report, room: PageLimits) -> Markup {
 }
 
 fn percent(row: &Cells, share: &str) -> i64 {
-    if let Some(Cell::Number(percent)) = row.get(&format!("{share}_percent")) {
+    if let Some(Cell::Number(percent)) = row.get(&format!("{}_percent", share.replace(' ', "_"))) {
         *percent
     } else {
         0
@@ -76,7 +88,7 @@ fn shares(row: &Cells) -> impl Iterator<Item = (&'static str, &'static str, i64)
 
 /// For how many seconds a client has had something to do.
 fn waited(row: &Cells) -> f64 {
-    let busy = 100.0 - percent(row, "idle") as f64 - percent(row, "asked") as f64;
+    let busy = 100.0 - percent(row, "idle") as f64 - percent(row, "long poll") as f64;
     if let Some(Cell::Seconds(time)) = row.get("time") {
         time * busy.max(0.0) / 100.0
     } else {
@@ -91,10 +103,10 @@ fn bar(row: &Cells, room: PageLimits) -> Markup {
             .unwrap_or_default()
     };
     html! {
-        .account {
+        .breakdown {
             p {
                 b { (cell("client")) } " at " (cell("broker")) " "
-                span.faint { "(" (cell("job")) ", " (cell("time")) ", calls: " (cell("calls")) ")" }
+                span.faint { "(" (cell("role")) ", " (cell("time")) ", requests: " (cell("requests")) ")" }
             }
             .bar {
                 @for (name, color, percent) in shares(row) {

@@ -60,6 +60,6 @@ impl PageLimits {
 /// Says how many things have no room, if any.
 pub(super) fn omitted_note(count: u64, one: &str) -> Markup {
     html! {
-        @if count > 0 { p.faint { "Left out: " (pluralize(count, one)) "." } }
+        @if count > 0 { p.faint { "Not shown: " (pluralize(count, one)) "." } }
     }
 }

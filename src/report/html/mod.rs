@@ -40,7 +40,7 @@ impl Report {
 }
 
 fn page(report: &Report, room: PageLimits) -> io::Result<Markup> {
-    let [troubles, earlier, notes] = report
+    let [problems, resolved, notes] = report
         .lists()
         .map(|list| entries::list(list, report.time_format(), room));
     let axis = TimeAxis::new(report);
@@ -57,7 +57,7 @@ fn page(report: &Report, room: PageLimits) -> io::Result<Markup> {
             }
             body {
                 (verdict(report))
-                (troubles) (not_read(report, room)) (earlier)
+                (problems) (not_read(report, room)) (resolved)
                 @if let Some(axis) = &axis {
                     (lanes::section(report, axis, room))
                     (charts::section(&report.timeline, axis, room).map_err(io::Error::other)?)
@@ -76,15 +76,15 @@ fn page(report: &Report, room: PageLimits) -> io::Result<Markup> {
 fn headline(report: &Report) -> String {
     let first_sentence = |text: &str| text.split_once(". ").map_or(text, |(first, _)| first).to_owned();
     verdict_text(report.verdict).map_or_else(
-        || format!("{} found", pluralize(report.troubles.len() as u64, "trouble")),
+        || format!("{} found", pluralize(report.problems.len() as u64, "problem")),
         first_sentence,
     )
 }
 
 fn verdict(report: &Report) -> Markup {
     let class = match report.verdict {
-        Verdict::Trouble => "error",
-        Verdict::Healthy => "healthy",
+        Verdict::Problems => "error",
+        Verdict::Ok => "healthy",
         Verdict::Incomplete | Verdict::NoKafka => "warning",
     };
     html! {
@@ -94,7 +94,7 @@ fn verdict(report: &Report) -> Markup {
             @if let Some(scope) = report.capture_line() { p { (scope) } }
             p.faint {
                 @if report.masked { (MASKED) } @else {
-                    "This page names hosts, users, clients, groups and topics. kraft-story --mask replaces them."
+                    "This page names hosts, users, clients, groups and topics. kraftshark --mask replaces them."
                 }
             }
         }
@@ -125,7 +125,7 @@ fn events(report: &Report, room: PageLimits) -> Markup {
     html! {
         @if !shown.is_empty() {
             section {
-                h2 { @if before.is_empty() { "What happened" } @else { "What happened last" } }
+                h2 { @if before.is_empty() { "Timeline" } @else { "Timeline (latest events)" } }
                 (omitted_note(before.len() as u64, "event"))
                 dl.events {
                     @for (event, text) in shown {

@@ -35,7 +35,7 @@ fn table(layout: &TableSection, rows: &[Cells], room: PageLimits) -> Markup {
     let keys = layout.keys();
     let mut shown = rows.iter().collect::<Vec<_>>();
     if rows.len() > room.rows {
-        shown.sort_by_key(|row| !has(row, "why"));
+        shown.sort_by_key(|row| !has(row, "problem"));
         shown.truncate(room.rows);
     }
     let mut columns: Vec<_> = layout.columns.iter().zip(keys.iter()).collect();

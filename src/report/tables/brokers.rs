@@ -49,7 +49,7 @@ impl Row for BrokerRow {
         number("Broker", |row, analysis| Some(row.of(analysis)?.broker)),
         text("Address", BrokerRow::write_address),
         text("State", BrokerRow::write_state),
-        text("Why", BrokerRow::write_why),
+        text("Problem", BrokerRow::write_why),
         text("Registered", BrokerRow::write_registered),
         text("Unfenced", |row, analysis, out| {
             row.unfenced
@@ -114,7 +114,7 @@ impl BrokerRow {
     fn write_state(&self, analysis: &Analysis, out: &mut RedactableText) {
         match analysis.state.process_status(self.process) {
             ProcessStatus::Registering => out.text.push_str("registering"),
-            ProcessStatus::Rejected => out.text.push_str("refused"),
+            ProcessStatus::Rejected => out.text.push_str("rejected"),
             ProcessStatus::Known(state) => out.text.push_str(state.name()),
             ProcessStatus::SessionEnded(_, SessionEnd::FencedInLog(_)) => {
                 out.text.push_str(BrokerStatus::Fenced.name())

@@ -33,7 +33,7 @@ impl Row for ClientRow {
     const SECTION: (&'static str, &'static str) = ("clients", "Clients");
     const COLUMNS: &'static [Column<ClientRow>] = &[
         text("Client", |row, analysis, out| analysis.state.names.write(row.id, out)),
-        text("Why", |row, analysis, out| row.why.write(analysis, out)),
+        text("Problem", |row, analysis, out| row.why.write(analysis, out)),
         text("Software", |row, analysis, out| row.write_said(0, analysis, out)),
         text("Address", |row, analysis, out| {
             analysis.state.names.write(row.host, out)

@@ -21,13 +21,13 @@ struct FailureRow {
 }
 
 impl Row for FailureRow {
-    const SECTION: (&'static str, &'static str) = ("failed_connections", "Connections that failed");
+    const SECTION: (&'static str, &'static str) = ("failed_connections", "Failed connections");
     const COLUMNS: &'static [Column<FailureRow>] = &[
         text("Address", |row, analysis, out| {
             analysis.state.names.write_endpoint(row.server, out)
         }),
         text("State", |row, _, out| out.text.extend(row.said.rule.outcome)),
-        text("Why", |row, analysis, out| {
+        text("Problem", |row, analysis, out| {
             row.said.write(&analysis.state.names, out);
             let _ = write!(out.text, " (frame {})", row.said.at.frame);
         }),

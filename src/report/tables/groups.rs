@@ -29,7 +29,7 @@ impl Row for GroupRow {
                     .map_or("", |group| group.state(analysis.state.now).name()),
             );
         }),
-        text("Why", |row, analysis, out| row.why.write(analysis, out)),
+        text("Problem", |row, analysis, out| row.why.write(analysis, out)),
         number("Members", |row, analysis| {
             let members = row.of(analysis)?.live_members(analysis.state.now).count();
             Some(members.try_into().unwrap_or(i32::MAX))

@@ -32,7 +32,7 @@ struct BreakdownRow {
 }
 
 impl Row for BreakdownRow {
-    const SECTION: (&'static str, &'static str) = ("time", "Account: where the time goes");
+    const SECTION: (&'static str, &'static str) = ("latency", "Latency breakdown");
     const COLUMNS: &'static [Column<BreakdownRow>] = &[
         text("Client", |row, analysis, out| {
             write_client(row.key.client, analysis, out)
@@ -40,28 +40,28 @@ impl Row for BreakdownRow {
         text("Broker", |row, analysis, out| {
             analysis.state.names.write_endpoint(row.key.server, out)
         }),
-        text("Job", |row, _, out| out.text.push_str(job_name(row.key.role))),
-        count("Calls", |row| row.load.requests),
+        text("Role", |row, _, out| out.text.push_str(job_name(row.key.role))),
+        count("Requests", |row| row.load.requests),
         seconds("Time", |row| row.shares.total()),
         number("Client %", |row, _| {
             row.percent(&[Phase::Client, Phase::ClientZeroWindow])
         }),
         number("Network %", |row, _| row.percent(&[Phase::Network])),
         number("Transfer %", |row, _| row.percent(&[Phase::Transfer])),
-        number("Loss %", |row, _| row.percent(&[Phase::Retransmission])),
+        number("Retransmit %", |row, _| row.percent(&[Phase::Retransmission])),
         number("Broker %", |row, _| row.percent(&[Phase::Broker])),
-        number("Replicas %", |row, _| {
+        number("Replication %", |row, _| {
             row.percent(&[Phase::Replication, Phase::SlowFollower])
         }),
-        number("Group %", |row, _| row.percent(&[Phase::Rebalance])),
-        number("Asked %", |row, _| row.percent(&[Phase::LongPoll])),
+        number("Rebalance %", |row, _| row.percent(&[Phase::Rebalance])),
+        number("Long poll %", |row, _| row.percent(&[Phase::LongPoll])),
         number("Throttle %", |row, _| row.percent(&[Phase::Throttle])),
         number("Idle %", |row, _| row.percent(&[Phase::Idle])),
-        number("Unseen %", |row, _| row.percent(&[Phase::NotCaptured])),
-        optional_seconds("Round trip", |row| row.round_trip),
-        optional_seconds("Queue", |row| row.load.mean(row.load.queue)),
-        optional_seconds("Service", |row| row.load.mean(row.load.service)),
-        total("Records a call", |row, _| row.records_a_call()),
+        number("Not captured %", |row, _| row.percent(&[Phase::NotCaptured])),
+        optional_seconds("RTT", |row| row.round_trip),
+        optional_seconds("Queue time", |row| row.load.mean(row.load.queue)),
+        optional_seconds("Service time", |row| row.load.mean(row.load.service)),
+        total("Records/request", |row, _| row.records_a_call()),
         text("Address", |row, analysis, out| {
             analysis.state.names.write(row.key.client.host, out)
         }),
@@ -83,8 +83,8 @@ impl BreakdownRow {
 
 const fn job_name(job: ConnectionRole) -> &'static str {
     match job {
-        ConnectionRole::Producer => "writes",
-        ConnectionRole::Consumer => "reads",
+        ConnectionRole::Producer => "producer",
+        ConnectionRole::Consumer => "consumer",
         ConnectionRole::Cluster => "cluster",
         ConnectionRole::Other => "other",
     }
@@ -106,20 +106,20 @@ struct ApiRow {
 }
 
 impl Row for ApiRow {
-    const SECTION: (&'static str, &'static str) = ("calls", "Calls, without the wait for records");
+    const SECTION: (&'static str, &'static str) = ("latency_by_api", "Request latency by API, excluding long polls");
     const COLUMNS: &'static [Column<ApiRow>] = &[
         text("API", |row, _, out| out.text.push_str(row.api.name)),
-        text("Job", |row, _, out| {
+        text("Role", |row, _, out| {
             out.text.push_str(if row.is_of_cluster {
                 job_name(ConnectionRole::Cluster)
             } else {
                 ""
             })
         }),
-        count("Calls", |row| row.times.len().try_into().unwrap_or(u32::MAX)),
-        seconds("Median", |row| row.quantile(0.5)),
-        seconds("99th percentile", |row| row.quantile(0.99)),
-        seconds("Maximum", |row| row.longest),
+        count("Requests", |row| row.times.len().try_into().unwrap_or(u32::MAX)),
+        seconds("p50", |row| row.quantile(0.5)),
+        seconds("p99", |row| row.quantile(0.99)),
+        seconds("Max", |row| row.longest),
     ];
 }
 
@@ -142,16 +142,16 @@ struct SlowRequestRow {
 }
 
 impl Row for SlowRequestRow {
-    const SECTION: (&'static str, &'static str) = ("slowest_calls", "Slowest calls");
+    const SECTION: (&'static str, &'static str) = ("slowest_requests", "Slowest requests");
     const COLUMNS: &'static [Column<SlowRequestRow>] = &[
         text("Client", |row, analysis, out| write_client(row.client, analysis, out)),
         text("Broker", |row, analysis, out| {
             analysis.state.names.write_endpoint(row.server, out)
         }),
         text("API", |row, _, out| out.text.push_str(row.api.name)),
-        seconds("Time", |row| row.time),
-        optional_seconds("Queue", |row| Some(row.queue_and_service?.0)),
-        optional_seconds("Service", |row| Some(row.queue_and_service?.1)),
+        seconds("Latency", |row| row.time),
+        optional_seconds("Queue time", |row| Some(row.queue_and_service?.0)),
+        optional_seconds("Service time", |row| Some(row.queue_and_service?.1)),
         text("Filter", |row, _, out| {
             _ = write!(out.text, "frame.number == {0} or kraft.response_in == {0}", row.frame)
         }),
@@ -170,7 +170,7 @@ pub(crate) struct LatencyTable {
 
 impl Table for LatencyTable {
     fn names(&self) -> (&'static str, &'static str) {
-        ("time", "Kafka KRaft Time")
+        ("latency", "Kafka KRaft Latency")
     }
 
     fn add_pdu(&mut self, seen: &TappedPdu, _: &Analysis) {

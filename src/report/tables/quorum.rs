@@ -69,7 +69,7 @@ impl Row for NodeRow {
             out.text
                 .push_str(analysis.state.quorum_node_status(row.member).role.name())
         }),
-        text("Why", |row, analysis, out| row.why.write(analysis, out)),
+        text("Problem", |row, analysis, out| row.why.write(analysis, out)),
         number("Epoch", |row, analysis| {
             analysis.state.quorum_node_status(row.member).epoch
         }),
@@ -186,7 +186,7 @@ impl Row for LeaderRow {
     const COLUMNS: &'static [Column<LeaderRow>] = &[
         number("Node", |row, _| Some(row.node)),
         text("State", |_, _, out| out.text.push_str(QuorumRole::Leader.name())),
-        text("Why", |row, analysis, out| {
+        text("Problem", |row, analysis, out| {
             out.text.push_str("First seen at ");
             write_time_and_frame(row.at, analysis, out);
         }),

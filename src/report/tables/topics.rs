@@ -12,7 +12,9 @@ use crate::bytes::pdu::FrameRef;
 use crate::bytes::text::rfc4122;
 use crate::bytes::time::Timestamp;
 use crate::facts::traffic::{TopicTraffic, TopicUse};
-use crate::report::rows::{Column, Row, Rows, TableSection, count, text, total, write_filter, write_list};
+use crate::report::rows::{
+    Column, DisplayDuration, Row, Rows, TableSection, count, text, total, write_filter, write_list,
+};
 use crate::report::selection::{RecentProduces, Selection, TappedPdu};
 
 /// The maximum number of clients that are kept for each topic.
@@ -90,14 +92,14 @@ impl EndToEndLatency {
         };
     }
 
-    /// Writes the mean and the maximum: `0.004 s, at most 0.020 s`.
+    /// Writes the mean and the maximum: `mean 4.12 ms, max 20 ms`.
     fn write(&self, out: &mut RedactableText) {
         if self.count > 0 {
             let _ = write!(
                 out.text,
-                "{:.3} s, at most {:.3} s",
-                self.sum / f64::from(self.count),
-                self.longest
+                "mean {}, max {}",
+                DisplayDuration(self.sum / f64::from(self.count)),
+                DisplayDuration(self.longest)
             );
         }
     }
@@ -119,18 +121,18 @@ impl Row for TopicRow {
     const SECTION: (&'static str, &'static str) = ("topics", "Topics");
     const COLUMNS: &'static [Column<TopicRow>] = &[
         text("Topic", |row, analysis, out| analysis.state.names.write(row.topic, out)),
-        text("Written by", |row, analysis, out| {
+        text("Producers", |row, analysis, out| {
             row.written.write_clients(analysis, out)
         }),
-        total("Records written", |row, _| Some(row.written.records)),
-        total("Bytes written", |row, _| Some(row.written.bytes)),
-        text("Read by", |row, analysis, out| row.read.write_clients(analysis, out)),
-        total("Records read", |row, _| Some(row.read.records)),
-        total("Bytes read", |row, _| Some(row.read.bytes)),
+        total("Records produced", |row, _| Some(row.written.records)),
+        total("Bytes produced", |row, _| Some(row.written.bytes)),
+        text("Consumers", |row, analysis, out| row.read.write_clients(analysis, out)),
+        total("Records consumed", |row, _| Some(row.read.records)),
+        total("Bytes consumed", |row, _| Some(row.read.bytes)),
         count("Errors", |row| row.errors),
-        text("Written per second", |row, _, out| row.written.write_rate(out)),
-        text("Read per second", |row, _, out| row.read.write_rate(out)),
-        text("Write to read", |row, _, out| row.delays.write(out)),
+        text("Produced/s", |row, _, out| row.written.write_rate(out)),
+        text("Consumed/s", |row, _, out| row.read.write_rate(out)),
+        text("End-to-end latency", |row, _, out| row.delays.write(out)),
         text("Filter", TopicRow::write_filter),
     ];
 }

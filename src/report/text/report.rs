@@ -75,10 +75,10 @@ impl Report {
             .and_then(|place| self.numbered_entries().nth(place))
             .into_iter()
             .for_each(|it| story.choose(it));
-        let [troubles, earlier, notes] = self.lists();
-        story.entries(troubles, ALWAYS_SHOWN);
+        let [problems, resolved, notes] = self.lists();
+        story.entries(problems, ALWAYS_SHOWN);
         not_read(self, &mut story.lines);
-        story.entries(earlier, 0);
+        story.entries(resolved, 0);
         story.entries(notes, 0);
         let events_left_out = story.history();
         story.foot(events_left_out);
@@ -89,14 +89,14 @@ impl Report {
     pub(crate) fn lists(&self) -> [EntryList<'_>; 3] {
         [
             EntryList {
-                title: "Trouble",
-                singular: "trouble",
-                entries: &self.troubles,
+                title: "Problems",
+                singular: "problem",
+                entries: &self.problems,
             },
             EntryList {
-                title: "Trouble that is over",
-                singular: "earlier trouble",
-                entries: &self.earlier,
+                title: "Resolved",
+                singular: "resolved problem",
+                entries: &self.resolved,
             },
             EntryList {
                 title: "Notes",
@@ -118,9 +118,9 @@ impl Report {
         let Report { verdict, capture, .. } = self;
         let mut numbers: Vec<String> = participants(capture).collect();
         numbers.push(format!(
-            "{} written, {} read",
-            pluralize(capture.records_written, "record"),
-            capture.records_read
+            "{} produced, {} consumed",
+            pluralize(capture.records_produced, "record"),
+            capture.records_consumed
         ));
         if capture.messages == 0 {
             numbers = vec![pluralize(capture.frames.into(), "frame")];
@@ -177,13 +177,13 @@ impl ProblemUpdate {
             lines.paragraph(
                 Green.on_default(),
                 "",
-                &format!("Over at {} UTC: {text}", clock.seconds(ended)),
+                &format!("Resolved at {} UTC: {text}", clock.seconds(ended)),
             );
         } else {
             lines.paragraph(
                 trouble.look(),
                 "",
-                &format!("Trouble since {} UTC: {text}", clock.seconds(trouble.first_time)),
+                &format!("Problem since {} UTC: {text}", clock.seconds(trouble.first_time)),
             );
             add_remedy(&trouble.remedy, &mut lines);
         }
@@ -258,7 +258,7 @@ impl<'a> ReportWriter<'a> {
     fn head(&mut self) {
         let Report { verdict, masked, .. } = *self.report;
         if let Some(answer) = verdict_text(verdict) {
-            let color = if verdict == Verdict::Healthy { Green } else { Yellow };
+            let color = if verdict == Verdict::Ok { Green } else { Yellow };
             self.lines
                 .paragraph(color.on_default().bold(), "", &with_full_stop(answer));
         }
@@ -336,9 +336,9 @@ impl<'a> ReportWriter<'a> {
             self.lines.line(
                 BOLD,
                 if left_out == 0 {
-                    "What happened"
+                    "Timeline"
                 } else {
-                    "What happened last"
+                    "Timeline (latest events)"
                 },
             );
         }
@@ -353,12 +353,12 @@ impl<'a> ReportWriter<'a> {
         }
         if !self.left_out.is_empty() {
             let Report {
-                troubles,
-                earlier,
+                problems,
+                resolved,
                 notes,
                 ..
             } = self.report;
-            let is_all_in_pipe = [troubles, earlier, notes]
+            let is_all_in_pipe = [problems, resolved, notes]
                 .iter()
                 .all(|entries| entries.len() <= MAX_ENTRIES_SHOWN);
             let how = if is_all_in_pipe {
@@ -367,11 +367,11 @@ impl<'a> ReportWriter<'a> {
                 "See --json, or tshark -z kraft,json"
             };
             self.lines
-                .paragraph(NORMAL, "", &format!("Left out: {}. {how}", self.left_out.join(", ")));
+                .paragraph(NORMAL, "", &format!("Not shown: {}. {how}", self.left_out.join(", ")));
         }
         if events > 0 {
             let events = pluralize(events as u64, "event");
-            let text = format!("Left out: {events}. See --table events, or tshark -z kraft,events");
+            let text = format!("Not shown: {events}. See --table events, or tshark -z kraft,events");
             self.lines.paragraph(FAINT, "", &text);
         }
     }
@@ -426,11 +426,11 @@ fn add_remedy(remedy: &str, lines: &mut Lines) {
 /// The answer if there is no trouble to tell.
 pub(crate) const fn verdict_text(verdict: Verdict) -> Option<&'static str> {
     match verdict {
-        Verdict::Trouble => None,
-        Verdict::Healthy => Some("No trouble found"),
-        Verdict::Incomplete => Some("No trouble in what could be read"),
+        Verdict::Problems => None,
+        Verdict::Ok => Some("No problems detected"),
+        Verdict::Incomplete => Some("No problems in the traffic that could be read"),
         Verdict::NoKafka => Some(
-            "No Kafka messages found. With TLS or an unusual port, name the port: kraft-story --port, or Decode As in Wireshark. A display filter may hide them, too, and so may a short snap length or a capture without the requests",
+            "No Kafka messages found. With TLS or an unusual port, name the port: kraftshark --port, or Decode As in Wireshark. A display filter may hide them, too, and so may a short snap length or a capture without the requests",
         ),
     }
 }

@@ -14,7 +14,7 @@ use crate::report::tables::table::Table;
 /// The name of the whole history.
 const EVENTS: &str = "events";
 /// The column with sentences. It comes last, because they are long.
-pub(crate) const PROBLEM_COLUMN: &str = "Why";
+pub(crate) const PROBLEM_COLUMN: &str = "Problem";
 /// A longer cell shifts the rest of its row, instead of widening all rows.
 const WIDEST: usize = 50;
 const BETWEEN: &str = "  ";
@@ -29,7 +29,7 @@ impl Report {
     pub fn write_table(&self, name: &str, style: Style, out: &mut impl io::Write) -> io::Result<()> {
         let mut lines = Lines::new(style);
         if name == EVENTS {
-            add_title("What happened", self.events.is_empty(), &mut lines);
+            add_title("Timeline", self.events.is_empty(), &mut lines);
             // There may be thousands, so they are not all kept.
             for event in &self.events {
                 std::mem::replace(&mut lines, event.lines(&event.text, self.time_format(), style)).write(out)?;

@@ -112,7 +112,7 @@ impl LaneBuilder {
         let (sender, new) = match change {
             Change::RegistrationRequested(process) => (TrackKey::Process(process), LaneState::Registering),
             Change::RegistrationAccepted(process) => (TrackKey::Process(process), LaneState::Fenced),
-            Change::RegistrationRejected { process, .. } => (TrackKey::Process(process), LaneState::Refused),
+            Change::RegistrationRejected { process, .. } => (TrackKey::Process(process), LaneState::Rejected),
             Change::Broker(_, what) => (
                 TrackKey::Process(seen.changed_process(change, state)?),
                 of_broker(what)?,
@@ -131,7 +131,7 @@ impl LaneBuilder {
         };
         let track = self.track(sender);
         // A refused broker tries again and again.
-        track.state = if (track.state, new) == (LaneState::Refused, LaneState::Registering) {
+        track.state = if (track.state, new) == (LaneState::Rejected, LaneState::Registering) {
             track.state
         } else {
             new
@@ -151,8 +151,8 @@ impl LaneBuilder {
     }
 
     /// The lanes, and the number of those that have no room.
-    pub(super) fn build(&self, grid: TimeGrid, [troubles, earlier, _]: &Causes, state: &State) -> (Vec<Lane>, u64) {
-        let hit = [troubles, earlier].map(|causes| {
+    pub(super) fn build(&self, grid: TimeGrid, [problems, resolved, _]: &Causes, state: &State) -> (Vec<Lane>, u64) {
+        let hit = [problems, resolved].map(|causes| {
             causes
                 .iter()
                 .take(MAX_ENTRIES_SHOWN)
@@ -160,7 +160,7 @@ impl LaneBuilder {
                 .collect::<Vec<_>>()
         });
         let lane = |(owner, tracks): (LaneOwner, Vec<&Track>)| {
-            let [troubles, earlier] = hit.each_ref().map(|all| {
+            let [problems, resolved] = hit.each_ref().map(|all| {
                 (0..)
                     .zip(all)
                     .filter(|(_, parties)| parties.contains(owner, tracks.iter().filter_map(|it| it.address)))
@@ -173,14 +173,14 @@ impl LaneBuilder {
                 Lane {
                     name: owner.name(state),
                     phases,
-                    troubles,
-                    earlier,
+                    problems,
+                    resolved,
                 },
             )
         };
         let mut all: Vec<(LaneOwner, Lane)> = self.by_owner(state).into_iter().map(lane).collect();
         let left_out = all.len().saturating_sub(MAX_LANES) as u64 + self.tracks.evicted();
-        all.sort_by_key(|(owner, lane)| (lane.troubles.is_empty(), lane.earlier.is_empty(), *owner));
+        all.sort_by_key(|(owner, lane)| (lane.problems.is_empty(), lane.resolved.is_empty(), *owner));
         all.truncate(MAX_LANES);
         all.sort_by_key(|(owner, _)| *owner);
         (all.into_iter().map(|(_, lane)| lane).collect(), left_out)

@@ -82,11 +82,11 @@ impl MetricsBuilder {
             refused = written.min(0);
             Interval {
                 start: grid.start_of(place),
-                records_written: written.max(0) as u64,
-                records_read: read,
+                records_produced: written.max(0) as u64,
+                records_consumed: read,
                 errors,
-                mean_time: (calls > 0).then(|| (time / calls).as_secs_f64()),
-                longest_time: (calls > 0).then(|| longest.as_secs_f64()),
+                mean_latency: (calls > 0).then(|| (time / calls).as_secs_f64()),
+                max_latency: (calls > 0).then(|| longest.as_secs_f64()),
             }
         };
         let mut all: Vec<Interval> = self

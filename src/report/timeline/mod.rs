@@ -22,7 +22,7 @@ pub struct Timeline {
     /// Controllers, brokers and groups, in this order.
     pub lanes: Vec<Lane>,
     /// The number of those for which there was no room. Those with troubles get it first.
-    pub lanes_left_out: u64,
+    pub lanes_omitted: u64,
     /// The length of an interval in seconds: 1, 2, 4 and so on.
     pub interval: f64,
     /// The intervals, from the first frame to the last one.
@@ -38,10 +38,10 @@ pub struct Lane {
     pub name: RedactableText,
     /// Its states. Between them, the capture has nothing of it.
     pub phases: Vec<LaneSegment>,
-    /// The places in [`Report::troubles`](super::Report::troubles) of those that are about it.
-    pub troubles: Vec<usize>,
-    /// The same for [`Report::earlier`](super::Report::earlier).
-    pub earlier: Vec<usize>,
+    /// The places in [`Report::problems`](super::Report::problems) of those that are about it.
+    pub problems: Vec<usize>,
+    /// The same for [`Report::resolved`](super::Report::resolved).
+    pub resolved: Vec<usize>,
 }
 
 /// A time in one state. Its ends are exact to about a hundredth of the capture.
@@ -89,7 +89,7 @@ pub enum LaneState {
     /// A broker is registered, but may not serve clients.
     Fenced,
     /// Its registration was refused.
-    Refused,
+    Rejected,
     /// It answers a client with an error.
     Errors,
 }
@@ -100,15 +100,15 @@ pub struct Interval {
     /// When it begins.
     pub start: Timestamp,
     /// As in [`CaptureSummary`](super::Capture).
-    pub records_written: u64,
+    pub records_produced: u64,
     /// As in [`CaptureSummary`](super::Capture).
-    pub records_read: u64,
+    pub records_consumed: u64,
     /// The number of responses with an error. Those that belong to the normal course do not count.
     pub errors: u64,
     /// The mean time of the calls that have ended, in seconds. The wait for records and replication do not count.
-    pub mean_time: Option<f64>,
+    pub mean_latency: Option<f64>,
     /// The longest one.
-    pub longest_time: Option<f64>,
+    pub max_latency: Option<f64>,
 }
 
 /// The lag of a group over time.
@@ -151,7 +151,7 @@ impl TimelineBuilder {
         let (start, end) = self
             .span
             .map_or((start, end), |(first, last)| (first.min(start), last.max(end)));
-        let (lanes, lanes_left_out) =
+        let (lanes, lanes_omitted) =
             self.lanes
                 .build(TimeGrid::covering(start, end, MIN_STEP, MAX_INTERVALS), causes, state);
         // Shorter intervals would mostly show chance.
@@ -159,7 +159,7 @@ impl TimelineBuilder {
         let lags = metrics::lags(self.lanes.groups(), grid, state);
         Timeline {
             lanes,
-            lanes_left_out,
+            lanes_omitted,
             interval: grid.step.as_secs_f64(),
             intervals: self.numbers.intervals(grid),
             lags,

@@ -85,7 +85,7 @@ fn feature_range_inverted(case: &RuleContext, report: &mut Reporter) {
             min,
             max
         );
-        report.find(view.range(), None, cause, "Refused with UNSUPPORTED_VERSION (35)");
+        report.find(view.range(), None, cause, "Rejected with UNSUPPORTED_VERSION (35)");
     }
 }
 
@@ -109,7 +109,7 @@ fn no_metadata_version(case: &RuleContext, report: &mut Reporter) {
             report.find(
                 place,
                 None,
-                "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or refuses the registration (4.x)",
+                "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x)",
                 "Is this a broker of 3.2 or older?",
             );
         }

@@ -48,12 +48,8 @@ fn forwarding_stuck(case: &RuleContext, report: &mut Reporter) {
             .forwarded_api(forward.request)
             .and_then(|(key, _)| schema::api(key));
         let such = api.map(|api| say!(", such as {api}", api = api.name));
-        let cause = say!(
-            "Broker {id} no longer forwards requests of administrators{such}",
-            id,
-            such
-        );
-        let remedy = "It asked a controller that is not the leader, and never the leader. Restart the broker";
+        let cause = say!("Broker {id} no longer forwards admin requests{such}", id, such);
+        let remedy = "It only contacted a controller that is not the leader. Restart the broker";
         report.find_once(
             forward.request,
             ByteRange::WHOLE_PDU,

@@ -82,7 +82,7 @@ const RESPONSE_CHECKS: &[Check] = &[
     )
     .on_error(NOT_CONTROLLER),
     Check::new(
-        Rule::new("heartbeat_refused", Error, Response, "Heartbeat was refused").repeats_error(),
+        Rule::new("heartbeat_rejected", Error, Response, "Heartbeat was rejected").repeats_error(),
         heartbeat_refused,
     )
     .on_other_errors(),
@@ -166,7 +166,7 @@ fn stale_epoch(case: &RuleContext, report: &mut Reporter) {
                 found.range(),
                 Some(accepted.response),
                 say!(
-                    "Heartbeat of broker {id} does not have the epoch of its registration: likely refused with \
+                    "Heartbeat of broker {id} does not have the epoch of its registration: likely rejected with \
                      STALE_BROKER_EPOCH (77)",
                     id
                 )
@@ -257,7 +257,7 @@ fn timed_out(case: &RuleContext, report: &mut Reporter) {
 
 fn heartbeat_refused(case: &RuleContext, report: &mut Reporter) {
     let Some((code, place)) = case.error else { return };
-    let cause = say!("The heartbeat was refused with {error}", error = Argument::Error(code));
+    let cause = say!("The heartbeat was rejected with {error}", error = Argument::Error(code));
     let remedy = say!("See the log of controller {server}", server = case.server);
     report.find_once((case.subject, code), place, None, cause, remedy);
 }

@@ -75,7 +75,7 @@ fn unknown_security_protocol(case: &RuleContext, report: &mut Reporter) {
     for found in listeners(case, SECURITY_PROTOCOL) {
         if let Some(id) = found.int().filter(|id| is_unknown(*id)) {
             let cause = say!(
-                "Security protocol {id} does not exist: the controller answers UNKNOWN_SERVER_ERROR (-1) and resigns",
+                "Security protocol {id} does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
                 id
             );
             report.find(found.range(), None, cause, "");

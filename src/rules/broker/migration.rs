@@ -17,7 +17,7 @@ pub(crate) static WAITS: Rules = Rules::of(&BROKER_HEARTBEAT_REQUEST).checks(CHE
 
 const CHECKS: &[Check] = &[Check::new(
     Rule::new(
-        "migration_waits",
+        "migration_pending",
         Warn,
         Sequence,
         "Migration from ZooKeeper does not begin",

@@ -104,7 +104,7 @@ const CHECKS: &[Check] = &[
     Check::new(LEVEL_NOT_SUPPORTED, level_not_supported),
     Check::new(
         Rule::new(
-            "odd_cluster_id",
+            "nonstandard_cluster_id",
             Note,
             Request,
             "Cluster id is not a UUID as Kafka generates it",
@@ -176,7 +176,7 @@ fn finalized(case: &RuleContext) -> impl Iterator<Item = (Name, i64, PduId)> {
 
 fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
     if let (WITH_LOG_DIRS.., Some((0, place))) = (case.version, case.message.count(LOG_DIRS)) {
-        let remedy = "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
+        let remedy = "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on";
         report.find(
             place,
             None,
@@ -192,7 +192,7 @@ fn no_log_dirs(case: &RuleContext, report: &mut Reporter) {
             Some(seen),
             say!("The broker is too old, upgrade it: metadata.version {level} requires log directories, which registration \
                  v{version} cannot name", level, version),
-            "Likely refused with INVALID_REGISTRATION (119)",
+            "Likely rejected with INVALID_REGISTRATION (119)",
         );
     }
 }
@@ -227,7 +227,7 @@ fn reserved_log_dir(case: &RuleContext, report: &mut Reporter) {
                     "Directory id {directory} is reserved: check directory.id in meta.properties",
                     directory
                 ),
-                "Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+                "Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
             );
         }
     }
@@ -251,7 +251,7 @@ fn duplicate_log_dir(case: &RuleContext, report: &mut Reporter) {
             None,
             say!("Log directory {directory} is listed twice", directory),
             say!(
-                "{copied} Refused with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
+                "{copied} Rejected with INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
                 copied = COPIED
             ),
         );
@@ -271,7 +271,7 @@ fn foreign_log_dir(case: &RuleContext, report: &mut Reporter) {
                     Some(seen),
                     say!("Log directory {directory} belongs to broker {owner}", directory, owner),
                     say!(
-                        "{copied} Likely refused with INVALID_REGISTRATION (119)",
+                        "{copied} Likely rejected with INVALID_REGISTRATION (119)",
                         copied = COPIED
                     ),
                 );
@@ -304,7 +304,7 @@ const MAX_RANGES: usize = 8;
 /// If a feature is missing, the controller assumes 1-1 for metadata.version, and 0-0 for others. Those others are one finding: they have
 /// the same place and the same remedy.
 fn level_not_supported(case: &RuleContext, report: &mut Reporter) {
-    const UPGRADE: &str = "Upgrade this broker: likely refused with UNSUPPORTED_VERSION (35)";
+    const UPGRADE: &str = "Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)";
     let Some((_, list)) = case.message.count(FEATURES) else {
         return;
     };
@@ -392,7 +392,7 @@ fn zk_migration(case: &RuleContext, report: &mut Reporter) {
             place(case, IS_MIGRATING),
             None,
             "The broker is migrating from ZooKeeper: only a controller in migration accepts it",
-            "Others answer BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
+            "Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
         );
     }
 }
@@ -437,17 +437,17 @@ fn retry(case: &RuleContext, report: &mut Reporter) {
             );
         }
         (None, Some(Direction::Response)) => find(
-            say!("Broker {id} got no answer: the server closed the last connection", id),
+            say!("Broker {id} got no response: the server closed the last connection", id),
             "Does the listener require SASL or TLS?",
         ),
         (None, Some(Direction::Request)) => find(
-            say!("Broker {id} got no answer and closed the last connection", id),
+            say!("Broker {id} got no response and closed the last connection", id),
             "Is the controller overloaded?",
         ),
         (None, None) => {
             find(
                 say!(
-                    "Broker {id} tries to register again: its last attempt had no answer yet",
+                    "Broker {id} tries to register again: its last attempt has had no response yet",
                     id
                 ),
                 "",

@@ -98,10 +98,10 @@ const REFUSALS: &[Check] = &[
     .on_error(DUPLICATE_BROKER_REGISTRATION),
     Check::new(
         Rule::new(
-            "session_lingers",
+            "session_not_expired",
             Note,
             Response,
-            "Session of a broker that has shut down is not over yet",
+            "Session of a broker that has shut down has not expired yet",
         ),
         session_lingers,
     )
@@ -147,7 +147,7 @@ const REFUSALS: &[Check] = &[
     )
     .on_error(UNKNOWN_SERVER_ERROR),
     Check::new(
-        Rule::new("refused", Error, Response, "Registration was refused").repeats_error(),
+        Rule::new("registration_rejected", Error, Response, "Registration was rejected").repeats_error(),
         otherwise_refused,
     )
     .on_other_errors(),
@@ -217,14 +217,14 @@ fn timed_out(case: &RuleContext, report: &mut Reporter) {
 fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
     let Some((code, place)) = case.error else { return };
     let cause = say!(
-        "The registration was refused with {error}",
+        "The registration was rejected with {error}",
         error = Argument::Error(code)
     );
     report.find(
         place,
         None,
         cause,
-        "Apache Kafka's controllers never answer a registration with that error",
+        "Apache Kafka's controllers never respond to a registration with that error",
     );
 }
 
@@ -274,13 +274,16 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
         Some(user) => report.find(
             place,
             None,
-            say!("SASL user {user} lacks ClusterAction on the cluster", user),
+            say!(
+                "SASL user {user} is not authorized for ClusterAction on the cluster",
+                user
+            ),
             "Check the controller's ACLs and super.users",
         ),
         None => report.find(
             place,
             None,
-            "The broker lacks ClusterAction on the cluster",
+            "The broker is not authorized for ClusterAction on the cluster",
             "Check the controller's ACLs and super.users, and the broker's SASL or TLS identity",
         ),
     }
@@ -295,7 +298,7 @@ pub(crate) fn not_controller(case: &RuleContext, report: &mut Reporter) {
         cluster.and_then(|cluster| case.state.controllers.get(&cluster)?.all_not_controller(case.server))
     {
         let cause = say!(
-            "There is likely no active controller: all {nodes} controllers seen here answered NOT_CONTROLLER",
+            "There is likely no active controller: all {nodes} controllers in the capture responded with NOT_CONTROLLER",
             nodes
         )
         .likely();
@@ -397,7 +400,7 @@ fn duplicate(case: &RuleContext, report: &mut Reporter) {
                 timeout
             )
             .likely(),
-            "If it is still refused then, look for a second broker with this node.id",
+            "If it is still rejected then, look for a second broker with this node.id",
         ),
     }
 }
@@ -502,7 +505,7 @@ fn invalid(case: &RuleContext, report: &mut Reporter) {
     } else if let Some(request) = found(&NO_METADATA_VERSION) {
         (
             Some(request),
-            say!("metadata.version is missing in the request, which Kafka 4.x refuses"),
+            say!("metadata.version is missing in the request, which Kafka 4.x rejects"),
             "Is this a broker of 3.2 or older?",
         )
     } else if waiting.is_some() {
@@ -543,7 +546,7 @@ fn epoch_changed(case: &RuleContext, report: &mut Reporter) {
                 found.range(),
                 Some(before.response),
                 say!(
-                    "Broker {id} has a new epoch without a restart: heartbeats with the old one will be refused with \
+                    "Broker {id} has a new epoch without a restart: heartbeats with the old one will be rejected with \
                      STALE_BROKER_EPOCH (77), see KAFKA-16952",
                     id
                 ),

@@ -105,11 +105,11 @@ fn never_connects(case: &RuleContext, report: &mut Reporter) {
     let (cause, remedy) = match is_unknown {
         true => (
             cause,
-            "The name server does not know this name: check advertised.listeners of the brokers",
+            "DNS cannot resolve this name: check advertised.listeners of the brokers",
         ),
         false => (
             cause.symptom(),
-            "Can it resolve this name? Else check advertised.listeners of the brokers",
+            "Can it resolve this name? Otherwise check advertised.listeners of the brokers",
         ),
     };
     report.find_once(address.host, ByteRange::WHOLE_PDU, None, cause, remedy);
@@ -190,7 +190,7 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
         let who = Who::Client(client);
         let other = known.other_cluster.as_deref()?;
         let does = match other.topic_in_both {
-            Some(topic) => say!("writes topic {topic} in", topic),
+            Some(topic) => say!("produces to topic {topic} in", topic),
             None => refused.contains(&who).then(|| say!("gets its metadata from"))?,
         };
         let mut ids = [known.cluster?, other.id];
@@ -204,7 +204,7 @@ fn two_clusters(state: &State, journal: &Journal) -> Vec<Conclusion> {
             second
         );
         let remedy =
-            "Unless that is meant, check `bootstrap.servers`: all addresses there must lead to the same cluster";
+            "Unless that is intended, check `bootstrap.servers`: all addresses there must lead to the same cluster";
         Some(Conclusion::of(
             who,
             Occurrences::once(other.first_response),

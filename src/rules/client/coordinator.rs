@@ -20,7 +20,7 @@ pub(crate) const NOT_CREATED: Check = Check::new(TOO_FEW_BROKERS, not_created).e
 /// Finds commits from outside of a group that has members.
 pub(crate) const NO_MEMBER: Check = Check::new(
     Rule::new(
-        "commit_of_stranger",
+        "commit_by_non_member",
         Error,
         Response,
         "Client commits offsets of a group without being a member",
@@ -121,7 +121,7 @@ fn no_member(case: &RuleContext, report: &mut Reporter) {
         let who = the_client(case.client);
         let group = asked.group;
         let cause = say!(
-            "{who} cannot commit offsets of group {group}: it is no member, and the group has some",
+            "{who} cannot commit offsets of group {group}: it is not a member, and the group has active members",
             who,
             group
         );

@@ -122,7 +122,7 @@ fn stale(state: &State, are_deleted: bool) -> Vec<Conclusion> {
         (is_deleted == are_deleted && (is_deleted || is_in_seconds(time))).then_some(())?;
         let day = Argument::Day(time);
         let cause = match is_deleted {
-            true => say!("Records of {client} in {target} were deleted soon after they were written, likely because their timestamp is {day}", client, target, day).likely(),
+            true => say!("Records of {client} in {target} were deleted soon after they were produced, likely because their timestamp is {day}", client, target, day).likely(),
             false => say!("Records of {client} in {target} have the timestamp {day}, so retention.ms lets the broker delete them at once", client, target, day),
         };
         let remedy = match is_in_seconds(time) {
@@ -151,7 +151,7 @@ fn missed(state: &State, _: &Journal) -> Vec<Conclusion> {
             .get(&target)
             .filter(|(_, start, _)| *start > writing.first_offset && writing.expired_timestamp.is_none())?;
         let cause = say!(
-            "Records that were written to {target} during the capture were deleted before {client} started to read",
+            "Records that were produced to {target} during the capture were deleted before {client} started to consume",
             target,
             client
         );

@@ -10,13 +10,7 @@ use crate::schema::messages::*;
 
 /// Finds responses that order a pause.
 pub(crate) const THROTTLED: Check = Check::new(
-    Rule::new(
-        "quota_exceeded",
-        Warn,
-        Response,
-        "Broker slows a client down because of a quota",
-    )
-    .until(Until::Never),
+    Rule::new("quota_exceeded", Warn, Response, "Client is throttled by a quota").until(Until::Never),
     throttled,
 );
 
@@ -40,7 +34,7 @@ fn throttled(case: &RuleContext, report: &mut Reporter) {
     };
     if report.is_new(quota) {
         let cause = say!(
-            "{client} exceeds its quota {quota}, so brokers slow it down",
+            "{client} exceeds its quota {quota} and is throttled",
             client = case.client,
             quota
         );
@@ -49,7 +43,7 @@ fn throttled(case: &RuleContext, report: &mut Reporter) {
             None,
             cause,
             say!(
-                "Raise the quota (kafka-configs.sh), or use less. The first pause took {ms} ms",
+                "Raise the quota (kafka-configs.sh), or reduce the load. The first throttle time was {ms} ms",
                 ms
             ),
         );

@@ -20,7 +20,7 @@ pub(crate) const OUT_OF_RANGE: Check = Check::new(
         "offset_out_of_range",
         Warn,
         Response,
-        "Consumer asks for an offset that the partition does not have",
+        "Consumer fetches an offset that is out of range",
     )
     .until(Until::Never),
     out_of_range,
@@ -50,7 +50,7 @@ pub(crate) static OLD_MEMBERS: Rules = Rules::of(&HEARTBEAT_REQUEST)
             "no_common_version",
             Warn,
             Sequence,
-            "Consumer knows no version of Fetch that Kafka 4 accepts",
+            "Consumer supports no version of Fetch that Kafka 4 accepts",
         ),
         no_common_version,
     )]);
@@ -101,13 +101,12 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
         let client = case.client;
         let topic = topic(refusal.topic);
         let cause = say!(
-            "Records of {topic} were likely deleted before {client} read them: its offset is out of range",
+            "Records of {topic} were likely deleted before {client} consumed them: its offset is out of range",
             topic,
             client
         )
         .likely();
-        let remedy =
-            "Raise retention.ms of the topic, or read sooner. `auto.offset.reset` decides where reading resumes";
+        let remedy = "Raise retention.ms of the topic, or consume sooner. `auto.offset.reset` decides where the consumer resumes";
         report.find_once(refusal.topic, refusal.place, case.request, cause, remedy);
     }
 }
@@ -122,8 +121,7 @@ fn lock_expired(case: &RuleContext, report: &mut Reporter) {
             topic
         )
         .likely();
-        let remedy =
-            "Work faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
+        let remedy = "Process records faster, or raise share.record.lock.duration.ms of the group. The records are delivered again";
         report.find_once(refusal.topic, refusal.place, case.request, cause, remedy);
     }
 }

@@ -14,17 +14,17 @@ use crate::schema::messages::PRODUCE_RESPONSE;
 
 /// Finds records that are lost, even if the broker accepts later ones.
 pub(crate) const REFUSED: Check = Check::new(
-    Rule::new("records_refused", Error, Response, "Broker refuses records").until(Until::Never),
+    Rule::new("records_rejected", Error, Response, "Broker rejects records").until(Until::Never),
     records_refused,
 )
 .explains(&CODES);
 /// Finds records that the producer sends again until enough brokers are back.
 pub(crate) const FEW_REPLICAS: Check = Check::new(
     Rule::new(
-        "too_few_replicas",
+        "not_enough_replicas",
         Error,
         Response,
-        "Partition has too few in-sync replicas",
+        "Partition has too few in-sync replicas (ISR)",
     ),
     few_replicas,
 )
@@ -81,7 +81,7 @@ fn few_replicas(case: &RuleContext, report: &mut Reporter) {
     {
         if report.about(refusal.target()).is_new(()) {
             let cause = say!(
-                "{client} cannot write to {topic}: it has too few in-sync replicas",
+                "{client} cannot produce to {topic}: it has too few in-sync replicas (ISR)",
                 client = case.client,
                 topic = topic(refusal.topic)
             );
@@ -109,7 +109,7 @@ fn cause_and_remedy(case: &RuleContext, refusal: &ResponseError) -> (Sentence, S
 
         code => (
             say!(
-                "Records of {client} for {topic} are refused: {error}",
+                "Records of {client} for {topic} are rejected: {error}",
                 client,
                 topic,
                 error = Argument::Error(code)

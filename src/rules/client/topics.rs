@@ -28,7 +28,7 @@ pub(crate) const MISSING: Check = Check::new(
         "topic_missing",
         Warn,
         Response,
-        "Client asks for a topic that does not exist",
+        "Client requests a topic that does not exist",
     )
     .tier(Tier::FailureIf(is_needed))
     .until(until::USABLE),
@@ -51,7 +51,13 @@ pub(crate) const LEADERLESS: Check = Check::new(
 
 /// Finds topics whose names the capture does not have.
 pub(crate) static UNNAMED: EndCheck = EndCheck {
-    rule: Rule::new("topic_unnamed", Note, Sequence, "Topics are known only by their ids").tier(Tier::Note),
+    rule: Rule::new(
+        "topic_name_unknown",
+        Note,
+        Sequence,
+        "Topics are known only by their ids",
+    )
+    .tier(Tier::Note),
     look: unnamed,
 };
 
@@ -71,7 +77,7 @@ fn topic_missing(case: &RuleContext, report: &mut Reporter) {
         }
         let client = case.client;
         let cause = say!(
-            "Topic {topic} does not exist, but {client} asks for it again and again",
+            "Topic {topic} does not exist, but {client} keeps requesting it",
             topic,
             client
         );
@@ -100,7 +106,7 @@ fn is_needed(subject: &Subject, streak: &Occurrences, state: &State) -> bool {
 fn leaderless(case: &RuleContext, report: &mut Reporter) {
     for (topic, place, seen) in failing(case, topic::LEADER_NOT_AVAILABLE, ELECTION) {
         let cause = say!(
-            "Topic {topic} has partitions without a leader: nobody can write or read them",
+            "Topic {topic} has partitions without a leader: clients cannot produce to or consume from them",
             topic
         );
         let remedy = "The brokers with their data are likely down: start them again";

@@ -19,10 +19,10 @@ use crate::state::partition::ConsumedPartition;
 /// Finds consumers that wait for a transaction.
 pub(crate) static HOLDS_BACK: EndCheck = EndCheck {
     rule: Rule::new(
-        "transaction_holds_back",
+        "transaction_blocks_consumers",
         Warn,
         Sequence,
-        "Open transaction holds consumers back",
+        "Open transaction blocks read_committed consumers",
     ),
     look: |state, _| open(state, true),
 };
@@ -77,17 +77,17 @@ fn open(state: &State, are_held_back: bool) -> Vec<Conclusion> {
         });
         let offset = Argument::Measure(open.offset);
         let cause = say!(
-            "An open transaction{whose} holds {target} at offset {offset}: consumers with read_committed get nothing behind it",
+            "An open transaction{whose} holds {target} at offset {offset}: consumers with read_committed get no records after it",
             whose,
             target,
             offset
         );
         let remedy = match producer {
             Some(_) => {
-                "Let this producer commit or abort it, or start it again. Else it ends after its transaction.timeout.ms"
+                "Let this producer commit or abort it, or start it again. Otherwise it ends after its transaction.timeout.ms"
             }
             None => {
-                "Find its producer with kafka-transactions.sh describe-producers, and restart that producer. Else it ends after its transaction.timeout.ms"
+                "Find its producer with kafka-transactions.sh describe-producers, and restart that producer. Otherwise it ends after its transaction.timeout.ms"
             }
         };
         Some(Conclusion::of(Who::Client(client), open.occurrences, cause, remedy).about(target))

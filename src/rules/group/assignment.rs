@@ -68,7 +68,7 @@ fn of_group(name: Name, group: &ConsumerGroup, written: &Written, state: &State)
     let conclude = |(&target, &first_write): (&TopicPartition, &PduRef)| {
         let seen = Occurrences::spanning(max_by_key(*assigned, first_write, |seen| seen.pdu), heard);
         let cause = say!(
-            "No member of group {group} has partition {target}, so its records are not read",
+            "No member of group {group} has partition {target}, so its records are not consumed",
             group = name,
             target
         );

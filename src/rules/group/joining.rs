@@ -20,7 +20,7 @@ pub(crate) static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(CHECKS);
 const CHECKS: &[Check] = &[
     Check::new(
         Rule::new(
-            "instance_id_twice",
+            "duplicate_instance_id",
             Error,
             Response,
             "Two consumers have the same group.instance.id",
@@ -43,7 +43,7 @@ const CHECKS: &[Check] = &[
             "source_topics_missing",
             Warn,
             Sequence,
-            "Streams application lacks its source topics",
+            "Source topics of a Streams application are missing",
         )
         .until(until::SETTLED),
         source_topics_missing,
@@ -90,7 +90,7 @@ fn instance_id_twice(case: &RuleContext, report: &mut Reporter) {
         group,
         id
     );
-    let remedy = "Give each its own, or the broker refuses one of them";
+    let remedy = "Give each its own, or the broker rejects one of them";
     report.say(response.error.1, other.map(|other| other.first_request), cause, remedy);
 }
 

@@ -22,21 +22,16 @@ pub(crate) static READ: Rules = Rules::of(&FETCH_RESPONSE)
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new(
-            "group_falls_behind",
-            Note,
-            Sequence,
-            "Group reads more slowly than others write",
-        )
-        .tier(Tier::Problem)
-        .until(Until::Shown(has_caught_up))
-        .depth(Depth::Client)
-        .symptom(),
+        Rule::new("consumer_lag_growing", Note, Sequence, "Consumer lag is growing")
+            .tier(Tier::Problem)
+            .until(Until::Shown(has_caught_up))
+            .depth(Depth::Client)
+            .symptom(),
         behind,
     ),
     Check::new(
         Rule::new(
-            "starts_at_end",
+            "starts_at_latest",
             Note,
             Sequence,
             "Group without an offset starts at the end of a partition",
@@ -61,7 +56,7 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
         let pace = known.partitions.get(&target).and_then(|progress| progress.fetch_trend);
         if pace.is_some_and(|pace| now.lag >= pace.last.lag && pace.is_behind(now)) {
             let cause = say!(
-                "Group {group} falls behind: it reads partition {target} more slowly than others write",
+                "Group {group} falls behind: its lag on partition {target} is growing",
                 group,
                 target
             );
@@ -70,7 +65,7 @@ fn behind(case: &RuleContext, report: &mut Reporter) {
                 fetched.place,
                 None,
                 cause,
-                "The table time shows whether the consumer, the network or the broker is slow",
+                "The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
             );
         }
     }
@@ -100,7 +95,7 @@ fn starts_at_end(case: &RuleContext, report: &mut Reporter) {
                 records
             );
             let remedy =
-                "If it should read them, let `auto.offset.reset` choose the earliest offset, and reset the group";
+                "If it should consume them, let `auto.offset.reset` choose the earliest offset, and reset the group";
             report
                 .about(Some(target))
                 .find_once(group, fetched.place, None, cause, remedy);

@@ -28,7 +28,7 @@ pub(crate) static ANSWERED: Rules = Rules::of_each(RESPONSES).checks(RESPONSE_CH
 const REQUEST_CHECKS: &[Check] = &[
     Check::new(
         Rule::new(
-            "poll_too_late",
+            "max_poll_interval_exceeded",
             Warn,
             Sequence,
             "Consumer left its group because it did not call poll() in time",
@@ -38,10 +38,10 @@ const REQUEST_CHECKS: &[Check] = &[
     ),
     Check::new(
         Rule::new(
-            "member_in_circle",
+            "rejoin_loop",
             Warn,
             Sequence,
-            "Consumer leaves its group and joins it again and again",
+            "Consumer keeps leaving and rejoining its group",
         )
         .until(until::SETTLED),
         member_in_circle,
@@ -50,7 +50,7 @@ const REQUEST_CHECKS: &[Check] = &[
 const RESPONSE_CHECKS: &[Check] = &[
     Check::new(
         Rule::new(
-            "member_silent",
+            "member_session_expired",
             Warn,
             Response,
             "Group has removed a consumer that sent no heartbeat",
@@ -61,10 +61,10 @@ const RESPONSE_CHECKS: &[Check] = &[
     .explains(&UNKNOWN_MEMBER_ERRORS),
     Check::new(
         Rule::new(
-            "member_gone",
+            "member_exited",
             Note,
             Sequence,
-            "Consumer has ended without leaving its group",
+            "Consumer exited without leaving its group",
         )
         .depth(Depth::Client)
         .tier(Tier::ProblemIf(|_, streak, state| {
@@ -85,7 +85,7 @@ const RESPONSE_CHECKS: &[Check] = &[
     .explains(&UNKNOWN_MEMBER_ERRORS),
 ];
 
-const FEWER: &str = "Handle fewer records (Java: max.poll.records), or raise the limit";
+const FEWER: &str = "Process fewer records per poll (Java: max.poll.records), or raise the limit";
 
 /// ` (2.5 s)`, if it is known.
 fn shown(limit: Option<TimeDelta>) -> Option<Sentence> {
@@ -138,7 +138,7 @@ fn member_in_circle(case: &RuleContext, report: &mut Reporter) {
         let group = case.name(NameKind::Group, request.group);
         let limit = shown(request.timeouts.max_poll_interval);
         let cause = say!(
-            "{who} leaves group {group} and joins again and again: it likely calls poll() too late for max.poll.interval.ms{limit}",
+            "{who} keeps leaving and rejoining group {group}: it likely calls poll() too late for max.poll.interval.ms{limit}",
             who,
             group,
             limit
@@ -160,7 +160,7 @@ fn member_silent(case: &RuleContext, report: &mut Reporter) {
             group,
             limit
         );
-        let remedy = "Was it stopped or paused, or its machine overloaded? Else raise `session.timeout.ms`";
+        let remedy = "Was it stopped or paused, or its machine overloaded? Otherwise raise `session.timeout.ms`";
         report
             .of(Who::Client(client))
             .find_once(group, place, None, cause, remedy);
@@ -232,7 +232,7 @@ fn member_gone(case: &RuleContext, report: &mut Reporter) {
         let group = asked.group;
         let limit = shown(member.timeouts.session);
         let cause = say!(
-            "{who} has ended without leaving group {group}, so its partitions waited for the session timeout{limit}",
+            "{who} exited without leaving group {group}, so its partitions waited for the session timeout{limit}",
             who,
             group,
             limit

@@ -49,10 +49,10 @@ static BROKER_HANGS: Rule = Rule::new(
     "broker_hangs",
     Warn,
     Sequence,
-    "Broker receives requests but does not answer",
+    "Broker receives requests but does not respond",
 )
 .symptom()
-.fails("no answer");
+.fails("no response");
 static CLIENT_TOO_OLD: Rule = Rule::new(
     "client_too_old",
     Error,
@@ -68,7 +68,7 @@ static REQUEST_TOO_LARGE: Rule = Rule::new(
 )
 .fails("closed");
 static LOGIN_MISSING: Rule = first_sign(
-    "login_missing",
+    "closed_after_api_versions",
     "Server closed the connection at the first request after ApiVersions",
 )
 .symptom()
@@ -109,7 +109,7 @@ fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
     };
     report.count((), &[until(case.server)], goes_on(case));
     let cause = say!(
-        "{server} receives {api} requests but does not answer them",
+        "{server} receives {api} requests but does not respond to them",
         server = case.server,
         api = api_name(case.pending_request()?.api.0)
     );
@@ -198,7 +198,11 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     };
     (is_greeted || is_again()).then_some(())?;
     if report.count((), &[Goal::Admits(server)], goes_on(case)).count >= SEVERAL {
-        let cause = say!("{server} likely requires SASL, but its clients do not log in", server).likely();
+        let cause = say!(
+            "{server} likely requires SASL, but its clients do not authenticate",
+            server
+        )
+        .likely();
         report.raise(
             &SASL_REQUIRED,
             cause,

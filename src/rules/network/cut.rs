@@ -29,31 +29,31 @@ pub(crate) static BY_CLIENT: EventCheck = EventCheck {
 };
 
 static CONNECTIONS_CUT: Rule = Rule::new(
-    "connections_cut",
+    "connections_closed_repeatedly",
     Warn,
     Sequence,
-    "Server closes working connections again and again",
+    "Server repeatedly closes working connections",
 )
 .symptom()
 .until(Until::Shown(a_connection_lasts))
 .fails("closed");
 static CALL_GIVEN_UP: Rule = Rule::new(
-    "call_given_up",
+    "request_abandoned",
     Note,
     Sequence,
-    "Client gave up a request that was not answered",
+    "Client abandoned a request that got no response",
 )
 .symptom()
 .tier(Tier::FailureIf(has_tried_again))
-.fails("no answer");
+.fails("no response");
 static CALLS_GIVEN_UP: Rule = Rule::new(
-    "client_impatient",
+    "request_timeout_too_short",
     Warn,
     Sequence,
-    "Client gives up requests before they can be answered",
+    "Client times out before the broker can respond",
 )
 .symptom()
-.fails("no answer");
+.fails("no response");
 
 fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
     /// A server that stops may accept some more connections, and close them.
@@ -80,7 +80,7 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (cause, remedy) = match case.pending_request() {
         Some(_) => (
             say!(
-                "Connections to {server} are closed again and again while {api} requests wait",
+                "Connections to {server} are repeatedly closed while {api} requests are outstanding",
                 server,
                 api = api_name(api.0)
             ),
@@ -88,7 +88,7 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
                 (LOSS_TIMEOUT..connection.max_wait_of(api.0)).contains(&(case.at.time - call.sent_at))
             }) {
                 true => {
-                    "Does a proxy or load balancer close silent connections? Lower `fetch.max.wait.ms` below its timeout, or raise that"
+                    "Does a proxy or load balancer close idle connections? Lower `fetch.max.wait.ms` below its timeout, or raise that"
                 }
                 false => {
                     "See the log of the server. If that has nothing, check the timeouts of proxies and load balancers in between"
@@ -97,10 +97,10 @@ fn by_server(case: &EventContext, report: &mut Reporter) -> Option<()> {
         ),
         None => (
             say!(
-                "{server} closes connections again and again after records with acks=0, so records are lost",
+                "{server} repeatedly closes connections after records with acks=0, so records are lost",
                 server
             ),
-            "That is how a broker refuses them. Set acks=1 to get the error, or see the log of the broker",
+            "That is how a broker rejects them. Set acks=1 to get the error, or see the log of the broker",
         ),
     };
     (streak.count >= SEVERAL && streak.duration() >= STOPS).then(|| report.raise(&CONNECTIONS_CUT, cause, remedy))
@@ -142,7 +142,7 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let wait = connection.max_wait_of(key);
     if waited >= wait + LATE && !call.waits_for_group() {
         let cause = say!(
-            "{server} did not answer a {api} request in {seconds} s, so {client} gave it up",
+            "{server} did not respond to a {api} request within {seconds} s, so {client} gave up",
             server,
             api,
             seconds,
@@ -151,7 +151,7 @@ fn by_client(case: &EventContext, report: &mut Reporter) -> Option<()> {
         report.raise(&CALL_GIVEN_UP, cause, why_late(call));
     } else if streak.count >= SEVERAL && streak.duration() >= NOTABLE {
         let cause = say!(
-            "{who} gives up each {api} request after {seconds} s, before {server} answers it",
+            "{who} times out on each {api} request after {seconds} s, before {server} responds",
             who,
             api,
             seconds,

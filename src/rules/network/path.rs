@@ -31,12 +31,12 @@ pub(crate) static LOST: EventCheck = EventCheck {
 };
 
 static ONLY_SMALL_PACKETS: Rule = Rule::new(
-    "only_small_packets",
+    "mtu_black_hole",
     Warn,
     Sequence,
     "Large packets get lost, but small ones arrive",
 )
-.fails("no answer");
+.fails("no response");
 static IDLE_CONNECTION_DROPPED: Rule = first_sign(
     "idle_connection_dropped",
     "Idle connection was dropped between client and broker",
@@ -56,7 +56,7 @@ static REQUEST_LOST: Rule = Rule::new(
     "Request on an idle connection does not reach the broker",
 )
 .symptom()
-.fails("no answer");
+.fails("no response");
 
 /// What to do if idle connections are dropped.
 pub(crate) const KEEP: &str =
@@ -186,7 +186,7 @@ fn lost_in_part(case: &EventContext, size: u32, report: &mut Reporter) -> Option
         .filter(|connection| connection.exchanges.has_seen_response() && !connection.is_closed())?;
     let streak = report.count(case.tcp?.stream, &[Goal::Works(case.server)], goes_on(case));
     let cause = say!(
-        "A request does not reach {server}: TCP repeats its beginning in vain",
+        "A request does not reach {server}: TCP keeps retransmitting its first segment",
         server = case.server
     );
     let remedy = match size >= LARGE_SEGMENT {

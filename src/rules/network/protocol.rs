@@ -15,10 +15,20 @@ pub static FOREIGN: EventCheck = EventCheck {
     look: answers,
 };
 
-static TLS_ANSWER: Rule =
-    Rule::new("tls_answer", Error, Protocol, "TLS listener answers a plaintext client").fails("refused");
-static HTTP_ANSWER: Rule =
-    Rule::new("http_answer", Error, Protocol, "Web server answers a Kafka client").fails("refused");
+static TLS_ANSWER: Rule = Rule::new(
+    "plaintext_to_tls_listener",
+    Error,
+    Protocol,
+    "Plaintext client on a TLS listener",
+)
+.fails("rejected");
+static HTTP_ANSWER: Rule = Rule::new(
+    "http_response",
+    Error,
+    Protocol,
+    "Kafka client is connected to a web server",
+)
+.fails("rejected");
 
 fn answers(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (NetworkEvent::ForeignResponse(protocol), server) = (case.event, case.server) else {

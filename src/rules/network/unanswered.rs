@@ -43,61 +43,77 @@ pub(crate) static SILENT: EventCheck = EventCheck {
     look: silent,
 };
 
-static SASL_UNANSWERED: Rule = first_sign("sasl_unanswered", "SASL login was not answered")
+static SASL_UNANSWERED: Rule = first_sign("sasl_no_response", "SASL authentication got no response")
     .symptom()
-    .fails("no answer");
-static SASL_SILENT: Rule = Rule::new("sasl_silent", Warn, Sequence, "Server does not answer SASL logins")
-    .symptom()
-    .fails("no answer");
-static SASL_CUT: Rule = first_sign("sasl_cut", "Server closed the connection during a SASL login")
+    .fails("no response");
+static SASL_SILENT: Rule = Rule::new(
+    "sasl_no_response_again",
+    Warn,
+    Sequence,
+    "Server does not respond to SASL authentication",
+)
+.symptom()
+.fails("no response");
+static SASL_CUT: Rule = first_sign("sasl_closed", "Server closed the connection during SASL authentication")
     .symptom()
     .fails("closed");
 static SASL_CUT_AGAIN: Rule = Rule::new(
-    "sasl_cut_again",
+    "sasl_closed_again",
     Warn,
     Sequence,
-    "Server closes connections during SASL logins",
+    "Server closes connections during SASL authentication",
 )
 .symptom()
 .fails("closed");
-static SASL_UNFINISHED: Rule = first_sign("sasl_unfinished", "SASL login was not finished")
+static SASL_UNFINISHED: Rule = first_sign("sasl_incomplete", "SASL authentication was not completed")
     .symptom()
     .fails("closed");
 static SASL_NEVER_FINISHED: Rule = Rule::new(
-    "sasl_never_finished",
+    "sasl_incomplete_again",
     Warn,
     Sequence,
-    "Clients do not finish their SASL logins",
+    "Clients do not complete SASL authentication",
 )
 .symptom()
 .fails("closed");
-static TLS_UNANSWERED: Rule = first_sign("tls_unanswered", "Server closed a TLS connection without an answer")
-    .symptom()
-    .fails("closed");
-static TLS_CLIENT: Rule =
-    Rule::new("tls_client", Error, Sequence, "TLS client of a plaintext listener").fails("closed");
-static CLOSED_UNANSWERED: Rule = first_sign("closed_unanswered", "Server closed a new connection without an answer")
-    .symptom()
-    .fails("closed");
+static TLS_UNANSWERED: Rule = first_sign(
+    "tls_closed_without_response",
+    "Server closed a TLS connection without a response",
+)
+.symptom()
+.fails("closed");
+static TLS_CLIENT: Rule = Rule::new(
+    "tls_to_plaintext_listener",
+    Error,
+    Sequence,
+    "TLS client on a plaintext listener",
+)
+.fails("closed");
+static CLOSED_UNANSWERED: Rule = first_sign(
+    "closed_without_response",
+    "Server closed a new connection without a response",
+)
+.symptom()
+.fails("closed");
 static CLOSED_UNANSWERED_AGAIN: Rule = Rule::new(
-    "closed_unanswered_again",
+    "closed_without_response_again",
     Warn,
     Sequence,
-    "Server closes new connections without an answer",
+    "Server closes new connections without a response",
 )
 .symptom()
 .fails("closed");
-static GAVE_UP: Rule = first_sign("gave_up", "Client closed a connection that was never answered")
+static GAVE_UP: Rule = first_sign("client_gave_up", "Client closed a connection that never got a response")
     .symptom()
-    .fails("no answer");
+    .fails("no response");
 static SILENT_CONTROLLER: Rule = Rule::new(
-    "silent_controller",
+    "controller_unresponsive",
     Warn,
     Sequence,
-    "Controller accepts connections but does not answer",
+    "Controller accepts connections but does not respond",
 )
 .symptom()
-.fails("no answer");
+.fails("no response");
 
 /// Counts a connection that ends like this. Returns how many have, and whether that has gone on for so long.
 fn count(case: &EventContext, report: &mut Reporter, key: impl std::hash::Hash, long: TimeDelta) -> (u32, bool) {
@@ -116,39 +132,36 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
         (true, true, false) => (
             &SASL_UNANSWERED,
             say!(
-                "{server} did not answer the SASL login before the client closed the connection",
+                "{server} did not respond to SASL authentication before the client closed the connection",
                 server
             ),
             "",
         ),
         (true, true, true) => (
             &SASL_SILENT,
-            say!("{server} does not answer SASL logins", server),
-            "Check its load, and what it asks for credentials (LDAP, OAuth, Kerberos)",
+            say!("{server} does not respond to SASL authentication", server),
+            "Check its load, and the service that verifies credentials (LDAP, OAuth, Kerberos)",
         ),
         (true, false, false) => (
             &SASL_CUT,
-            say!(
-                "{server} closed the connection instead of answering the SASL login",
-                server
-            ),
+            say!("{server} closed the connection during SASL authentication", server),
             "See its log for the reason",
         ),
         (true, false, true) => (
             &SASL_CUT_AGAIN,
-            say!("{server} closes connections instead of answering SASL logins", server),
+            say!("{server} closes connections during SASL authentication", server),
             "See its log for the reason",
         ),
         // A program that ends closes its connections, too, whatever they are doing.
         (false, ..) if count < 2 => return None,
         (false, _, false) => (
             &SASL_UNFINISHED,
-            say!("The client did not finish its SASL login at {server}", server),
+            say!("The client did not complete SASL authentication at {server}", server),
             "See its log: it may lack valid credentials, such as a Kerberos ticket",
         ),
         (false, _, true) => (
             &SASL_NEVER_FINISHED,
-            say!("Clients do not finish their SASL logins at {server}", server),
+            say!("Clients do not complete SASL authentication at {server}", server),
             "See their logs: they may lack valid credentials, such as a Kerberos ticket",
         ),
     };
@@ -184,7 +197,7 @@ fn no_tls(case: &EventContext, report: &mut Reporter) -> Option<()> {
         // On a controller port it is suspicious, whoever uses it.
         report.raise(
             &TLS_UNANSWERED,
-            say!("{server} closed a TLS connection without an answer", server),
+            say!("{server} closed a TLS connection without a response", server),
             "Is the listener plaintext?",
         );
     }
@@ -213,20 +226,20 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (rule, cause, remedy) = match (at_once, lasts) {
         (false, false) => (
             &CLOSED_UNANSWERED,
-            say!("{server} closed the connection instead of answering", server),
+            say!("{server} closed the connection instead of responding", server),
             "Is it stopping? If this repeats: does the listener require SASL, or is the request malformed?",
         ),
         (true, false) => (
             &CLOSED_UNANSWERED,
             say!(
-                "{server} closed the connection instead of answering ApiVersions",
+                "{server} closed the connection instead of responding to ApiVersions",
                 server
             ),
             "Is Kafka stopping there, or is it a load balancer without Kafka behind it?",
         ),
         (false, true) => (
             &CLOSED_UNANSWERED_AGAIN,
-            say!("{server} closes connections instead of answering", server),
+            say!("{server} closes connections instead of responding", server),
             "Does the listener require SASL or TLS? Check `security.protocol`, and the log of the server",
         ),
         (true, true) if is_kafka => (
@@ -235,7 +248,7 @@ fn closes(case: &EventContext, report: &mut Reporter) -> Option<()> {
                 "{server} has served clients, but now closes new connections at once",
                 server
             ),
-            "Has the client too many connections (max.connections.per.ip)? Or is it a load balancer without Kafka behind it any more?",
+            "Does the client have too many connections (max.connections.per.ip)? Or is it a load balancer without Kafka behind it any more?",
         ),
         (true, true) if server.port == ZOOKEEPER => (
             &CLOSED_UNANSWERED_AGAIN,
@@ -265,13 +278,13 @@ fn silent(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (rule, cause, remedy) = match count(case, report, (), TimeDelta::from_secs(5)) {
         (_, true) => (
             &SILENT_CONTROLLER,
-            say!("{server} accepts connections but does not answer", server),
+            say!("{server} accepts connections but does not respond", server),
             "The controller likely hangs: check its process and its load",
         ),
         (_, false) => (
             &GAVE_UP,
             say!(
-                "{server} accepted the connection but did not answer before the client closed it",
+                "{server} accepted the connection but did not respond before the client closed it",
                 server
             ),
             "",

@@ -37,7 +37,7 @@ pub(crate) static UNANSWERED: EventCheck = EventCheck {
     look: unanswered,
 };
 
-static NO_BROKER_FOUND: Rule = first_sign("no_broker_found", "Client likely does not find its first broker")
+static NO_BROKER_FOUND: Rule = first_sign("no_broker_found", "Client likely cannot reach a bootstrap server")
     .symptom()
     .until(OVER_IPV4)
     .fails("not reached");
@@ -56,23 +56,28 @@ static BROKER_UNREACHABLE: Rule = Rule::new("broker_unreachable", Warn, Sequence
 static CONNECTION_REFUSED: Rule = first_sign("connection_refused", "Connection to a controller was refused")
     .symptom()
     .fails("refused");
-static NO_CONTROLLER_FOUND: Rule = first_sign("no_controller_found", "Kafka node likely does not find its controller")
+static NO_CONTROLLER_FOUND: Rule = first_sign("no_controller_found", "Kafka node likely cannot reach its controller")
     .symptom()
     .fails("refused");
-static NOBODY_LISTENS: Rule = Rule::new("nobody_listens", Warn, Sequence, "Controller refuses all connections")
-    .symptom()
-    .fails("refused");
-static SYN_UNANSWERED: Rule = first_sign("syn_unanswered", "Controller did not answer a connection attempt")
-    .symptom()
-    .fails("no answer");
-static NOBODY_ANSWERS: Rule = Rule::new(
-    "nobody_answers",
+static NOBODY_LISTENS: Rule = Rule::new(
+    "controller_refuses_connections",
     Warn,
     Sequence,
-    "Controller does not answer connection attempts",
+    "Controller refuses all connections",
 )
 .symptom()
-.fails("no answer");
+.fails("refused");
+static SYN_UNANSWERED: Rule = first_sign("syn_unanswered", "Controller did not respond to a connection attempt")
+    .symptom()
+    .fails("no response");
+static NOBODY_ANSWERS: Rule = Rule::new(
+    "controller_unreachable",
+    Warn,
+    Sequence,
+    "Controller does not respond to connection attempts",
+)
+.symptom()
+.fails("no response");
 
 /// The address is one of IPv6, and clients have reached its port over IPv4 since.
 pub(crate) const OVER_IPV4: Until = Until::Shown(|subject, found, state| {
@@ -118,8 +123,8 @@ fn only_over_ipv6(case: &EventContext) -> Option<(Sentence, &'static str)> {
     let is_only =
         case.state.names.equals(server.host, b"::1") && servers.failed_at_localhost.get(&server.port).is_none();
     (is_only && !case.known_server().is_up).then(|| {
-        let cause = say!("{server} does not accept connections: the client takes localhost for this IPv6 address", server);
-        (cause, "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. Else it is down")
+        let cause = say!("{server} does not accept connections: the client resolves localhost to this IPv6 address", server);
+        (cause, "The broker may listen only on IPv4: use 127.0.0.1 in bootstrap.servers and advertised.listeners. Otherwise it is down")
     })
 }
 
@@ -139,7 +144,7 @@ fn bootstrap(case: &EventContext, report: &mut Reporter) -> Option<()> {
     // A client that tries 127.0.0.1, too, may take a moment for that.
     let over_ipv6 = only_over_ipv6(case);
     (over_ipv6.is_none() || streak.duration() >= TimeDelta::from_secs(1)).then_some(())?;
-    let (cause, remedy) = over_ipv6.unwrap_or((cause, "Else check its listeners, and firewalls in between"));
+    let (cause, remedy) = over_ipv6.unwrap_or((cause, "Otherwise check its listeners, and firewalls in between"));
     (streak.count >= ATTEMPTS).then(|| report.raise(&NO_BROKER_FOUND, cause, remedy))
 }
 
@@ -171,9 +176,9 @@ fn advertised(case: &EventContext, report: &mut Reporter) -> Option<()> {
     }
     let broker = id.map_or(say!("a broker"), |id| say!("broker {id}", id));
     let (fails, or) = if is_refused {
-        ("refuses", "")
+        ("refuses connections from", "")
     } else {
-        ("does not answer", ", or is a firewall in between")
+        ("does not respond to", ", or is a firewall in between")
     };
     if is_right {
         let cause = say!(
@@ -252,7 +257,7 @@ fn refused(case: &EventContext, report: &mut Reporter) -> Option<()> {
                     .has_other_controller_responded(server, streak.first.time, case.at.time)
                 {
                     true => "Check its process and its log. Another controller leads",
-                    false => "Check its process and its log. No other controller answers",
+                    false => "Check its process and its log. No other controller responds",
                 },
             ),
             _ => (
@@ -315,11 +320,11 @@ fn unanswered(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let suspect = Suspect::controller(case)?;
     let streak = report.count((), &[Goal::Connects(server), Goal::Leader], goes_on(case));
     let lasts = streak.duration() >= WRONG && streak.count >= SYNS && !suspect.is_spared(case, &streak);
-    let cause = say!("{server} does not answer connection attempts", server);
+    let cause = say!("{server} does not respond to connection attempts", server);
     match suspect.kind {
         ServerKind::NearControllerPort(port) if lasts && !suspect.was_up => {
             let cause = say!(
-                "{server} does not answer, a controller here has port {port}: is the port in \
+                "{server} does not respond, a controller here has port {port}: is the port in \
                  controller.quorum.bootstrap.servers wrong?",
                 server,
                 port

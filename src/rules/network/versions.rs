@@ -16,7 +16,7 @@ pub(crate) static ANSWERED: Rules = Rules::of(&RESPONSE).checks(RESPONSE_CHECKS)
 const RESPONSE_CHECKS: &[Check] = &[
     Check::new(
         Rule::new(
-            "version_refused",
+            "api_versions_unsupported",
             Note,
             Response,
             "ApiVersions version is not supported by the server",
@@ -30,12 +30,12 @@ const RESPONSE_CHECKS: &[Check] = &[
     .on_error(UNSUPPORTED_VERSION),
     Check::new(
         Rule::new(
-            "api_versions_refused",
+            "api_versions_failed",
             Error,
             Response,
-            "ApiVersions request was refused",
+            "ApiVersions request was rejected",
         )
-        .fails("refused")
+        .fails("rejected")
         .repeats_error(),
         refused,
     )
@@ -48,14 +48,14 @@ fn version_refused(case: &RuleContext, report: &mut Reporter) {
     report.find_once(
         case.server, case.error_place(),
         None,
-        "The server does not support this version of ApiVersions and answers in v0; the client has to retry with a supported version (KIP-511)", "",
+        "The server does not support this version of ApiVersions and responds in v0; the client has to retry with a supported version (KIP-511)", "",
     );
 }
 
 fn refused(case: &RuleContext, report: &mut Reporter) {
     if let Some((code, place)) = case.error {
         let cause = say!(
-            "The ApiVersions request was refused with {error}",
+            "The ApiVersions request was rejected with {error}",
             error = Argument::Error(code)
         );
         report.find_once((case.server, code), place, None, cause, "");

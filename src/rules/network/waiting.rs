@@ -33,7 +33,7 @@ pub(crate) fn given_up(case: &EventContext) -> Option<u32> {
 pub(crate) fn why_late(call: &Exchange<PendingRequest>) -> &'static str {
     match call.fact.info.produce().is_some_and(|sending| sending.is_acks_all) {
         true => {
-            "With acks=all it waits for its followers: check that they keep up. Else it hangs: check its load, its disks and its log"
+            "With acks=all it waits for its followers: check that they keep up. Otherwise it hangs: check its load, its disks and its log"
         }
         false => "The server likely hangs: check its load, its disks and its log",
     }

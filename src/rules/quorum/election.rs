@@ -38,12 +38,12 @@ const VOTE_CHECKS: &[Check] = &[
         vote_granted,
     ),
     Check::new(
-        Rule::new("vote_refused", Note, Response, "Vote was refused"),
+        Rule::new("vote_rejected", Note, Response, "Vote was rejected"),
         vote_refused,
     ),
     Check::new(
         Rule::new(
-            "candidate_cut_off",
+            "candidate_isolated",
             Warn,
             Sequence,
             "Candidate is cut off from the leader",
@@ -70,7 +70,7 @@ const LEADER_CHECKS: &[Check] = &[
         leader_changed,
     ),
     Check::new(
-        Rule::new("leader_changes_often", Warn, Sequence, "Quorum leader changes often")
+        Rule::new("leader_flapping", Warn, Sequence, "Quorum leader changes often")
             .symptom()
             .until(until::LED),
         leader_changes_often,
@@ -86,7 +86,7 @@ const LEADER_CHECKS: &[Check] = &[
         metadata_lost,
     ),
     Check::new(
-        Rule::new("leader_gave_up", Note, Response, "Leader has resigned"),
+        Rule::new("leader_stepped_down", Note, Response, "Leader has resigned"),
         leader_gave_up,
     ),
     Check::new(
@@ -161,7 +161,7 @@ fn vote_refused(case: &RuleContext, report: &mut Reporter) {
         report.find(
             ByteRange::WHOLE_PDU,
             evidence,
-            say!("Candidate {candidate} was refused: {why}", candidate, why),
+            say!("Candidate {candidate} was rejected: {why}", candidate, why),
             "",
         );
     };
@@ -237,7 +237,7 @@ fn candidate_cut_off(case: &RuleContext, report: &mut Reporter) {
                 leader
             )
             .likely(),
-            "The voters refuse its votes, because they follow that leader",
+            "The voters reject its vote requests, because they follow that leader",
         );
     }
 }
@@ -484,7 +484,7 @@ fn no_leader(case: &RuleContext, report: &mut Reporter) {
     }
     let is_one_epoch = first_epoch == last_epoch.max(epoch_of(&quorum_case));
     if let Some(failed) = quorum_case.quorum.and_then(|quorum| quorum.first_server_error) {
-        let cause = "No leader, because the controllers fail to answer each other";
+        let cause = "No leader, because the controllers fail to respond to each other";
         return report.say(
             ByteRange::WHOLE_PDU,
             Some(failed),
@@ -537,7 +537,7 @@ fn why_nobody_asks_for_votes(case: &RuleContext) -> Option<(&'static str, &'stat
         .max()?;
     Some(match last_at.is_some_and(|last_at| case.now - last_at >= SILENT) {
         true => (
-            "No leader, because no requests for votes are sent: can the voters' host names be resolved?",
+            "No leader, because no Vote requests are sent: can the voters' host names be resolved?",
             "Check the names in --initial-controllers or controller.quorum.voters, and DNS",
         ),
         false => (

@@ -100,7 +100,13 @@ const CHECKS: &[Check] = &[
         authorizer_not_ready,
     ),
     Check::new(
-        Rule::new("quorum_refused", Error, Response, "Controller refused a quorum request").repeats_error(),
+        Rule::new(
+            "quorum_request_failed",
+            Error,
+            Response,
+            "Controller rejected a quorum request",
+        )
+        .repeats_error(),
         otherwise_refused,
     ),
     Check::new(
@@ -113,7 +119,7 @@ const CHECKS: &[Check] = &[
         unknown_epoch,
     ),
     Check::new(
-        Rule::new("snapshot_gone", Note, Response, "Snapshot no longer exists"),
+        Rule::new("snapshot_not_found", Note, Response, "Snapshot no longer exists"),
         snapshot_gone,
     ),
     Check::new(
@@ -249,7 +255,7 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
         }
         Some((_, seen)) => {
             let cause = say!(
-                "Controller {server} refuses cluster id {cluster}, which it accepted before",
+                "Controller {server} rejects cluster id {cluster}, which it accepted before",
                 server,
                 cluster
             );
@@ -272,7 +278,7 @@ fn not_authorized(case: &RuleContext, report: &mut Reporter) {
     let place = answer.place;
     let user = case.user;
     let key = (server_and_node(case, &answer), user.is_some());
-    let lacks = "lacks ClusterAction on the cluster";
+    let lacks = "is not authorized for ClusterAction on the cluster";
     let acls = "Check the controller's ACLs and super.users";
     match (answer.question.node, user) {
         (Some(node), Some(user)) => {
@@ -431,7 +437,7 @@ fn out_of_range(case: &RuleContext, report: &mut Reporter) {
         .node
         .map_or(say!("The node"), |node| say!("Node {node}", node));
     let cause = say!(
-        "{who} wants to read what the leader does not have, and starts over",
+        "{who} requests an offset or position that the leader does not have, and starts over",
         who
     );
     let remedy = "If this repeats, compare the logs of both";
@@ -446,7 +452,7 @@ fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
         let server = case.server;
         let error = Argument::Error(answer.code);
         let key = (server_and_node(case, &answer), answer.code, case.kind.key);
-        let cause = say!("Controller {server} refused the request with {error}", server, error);
+        let cause = say!("Controller {server} rejected the request with {error}", server, error);
         report.find_once(key, answer.place, None, cause, "See its log for the reason");
     }
 }
@@ -549,7 +555,7 @@ fn fenced_epoch(case: &RuleContext, report: &mut Reporter) {
         (Some(_), None) => say!(", and the next one has no leader yet"),
         (None, _) => say!(""),
     };
-    let cause = say!("The epoch of the request is over{then}", then);
+    let cause = say!("The request has a stale epoch{then}", then);
     report.find_once(
         (
             case.server,

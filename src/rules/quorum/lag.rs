@@ -36,7 +36,7 @@ pub(crate) static LOADED: Rules = Rules::of(&FETCH_SNAPSHOT_RESPONSE).checks(SNA
 const FETCH_CHECKS: &[Check] = &[
     Check::new(
         Rule::new(
-            "controller_id_twice",
+            "duplicate_controller_id",
             Error,
             Sequence,
             "Node has the id of a controller",
@@ -44,7 +44,7 @@ const FETCH_CHECKS: &[Check] = &[
         controller_id_twice,
     ),
     Check::new(
-        Rule::new("node_id_twice", Error, Sequence, "Node id is used by two processes"),
+        Rule::new("duplicate_node_id", Error, Sequence, "Node id is used by two processes"),
         node_id_twice,
     ),
     Check::new(
@@ -66,7 +66,7 @@ const FETCH_CHECKS: &[Check] = &[
     ),
     Check::new(
         Rule::new(
-            "removed_voter_goes_on",
+            "removed_voter_running",
             Note,
             Sequence,
             "Removed voter is still running",
@@ -78,13 +78,18 @@ const FETCH_CHECKS: &[Check] = &[
 
 const LEADER_CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("majority_silent", Warn, Sequence, "Most voters have stopped fetching")
-            .until(Until::Shown(has_majority)),
+        Rule::new(
+            "majority_not_fetching",
+            Warn,
+            Sequence,
+            "Most voters have stopped fetching",
+        )
+        .until(Until::Shown(has_majority)),
         majority_silent,
     ),
     Check::new(
         Rule::new(
-            "stops_at_leader",
+            "exits_on_leader_discovery",
             Error,
             Sequence,
             "Node stops when it learns who the leader is",
@@ -94,7 +99,8 @@ const LEADER_CHECKS: &[Check] = &[
 ];
 
 const LOAD_CHECKS: &[Check] = &[Check::new(
-    Rule::new("snapshot_again", Warn, Sequence, "Metadata snapshot never arrives").until(Until::Shown(has_snapshot)),
+    Rule::new("snapshot_fetch_loop", Warn, Sequence, "Metadata snapshot never arrives")
+        .until(Until::Shown(has_snapshot)),
     snapshot_again,
 )];
 
@@ -244,7 +250,7 @@ fn snapshot_again(case: &RuleContext, report: &mut Reporter) {
         return;
     };
     let cause = say!(
-        "Node {node} begins the metadata snapshot again and again: it never arrives in time",
+        "Node {node} keeps restarting the metadata snapshot fetch: it never arrives in time",
         node
     );
     let remedy = "Check the speed of the network, or raise controller.quorum.request.timeout.ms";

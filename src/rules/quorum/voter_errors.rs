@@ -64,7 +64,7 @@ const VOTER_CHECKS: &[Check] = &[
     )
     .on_error(CLUSTER_AUTHORIZATION_FAILED),
     Check::new(
-        Rule::new("voter_change_refused", Error, Response, "Voter change was refused").repeats_error(),
+        Rule::new("voter_change_rejected", Error, Response, "Voter change was rejected").repeats_error(),
         otherwise_refused,
     )
     .on_other_errors(),
@@ -75,7 +75,7 @@ const VOTER_CHECKS: &[Check] = &[
     .on_error(REQUEST_TIMED_OUT),
     Check::new(
         Rule::new(
-            "voter_change_elsewhere",
+            "voter_change_not_leader",
             Note,
             Response,
             "Voter change was sent to a node that is not the leader",
@@ -99,7 +99,7 @@ const CONTROLLER_CHECKS: &[Check] = &[
     .on_other_errors(),
     Check::new(
         Rule::new(
-            "controller_elsewhere",
+            "controller_registration_not_leader",
             Note,
             Response,
             "Controller registers with a node that is not the active controller",
@@ -222,7 +222,7 @@ fn wrong_cluster(case: &RuleContext, report: &mut Reporter) {
 fn not_authorized(case: &RuleContext, report: &mut Reporter) {
     let user = case.user.map(|user| say!("SASL user {user}", user));
     let who = user.unwrap_or(say!("The principal of this connection"));
-    let cause = say!("{who} may not change the voters", who);
+    let cause = say!("{who} is not authorized to change the voters", who);
     let remedy = "It needs Alter on the cluster, or ClusterAction for an update. Check ACLs and super.users";
     report.find_once(key(case), case.error_place(), None, cause, remedy);
 }
@@ -240,7 +240,7 @@ fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
         (Some(voter), Some(said)) => {
             let said = case.name(NameKind::ServerMessage, said);
             let cause = say!(
-                "The change of voter {voter} was refused with {error}: {said}",
+                "The change of voter {voter} was rejected with {error}: {said}",
                 voter,
                 error,
                 said
@@ -248,7 +248,7 @@ fn otherwise_refused(case: &RuleContext, report: &mut Reporter) {
             report.find_once((key(case), code), place, None, cause, "");
         }
         _ => {
-            let cause = say!("The voter change was refused with {error}", error);
+            let cause = say!("The voter change was rejected with {error}", error);
             report.find_once(
                 (key(case), code),
                 place,

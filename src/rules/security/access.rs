@@ -15,7 +15,7 @@ use crate::schema::messages::*;
 
 /// Finds requests that lack an ACL.
 pub(crate) const DENIED: Check = Check::new(
-    Rule::new("access_denied", Error, Response, "Client lacks a right"),
+    Rule::new("access_denied", Error, Response, "Client is not authorized (ACL)"),
     access_denied,
 )
 .explains(CODES);
@@ -46,7 +46,7 @@ const RIGHTS: [(i16, &str); 14] = [
 
 const ADD: &str = "Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce";
 const IDEMPOTENT: &str =
-    "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no right on the cluster is needed";
+    "Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but no cluster ACL is needed";
 
 fn access_denied(case: &RuleContext, report: &mut Reporter) {
     // Changes of the voters have a rule of their own.
@@ -93,8 +93,8 @@ fn missing(case: &RuleContext, refusal: &ResponseError) -> (Sentence, &'static s
     let key = case.kind.key;
     let implied = implied(case, refusal);
     let lacks = |right: &'static str, kind: &'static str, name: Option<Name>| match name {
-        Some(name) => say!("lacks {right} on {kind} {name}", right, kind, name),
-        None => say!("lacks {right} on its {kind}", right, kind),
+        Some(name) => say!("is not authorized for {right} on {kind} {name}", right, kind, name),
+        None => say!("is not authorized for {right} on its {kind}", right, kind),
     };
     match refusal.code {
         TOPIC => {
@@ -114,8 +114,8 @@ fn missing(case: &RuleContext, refusal: &ResponseError) -> (Sentence, &'static s
         _ => {
             let api = schema::api(key).map_or("these", |api| api.name);
             (
-                say!("is not allowed to send {api} requests", api),
-                "It needs a right on the cluster: add an ACL",
+                say!("is not authorized to send {api} requests", api),
+                "Add an ACL on the cluster resource",
             )
         }
     }

@@ -59,12 +59,12 @@ pub(crate) static NAME: EventCheck = EventCheck {
 };
 
 static LOGIN_REFUSED: Rule = Rule::new(
-    "tls_login_refused",
+    "tls_sasl_failed",
     Warn,
     Sequence,
-    "Server likely refuses an encrypted login",
+    "SASL authentication over TLS likely fails",
 )
-.fails("refused");
+.fails("rejected");
 static SASL_REQUIRED: Rule = Rule::new(
     "tls_sasl_required",
     Warn,
@@ -76,9 +76,9 @@ static BROKER_HANGS: Rule = Rule::new(
     "tls_broker_hangs",
     Warn,
     Sequence,
-    "Broker does not answer on encrypted connections",
+    "Broker does not respond on encrypted connections",
 )
-.fails("no answer");
+.fails("no response");
 static IDLE_DROPPED: Rule = Rule::new(
     "tls_idle_dropped",
     Warn,
@@ -94,12 +94,12 @@ static REQUEST_LOST: Rule = Rule::new(
     "Request on an idle encrypted connection does not reach the broker",
 )
 .tier(Tier::ProblemIf(|_, _, _| true))
-.fails("no answer");
+.fails("no response");
 static ADVERTISED_ADDRESS: Rule = Rule::new(
     "tls_advertised_address",
     Warn,
     Sequence,
-    "Clients of TLS cannot reach an address that is likely advertised",
+    "TLS clients cannot reach an address that is likely advertised",
 )
 .until(OVER_IPV4)
 .fails("not reached");
@@ -107,7 +107,7 @@ static BROKER_DOWN: Rule = Rule::new(
     "tls_broker_down",
     Warn,
     Sequence,
-    "Clients of TLS cannot reach a broker any more",
+    "TLS clients cannot reach a broker any more",
 )
 .until(OVER_IPV4)
 .fails("not reached");
@@ -115,7 +115,7 @@ static ADVERTISED_NAME: Rule = Rule::new(
     "tls_advertised_name",
     Warn,
     Sequence,
-    "Clients of TLS cannot resolve a name that is likely advertised",
+    "TLS clients cannot resolve a name that is likely advertised",
 );
 
 /// The most requests up to the end of a login: ApiVersions in two versions, SaslHandshake, and two steps of SCRAM.
@@ -150,12 +150,12 @@ fn login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     (exchange.responses > 1 || (is_held_back && reply.length <= MAX_SHORT_RECORD)).then_some(())?;
     let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
     let cause = say!(
-        "{server} likely refuses the SASL login of {client}",
+        "{server} likely rejects the SASL authentication of {client}",
         server,
         client = case.client
     )
     .likely();
-    let remedy = "It ends the encrypted connection after its first answers. Check user and password (`sasl.jaas.config`), \
+    let remedy = "It ends the encrypted connection after its first responses. Check user and password (`sasl.jaas.config`), \
                   `sasl.mechanism`, and the log of the broker";
     (is_held_back || streak.count >= SEVERAL).then(|| report.raise(&LOGIN_REFUSED, cause, remedy))
 }
@@ -176,9 +176,13 @@ fn no_login(case: &EventContext, report: &mut Reporter) -> Option<()> {
     (exchange.responses <= GREETINGS && ended_at - asked_at <= LOSS_TIMEOUT).then_some(())?;
     let streak = report.count((), &[Goal::Admits(case.server)], goes_on(case));
     let is_again = streak.count >= SEVERAL && case.known_server().accepted_frame > streak.first.frame;
-    let cause = say!("{server} likely requires SASL, but its clients do not log in", server).likely();
+    let cause = say!(
+        "{server} likely requires SASL, but its clients do not authenticate",
+        server
+    )
+    .likely();
     let remedy = "It closes each encrypted connection at its first requests. Set `security.protocol` to SASL_SSL, with \
-                  `sasl.mechanism` and a user. Else see the log of the broker";
+                  `sasl.mechanism` and a user. Otherwise see the log of the broker";
     is_again.then(|| report.raise(&SASL_REQUIRED, cause, remedy))
 }
 
@@ -191,7 +195,7 @@ fn hangs(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let (server, waited) = silent_at_start(case).or_else(|| Some((silent_at_work(case)?, LONG)))?;
     let streak = report.count((), &[Goal::Served(case.server)], goes_on(case));
     let cause = say!(
-        "{server} likely hangs: it receives requests but does not answer",
+        "{server} likely hangs: it receives requests but does not respond",
         server
     )
     .likely();
@@ -305,7 +309,11 @@ fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
     // A broker that restarts refuses connections, too. But then its clients have others to go on with.
     let is_wrong = is_new && (!contact.has_moved_on || (is_local(server) && !is_local(contact.server)));
     (streak.count >= SEVERAL && streak.duration() >= if is_wrong { LOSS_TIMEOUT } else { DOWN }).then_some(())?;
-    let fails = if is_refused { "refuses" } else { "does not answer" };
+    let fails = if is_refused {
+        "refuses connections from"
+    } else {
+        "does not respond to"
+    };
     if is_new {
         let cause = say!(
             "{server} {fails} clients, but {first} likely advertises it",
@@ -313,7 +321,7 @@ fn address(case: &EventContext, report: &mut Reporter) -> Option<()> {
             fails,
             first = contact.server_by_name
         );
-        let remedy = "Check advertised.listeners of all brokers: clients must be able to reach each of them. Else that broker is down";
+        let remedy = "Check advertised.listeners of all brokers: clients must be able to reach each of them. Otherwise that broker is down";
         report.raise(&ADVERTISED_ADDRESS, cause.likely(), remedy);
     } else if is_alike {
         let server = state.encrypted.servers.get(&server).copied().unwrap_or(server);
@@ -341,7 +349,7 @@ fn name(case: &EventContext, report: &mut Reporter) -> Option<()> {
     ((is_brokers || !contact.has_moved_on) && case.at.time - since >= AGAIN).then_some(())?;
     report.count(name, &[Goal::Connects(Endpoint::host_only(name))], |_| true);
     let cause = say!(
-        "{server} likely advertises {name}, which the name server does not know",
+        "{server} likely advertises {name}, which DNS cannot resolve",
         server = contact.server_by_name,
         name
     );

@@ -44,7 +44,7 @@ const MECHANISM_CHECKS: &[Check] = &[
             Response,
             "SASL mechanism is not enabled on the server",
         )
-        .fails("refused"),
+        .fails("rejected"),
         mechanism_refused,
     )
     .on_error(UNSUPPORTED_SASL_MECHANISM),
@@ -53,16 +53,16 @@ const MECHANISM_CHECKS: &[Check] = &[
             "sasl_not_used",
             Error,
             Response,
-            "Client logs in to a listener without SASL",
+            "Client uses SASL on a listener without SASL",
         )
-        .fails("refused"),
+        .fails("rejected"),
         listener_without_sasl,
     )
     .on_error(ILLEGAL_SASL_STATE),
 ];
 
 const LOGIN_CHECKS: &[Check] = &[Check::new(
-    Rule::new("sasl_failed", Error, Response, "SASL authentication failed").fails("refused"),
+    Rule::new("sasl_failed", Error, Response, "SASL authentication failed").fails("rejected"),
     login_refused,
 )
 .on_error(SASL_AUTHENTICATION_FAILED)];
@@ -72,7 +72,7 @@ const TOKEN_CHECKS: &[Check] = &[Check::new(
         "sasl_token_expired",
         Warn,
         Request,
-        "Login with a token that has expired",
+        "Authentication with an expired token",
     )
     .until(Until::Succeeds),
     token_expired,
@@ -134,7 +134,7 @@ fn mechanism_refused(case: &RuleContext, report: &mut Reporter) {
 
 fn listener_without_sasl(case: &RuleContext, report: &mut Reporter) {
     let server = case.server;
-    let cause = say!("{server} does not use SASL, but a client logs in", server);
+    let cause = say!("{server} does not use SASL, but a client tries to authenticate", server);
     let remedy = "Check `security.protocol` of the client: this listener needs PLAINTEXT or SSL";
     report.find_once(case.server, case.error_place(), None, cause, remedy);
 }
@@ -204,7 +204,7 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
     {
         let who = user.map_or(say!("The controller"), |user| say!("SASL user {user}", user));
         let cause = say!(
-            "{who} was refused: SCRAM passwords are in the metadata log, and there is no leader yet",
+            "{who} failed to authenticate: SCRAM passwords are in the metadata log, and there is no leader yet",
             who
         );
         let remedy =
@@ -214,15 +214,15 @@ fn login_refused(case: &RuleContext, report: &mut Reporter) {
     let is_known = user.is_some_and(|user| case.state.clients.users.get(&user).is_some());
     if is_known && needs_log(case) && is_quorum_silent(case) {
         let cause = say!(
-            "SCRAM logins that worked are refused: the passwords are in the metadata log, and there is likely no leader"
+            "SCRAM authentication worked earlier but now fails: the passwords are in the metadata log, and there is likely no leader"
         )
         .likely();
         let remedy = "Were all controllers down at once? Use PLAIN or mutual TLS between them";
         return report.find_once(key, place, None, cause, remedy);
     }
     let cause = match user {
-        Some(user) if is_known => say!("SASL user {user} was refused, but has logged in before", user),
-        Some(user) => say!("SASL user {user} was refused", user),
+        Some(user) if is_known => say!("SASL user {user} failed to authenticate, but succeeded earlier", user),
+        Some(user) => say!("SASL user {user} failed to authenticate", user),
         None => say!("SASL authentication failed"),
     };
     let check = what_to_check(case, is_known);
@@ -237,15 +237,22 @@ fn repeated_nonce(case: &RuleContext) -> (Sentence, &'static str) {
     let who = case
         .session
         .user
-        .map_or(say!("The SASL login"), |user| say!("SASL user {user}", user));
+        .map_or(say!("The client"), |user| say!("SASL user {user}", user));
     match case.session.api_versions.is_some_and(|offer| offer.is_kafka_4) {
         true => (
-            say!("{who} was refused because its librdkafka repeats the SCRAM nonce", who),
-            "Upgrade librdkafka to 2.6.1 or newer. The password may be right: Kafka 4 refuses this login with any",
+            say!(
+                "{who} failed to authenticate because its librdkafka repeats the SCRAM nonce",
+                who
+            ),
+            "Upgrade librdkafka to 2.6.1 or newer. The password may be right: Kafka 4 rejects this client with any password",
         ),
         false => (
-            say!("{who} was refused: is the password wrong, or librdkafka too old?", who).symptom(),
-            "It repeats the SCRAM nonce, which Kafka refuses from 3.8.1 on: upgrade it to 2.6.1 or newer. Else check user and password",
+            say!(
+                "{who} failed to authenticate: is the password wrong, or librdkafka too old?",
+                who
+            )
+            .symptom(),
+            "It repeats the SCRAM nonce, which Kafka rejects from 3.8.1 on: upgrade it to 2.6.1 or newer. Otherwise check user and password",
         ),
     }
 }
@@ -271,7 +278,7 @@ fn report_expired(late: TimeDelta, place: ByteRange, case: &RuleContext, report:
         place,
         None,
         say!(
-            "The OAUTHBEARER token had expired {late} {unit} before this login",
+            "The OAUTHBEARER token had expired {late} {unit} before this authentication",
             late = Argument::Measure(late),
             unit
         ),
@@ -291,10 +298,10 @@ fn session_expired(case: &RuleContext, report: &mut Reporter) {
         ByteRange::WHOLE_PDU,
         Some(seen),
         say!(
-            "The SASL session{whose} is over: the server closes the connection",
+            "The SASL session{whose} has expired: the server closes the connection",
             whose
         ),
-        "The client must log in again in time (KIP-368)",
+        "The client must re-authenticate in time (KIP-368)",
     );
 }
 

@@ -91,7 +91,7 @@ fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
         TlsFailureCause::ClientCertificate => match out_of_date(failure, Endpoint::host_only(client), case) {
             Some(words) => return words,
             None => (
-                say!("{server} refuses the certificate of {client}", server, client).symptom(),
+                say!("{server} rejects the certificate of {client}", server, client).symptom(),
                 "Does the truststore of the server have its CA, and is it still valid? See the log of the server",
             ),
         },
@@ -101,7 +101,7 @@ fn explain(failure: &TlsFailure, case: &EventContext) -> (Sentence, Sentence) {
                 client,
                 server
             ),
-            "Its keystore has none, or none whose authority (CA) is in the truststore of this server",
+            "Its keystore has none, or none whose CA is in the truststore of this server",
         ),
         TlsFailureCause::NoCommonVersionOrCipher if failure.alert == Some(alert::PROTOCOL_VERSION) => (
             say!(
@@ -127,7 +127,7 @@ fn server_certificate(failure: &TlsFailure, case: &EventContext) -> (Sentence, S
     let server = case.server;
     let client = Argument::Party(case.client.host);
     let name = |host: &str| case.state.names.intern(NameKind::Host, host.as_bytes());
-    let refuses = say!("{client} refuses the certificate of {server}", client, server);
+    let refuses = say!("{client} rejects the certificate of {server}", client, server);
     let is_other = |certificate: &&Certificate| {
         !certificate.names.is_empty()
             && failure

@@ -125,7 +125,7 @@ pub(super) fn with_several(state: &State) -> impl Fn(ClientKey) -> bool + use<> 
 /// What helps a consumer that is slow itself.
 pub(super) const fn faster(has_several: bool) -> &'static str {
     match has_several {
-        true => "Handle records faster, or add consumers: it reads several partitions",
-        false => "Handle records faster. A partition has only one consumer, so more of them need more partitions",
+        true => "Process records faster, or add consumers: it reads several partitions",
+        false => "Process records faster. A partition has only one consumer, so more of them need more partitions",
     }
 }

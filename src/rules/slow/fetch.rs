@@ -19,14 +19,14 @@ use crate::state::latency::breakdown::{ConnectionRole, FetchCounters, Phase};
 
 /// Finds requests that wait until a Fetch request on their connection has waited for records.
 pub(crate) static BEHIND_FETCH: EndCheck = EndCheck {
-    rule: cause("behind_long_poll", "Requests wait behind a Fetch request"),
+    rule: cause("behind_long_poll", "Requests wait behind a long poll"),
     look: behind_fetch,
 };
 /// Finds consumers that make the broker hold records back.
 pub(crate) static MIN_BYTES: EndCheck = EndCheck {
     rule: cause(
-        "fetch_waits_for_bytes",
-        "Broker holds records back until there are enough",
+        "fetch_min_bytes_delay",
+        "Broker delays records until fetch.min.bytes is reached",
     ),
     look: min_bytes,
 };
@@ -219,7 +219,7 @@ fn slow_consumer(state: &State, _: &Journal) -> Vec<Conclusion> {
                     who = consumer(client),
                     share
                 ),
-                "librdkafka does that when its queue is full: lower fetch.queue.backoff.ms. Else look at what the application does",
+                "librdkafka does that when its queue is full: lower fetch.queue.backoff.ms. Otherwise look at what the application does",
             ),
             false => (
                 say!(

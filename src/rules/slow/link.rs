@@ -18,18 +18,21 @@ pub(crate) static LOSS: EndCheck = EndCheck {
 };
 /// Finds clients that leave their socket full.
 pub(crate) static UNREAD: EndCheck = EndCheck {
-    rule: cause("socket_unread", "Client does not read its socket"),
+    rule: cause(
+        "zero_window",
+        "Client advertises a zero window: it does not read its socket",
+    ),
     look: unread,
 };
 /// Finds transfers that a window or a buffer limits.
 pub(crate) static WINDOW: EndCheck = EndCheck {
-    rule: cause("window_limits", "Socket buffer is too small for the round trip"),
+    rule: cause("window_too_small", "Socket buffer is too small for the round trip"),
     look: window,
 };
 /// Finds clients whose small requests wait for acknowledgments.
 pub(crate) static NAGLE: EndCheck = EndCheck {
     rule: cause(
-        "nagle_delays",
+        "nagle_delay",
         "Small requests wait for the acknowledgment of earlier ones",
     ),
     look: nagle,
@@ -56,13 +59,13 @@ fn loss(state: &State, _: &Journal) -> Vec<Conclusion> {
         );
         let remedy = match it.phases.percent(&[Phase::Transfer]) >= 30 {
             true => say!(
-                "Is the link full? It carries {speed} a second here: compress the records, or send less. Else look for drops (ip -s link)",
+                "Is the link full? It carries {speed} per second here: compress the records, or send less. Otherwise look for drops (ip -s link)",
                 speed = Argument::Size(
                     (it.sent.continuation_bytes.max(it.received.continuation_bytes) as f64
                         / it.phases.captured().as_secs_f64()) as i64
                 )
             ),
-            false => "Look for drops on the way, and at both hosts (ip -s link). No setting of Kafka helps".into(),
+            false => "Look for drops on the way, and at both hosts (ip -s link). No Kafka setting helps".into(),
         };
         it.conclude(cause, remedy)
             .problem_if(it.phases[Phase::Retransmission] * 2 >= TimeDelta::from_secs(1))
@@ -78,7 +81,7 @@ fn unread(state: &State, _: &Journal) -> Vec<Conclusion> {
         let who = the_client(it.key.client);
         let share = it.percent(&[Phase::ClientZeroWindow]);
         let cause = say!(
-            "{who} does not read the responses that have arrived: its receive window is closed {share} % of the time",
+            "{who} does not read the responses that have arrived: it advertises a zero window {share} % of the time",
             who,
             share
         );
@@ -114,7 +117,7 @@ fn window(state: &State, _: &Journal) -> Vec<Conclusion> {
         let bytes = Argument::Size(bytes);
         let round_trip = Argument::Time(round_trip);
         let cause = say!(
-            "{who} {does} only {bytes} per round trip of {round_trip}, {speed} a second: {why}",
+            "{who} {does} only {bytes} per round trip of {round_trip}, {speed} per second: {why}",
             who,
             does,
             bytes,
@@ -141,7 +144,7 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
     let has_pauses = traffic.ack_wait_time * 3 >= traffic.transfer_time;
     Some(match scale {
         WindowScale::Off if bytes > 40_000 => (
-            say!("TCP does not scale its windows"),
+            say!("TCP window scaling is off"),
             "Turn on net.ipv4.tcp_window_scaling at both hosts. A firewall on the way may remove the option".into(),
         ),
         WindowScale::Shift(bits) if bytes * 10 >= (window << bits.min(14)) * 7 => (

@@ -15,7 +15,7 @@ use crate::state::occurrences::Occurrences;
 
 /// Finds producers that send a record only when the one before is written.
 pub(crate) static EACH_RECORD: EndCheck = EndCheck {
-    rule: cause("waits_for_each_record", "Producer waits for each record"),
+    rule: cause("synchronous_send", "Producer sends synchronously, one record at a time"),
     look: each_record,
 };
 /// Finds producers with a transaction for each record.
@@ -25,17 +25,17 @@ pub(crate) static EACH_TRANSACTION: EndCheck = EndCheck {
 };
 /// Finds producers that hold records back for long.
 pub(crate) static LINGERS: EndCheck = EndCheck {
-    rule: cause("records_linger", "Producer holds records back before it sends them"),
+    rule: cause("linger_delay", "Producer holds records back before it sends them"),
     look: lingers,
 };
 /// Finds consumers that commit each record.
 pub(crate) static EACH_COMMIT: EndCheck = EndCheck {
-    rule: cause("commits_each_record", "Consumer commits after each record"),
+    rule: cause("commit_per_record", "Consumer commits after each record"),
     look: each_commit,
 };
 /// Finds clients that ask for metadata all the time.
 pub(crate) static LOOKUPS: EndCheck = EndCheck {
-    rule: cause("metadata_storm", "Client asks for metadata many times a second"),
+    rule: cause("metadata_storm", "Client requests metadata many times per second"),
     look: lookups,
 };
 
@@ -80,18 +80,18 @@ fn each_record(state: &State, _: &Journal) -> Vec<Conclusion> {
             None => say!("because each takes {each}", each = Argument::Time(each)),
         };
         let cause = say!(
-            "{who} waits for each record before it sends the next: {records} a second {why}",
+            "{who} waits for each record before it sends the next: {records} per second {why}",
             who = the_client(client),
             records,
             why
         );
-        let remedy = "Do not flush or wait after each send: send asynchronously, or many records in one call";
+        let remedy = "Do not flush or wait after each send: send asynchronously, or in batches";
         let is_sure = !it.cadence.is_needed;
         let cause = if is_sure {
             cause
         } else {
             say!(
-                "{cause}. Or it is near, and sends by a timer: a capture with the start of its connection tells",
+                "{cause}. Or it is close to the broker and sends on a timer: capture the start of its connection to tell which",
                 cause
             )
             .likely()
@@ -109,7 +109,7 @@ fn each_transaction(state: &State, _: &Journal) -> Vec<Conclusion> {
     let conclude = |(client, it): (ClientKey, &ProducePattern)| {
         let records = rate(it.transactions.into(), it.responses.duration());
         let cause = say!(
-            "{who} has a transaction for each record, and finishes {records} a second",
+            "{who} has a transaction for each record, and finishes {records} per second",
             who = the_client(client),
             records
         );
@@ -117,7 +117,7 @@ fn each_transaction(state: &State, _: &Journal) -> Vec<Conclusion> {
             Who::Client(client),
             it.responses,
             cause,
-            "Write many records in one transaction",
+            "Produce many records in one transaction",
         )
         .problem_if(fill(it.busy, &it.responses))
     };
@@ -169,7 +169,7 @@ fn each_commit(state: &State, _: &Journal) -> Vec<Conclusion> {
         let records = rate(it.responses.count.into(), it.responses.duration());
         let each = Argument::Time(it.busy / i64::from(it.responses.count - 1));
         let cause = say!(
-            "{who} commits after each record: {records} a second, at {each} for a commit",
+            "{who} commits after each record: {records} per second, at {each} for a commit",
             who = consumer(client),
             records,
             each
@@ -195,12 +195,12 @@ fn lookups(state: &State, _: &Journal) -> Vec<Conclusion> {
         let requests = rate(seen.count.into(), seen.duration());
         let share = Argument::Measure(busy.percent_of(seen.duration()));
         let cause = say!(
-            "{who} asks for metadata {requests} times a second, which takes {share} % of its time",
+            "{who} requests metadata {requests} times per second, which takes {share} % of its time",
             who = the_client(client),
             requests,
             share
         );
-        let remedy = "Does it look up the topic before each send, or make a new client for each? Keep one, and let it cache the metadata";
+        let remedy = "Does it look up the topic before each send, or create a new client for each? Keep one, and let it cache the metadata";
         Some(
             Conclusion::of(Who::Client(client), seen, cause, remedy)
                 .problem_if(habits.produce.is_some() && fill(busy * 2, &seen)),

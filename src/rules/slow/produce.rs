@@ -13,17 +13,17 @@ use crate::state::latency::breakdown::{ConnectionRole, NOTICEABLE_DELAY, Phase, 
 
 /// Finds followers for which writes wait.
 pub(crate) static FOLLOWER: EndCheck = EndCheck {
-    rule: cause("follower_slow", "Writes wait for one follower"),
+    rule: cause("follower_slow", "Produce requests wait for one slow follower"),
     look: follower,
 };
 /// Finds producers that send more requests than the broker finishes.
 pub(crate) static QUEUE: EndCheck = EndCheck {
-    rule: cause("requests_queue_up", "Produce requests wait behind each other"),
+    rule: cause("request_queueing", "Produce requests wait behind each other"),
     look: queue,
 };
 /// Finds brokers that take long for each write.
 pub(crate) static BROKER: EndCheck = EndCheck {
-    rule: cause("writes_slow", "Broker takes long for each write"),
+    rule: cause("produce_slow", "Broker is slow to process Produce requests"),
     look: broker,
 };
 
@@ -108,7 +108,7 @@ fn follower(state: &State, _: &Journal) -> Vec<Conclusion> {
         let time = Argument::Time(time);
         let service = Argument::Time(it.service);
         let cause = say!(
-            "Writes of {client} wait for follower {follower} (acks=all): it takes {time} of the {service} that each one needs",
+            "Produce requests of {client} wait for follower {follower} (acks=all): it takes {time} of the {service} that each one needs",
             client,
             follower,
             time,
@@ -136,7 +136,7 @@ fn queue(state: &State, _: &Journal) -> Vec<Conclusion> {
             _ => say!(", with {records} records in each", records = Argument::Measure(records)),
         });
         let cause = say!(
-            "Requests of {client} queue up for {queue}: it sends more than the {requests} a second that a broker serves on one connection{each}",
+            "Requests of {client} queue up for {queue}: it sends more than the {requests} per second that a broker serves on one connection{each}",
             client,
             queue,
             requests,
@@ -174,7 +174,7 @@ fn broker(state: &State, _: &Journal) -> Vec<Conclusion> {
         let fewer = (queued.is_some() && compared.is_none())
             .then(|| say!(". Fewer, larger requests help, too: raise `linger.ms`"));
         let cause = say!(
-            "{server} takes {service} for each write of {client}{compared}{queued}",
+            "{server} takes {service} for each Produce request of {client}{compared}{queued}",
             server,
             service,
             client,

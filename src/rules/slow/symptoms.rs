@@ -19,14 +19,14 @@ use crate::state::latency::breakdown::{ConnectionRole, Phase, PhaseTimes};
 /// Finds consumers whose lag grows.
 pub(crate) static BACKLOG: EndCheck = EndCheck {
     rule: symptom(
-        "backlog_grows",
-        "Consumer handles records more slowly than others write",
+        "backlog_growing",
+        "Consumer processes records more slowly than they are produced",
     ),
     look: backlog,
 };
 /// Finds calls that take seconds.
 pub(crate) static SLOW_CALLS: EndCheck = EndCheck {
-    rule: symptom("calls_slow", "Calls take seconds"),
+    rule: symptom("high_latency", "Request latency is several seconds"),
     look: slow_calls,
 };
 
@@ -52,15 +52,15 @@ fn owner(shares: &PhaseTimes, of: &AssessedBreakdown, state: &State) -> (Sentenc
             "The link may be full, or one side slow to read or write. Compress the records, and compare with a capture at the other end",
         ),
         Phase::Retransmission => (
-            say!("in the wait for retransmissions"),
+            say!("waiting for retransmits"),
             "Look for drops on the way, and at both hosts (ip -s link)",
         ),
         Phase::Queue => (
             say!("behind earlier requests on the connection"),
-            "Send fewer, larger requests. The table time shows what the earlier ones wait for",
+            "Send fewer, larger requests. The latency breakdown (--table latency) shows what the earlier ones wait for",
         ),
         Phase::SlowFollower => (
-            say!("in the wait for a follower"),
+            say!("waiting for a follower"),
             "Check the load of the followers, and their links to the leader",
         ),
         _ => (say!("at {server}", server), of.where_to_look(state)),
@@ -118,7 +118,7 @@ fn slow_calls(state: &State, _: &Journal) -> Vec<Conclusion> {
         let (longest, api) = slow.longest;
         let (why, remedy) = owner(&slow.phases, &it, state);
         let cause = say!(
-            "Calls of {client} take {each}, and {api} up to {longest}. {why}",
+            "Requests of {client} take {each}, and {api} up to {longest}. {why}",
             client,
             each,
             api = api_name(api),

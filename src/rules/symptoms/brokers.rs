@@ -35,7 +35,13 @@ pub(crate) static NOT_ACCEPTED: EndCheck = EndCheck {
 };
 /// Finds brokers whose heartbeats have stopped.
 pub(crate) static SILENT: EndCheck = EndCheck {
-    rule: Rule::new("broker_silent", Warn, Sequence, "Broker sends no heartbeats any more").symptom(),
+    rule: Rule::new(
+        "heartbeats_stopped",
+        Warn,
+        Sequence,
+        "Broker has stopped sending heartbeats",
+    )
+    .symptom(),
     look: silent,
 };
 /// Finds brokers that have left in order.

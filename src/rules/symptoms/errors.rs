@@ -27,17 +27,17 @@ pub(crate) static REFUSED: Rules = Rules::of_each(&RESPONSE_IDS)
 
 const CHECKS: &[Check] = &[
     Check::new(
-        Rule::new("call_refused", Warn, Response, "Request was refused").repeats_error(),
+        Rule::new("request_failed", Warn, Response, "Request failed").repeats_error(),
         refused,
     ),
     Check::new(RETRIED, retried).later(&KEEPS_FAILING),
     Check::new(OFTEN_FAILS, often_fails),
     Check::new(
         Rule::new(
-            "answer_expected",
+            "expected_error",
             Note,
             Response,
-            "Request gets an error that clients reckon with",
+            "Request failed with an error that clients expect",
         )
         .repeats_error()
         .until(Until::Succeeds)
@@ -47,31 +47,20 @@ const CHECKS: &[Check] = &[
 ];
 
 const RETRIED: Rule = Rule::new(
-    "call_retried",
+    "retriable_error",
     Note,
     Response,
-    "Request was refused with an error that may pass",
+    "Request failed with a retriable error",
 )
 .repeats_error()
 .until(Until::Succeeds)
 .tier(Tier::ProblemIf(has_given_up));
-const KEEPS_FAILING: Rule = Rule::new(
-    "call_keeps_failing",
-    Warn,
-    Response,
-    "Request is refused again and again",
-)
-.repeats_error();
+const KEEPS_FAILING: Rule = Rule::new("request_keeps_failing", Warn, Response, "Request keeps failing").repeats_error();
 
-const OFTEN_FAILS: Rule = Rule::new(
-    "call_often_fails",
-    Warn,
-    Response,
-    "Request is often refused, and succeeds in between",
-)
-.repeats_error()
-.depth(Depth::Partition)
-.until(Until::Shown(|_, streak, state| state.now - streak.last.time > NOTABLE));
+const OFTEN_FAILS: Rule = Rule::new("request_often_fails", Warn, Response, "Request fails intermittently")
+    .repeats_error()
+    .depth(Depth::Partition)
+    .until(Until::Shown(|_, streak, state| state.now - streak.last.time > NOTABLE));
 
 /// The errors of a cluster in which partitions move and transactions follow each other. The next attempt may go to a broker that the
 /// capture does not have.
@@ -232,14 +221,17 @@ fn cause(case: &RuleContext, refusal: &ResponseError, fails: Sentence) -> Senten
 }
 
 /// Kafka's name of the error, by which people search, and where to look.
-fn remedy(refusal: &ResponseError, may_pass: bool) -> Sentence {
-    let error = Argument::Error(refusal.code);
-    let look = known(refusal).remedy;
-    match may_pass {
-        _ if look.is_empty() => say!("Kafka calls this {error}", error),
-        true => say!("Kafka calls this {error}, and it may pass. {look}", error, look),
-        false => say!("Kafka calls this {error}. {look}", error, look),
+fn remedy(refusal: &ResponseError, is_retriable: bool) -> Sentence {
+    let advice = known(refusal).remedy;
+    if advice.is_empty() {
+        return say!("The error is {error}", error = Argument::Error(refusal.code));
     }
+    let error = if is_retriable {
+        Argument::RetriableError(refusal.code)
+    } else {
+        Argument::Error(refusal.code)
+    };
+    say!("The error is {error}. {advice}", error, advice)
 }
 
 /// The client has tried for a while in vain, and has then closed all its connections.

@@ -40,7 +40,7 @@ pub(crate) static IDLE: EndCheck = EndCheck {
 };
 /// Finds those of which that is not sure yet.
 pub(crate) static PAUSES: EndCheck = EndCheck {
-    rule: note("member_pauses", "Capture ends while a consumer does not fetch").symptom(),
+    rule: note("member_paused", "Capture ends while a consumer does not fetch").symptom(),
     look: |state, _| idle(state, false),
 };
 /// Finds members without partitions.
@@ -50,26 +50,26 @@ pub(crate) static SPARE: EndCheck = EndCheck {
 };
 /// Finds rebalances that do not end.
 pub(crate) static REBALANCE_HANGS: EndCheck = EndCheck {
-    rule: Rule::new("rebalance_hangs", Warn, Sequence, "Group does not finish its rebalance")
+    rule: Rule::new("rebalance_stuck", Warn, Sequence, "Group does not finish its rebalance")
         .symptom()
         .depth(Depth::Group),
     look: rebalance_hangs,
 };
 /// Finds groups that rebalance until the end.
 pub(crate) static RESTLESS: EndCheck = EndCheck {
-    rule: Rule::new("group_restless", Warn, Sequence, "Group rebalances again and again")
+    rule: Rule::new("rebalance_storm", Warn, Sequence, "Group keeps rebalancing")
         .symptom()
         .depth(Depth::Group),
     look: |state, _| restless(state, true),
 };
 /// Finds those that get on all the same.
 pub(crate) static BUSY: EndCheck = EndCheck {
-    rule: note("group_rebalances_often", "Group rebalances often").symptom(),
+    rule: note("frequent_rebalances", "Group rebalances often").symptom(),
     look: |state, _| restless(state, false),
 };
 /// Finds groups whose members have all ended without leaving.
 pub(crate) static DESERTED: EndCheck = EndCheck {
-    rule: Rule::new("group_deserted", Warn, Sequence, "Group has lost its last consumer")
+    rule: Rule::new("group_abandoned", Warn, Sequence, "Group has lost its last consumer")
         .symptom()
         .depth(Depth::Client),
     look: deserted,
@@ -223,7 +223,7 @@ fn restless(state: &State, is_trouble: bool) -> Vec<Conclusion> {
                 .is_some_and(|it| it.join_count > SEVERAL)
         };
         let cause = say!(
-            "Group {group} does not become stable: it distributes its partitions anew again and again",
+            "Group {group} does not become stable: it keeps rebalancing",
             group = name
         );
         let remedy = "Unless its consumers are being deployed, look for one that keeps restarting or timing out, or that changes its subscription";
@@ -258,7 +258,7 @@ fn deserted(state: &State, _: &Journal) -> Vec<Conclusion> {
             .find(is_written)
             .filter(|_| has_ended)?;
         let cause = say!(
-            "Group {group} has no consumer any more: {client} has ended without leaving, while records are written to {target}",
+            "Group {group} has no consumer any more: {client} exited without leaving, while records are produced to {target}",
             group = name,
             client = last.client,
             target

@@ -32,24 +32,24 @@ pub(crate) static STANDS: EndCheck = EndCheck {
 };
 /// Finds groups that have committed regularly, and no longer do.
 pub(crate) static STOPS: EndCheck = EndCheck {
-    rule: of_partition("commits_stop", "Group gets records but commits nothing any more"),
+    rule: of_partition("commits_stopped", "Group gets records but no longer commits"),
     look: stops,
 };
 /// Finds groups whose consumers start at the same offset again and again.
 pub(crate) static RESTARTS: EndCheck = EndCheck {
-    rule: of_partition("group_restarts", "Consumers start at the same offset again and again"),
+    rule: of_partition("consumer_restart_loop", "Consumers keep restarting at the same offset"),
     look: restarts,
 };
 /// Finds groups whose committed offset goes back.
 pub(crate) static GOES_BACK: EndCheck = EndCheck {
-    rule: of_partition("offset_goes_back", "Group commits a lower offset than before").tier(Tier::ProblemIf(
+    rule: of_partition("offset_rewind", "Group commits a lower offset than before").tier(Tier::ProblemIf(
         |_, streak, state| streak.count >= SEVERAL && state.now - streak.last.time < LASTING,
     )),
     look: goes_back,
 };
 /// Finds consumers that fetch the same records again and again.
 pub(crate) static REWINDS: EndCheck = EndCheck {
-    rule: of_partition("reads_again", "Consumer fetches the same records again and again")
+    rule: of_partition("refetch_loop", "Consumer keeps fetching the same records")
         .tier(Tier::ProblemIf(|_, streak, _| streak.duration() >= LASTING)),
     look: rewinds,
 };
@@ -134,7 +134,7 @@ impl<'a> Writers<'a> {
             ),
             Some((odd, RecordDefect::Compressed(codec))) if odd == offset && !knows_codecs => (
                 symptom,
-                say!("The batch there is compressed with {codec}: can its library read that? Else see the log of the consumer", codec = codec.name()),
+                say!("The batch there is compressed with {codec}: can its library read that? Otherwise see the log of the consumer", codec = codec.name()),
             ),
             _ => (symptom, "Unless it has paused the partition, it may fail or hang on a record there, or find it too large: see the log of the consumer".into()),
         }
@@ -151,7 +151,7 @@ impl<'a> Writers<'a> {
         };
         let writer = self.1.get_or_init(all).get(&(target, offset))?;
         Some(say!(
-            ", which {writer} has written,",
+            ", which {writer} produced,",
             writer = writer.id.unwrap_or(writer.host)
         ))
     }
@@ -167,7 +167,7 @@ fn stands(state: &State, _: &Journal) -> Vec<Conclusion> {
             .filter(|_| seen.count >= SEVERAL && seen.duration() >= NOTABLE)?;
         let reading = state.consumed.get(&(client, target));
         let stuck = stuck(group, target, committed.offset, reading);
-        let symptom = say!("{stuck}: {client} commits this offset again and again", stuck, client);
+        let symptom = say!("{stuck}: {client} keeps committing this offset", stuck, client);
         let (cause, remedy) = writers.explain(symptom, (client, target), committed.offset);
         Some(Conclusion::of(Who::Client(client), seen, cause, remedy).about(target))
     };
@@ -193,7 +193,7 @@ fn stops(state: &State, _: &Journal) -> Vec<Conclusion> {
         (is_regular && seen.duration() >= LASTING.max(longest * 3) && is_heard()).then_some(())?;
         let stuck = stuck(group, target, offset, state.consumed.get(&(client, target)));
         let (cause, remedy) = writers.explain(
-            say!("{stuck}: {client} fetches, but commits nothing any more", stuck, client),
+            say!("{stuck}: {client} fetches, but no longer commits", stuck, client),
             (client, target),
             offset,
         );
@@ -229,7 +229,7 @@ fn restarts(state: &State, _: &Journal) -> Vec<Conclusion> {
         let reading = Some(state.consumed.get(&(client, target))).filter(|_| goes_on(&seen, client, state))?;
         let stuck = stuck(group, target, offset, reading);
         let symptom = say!(
-            "{stuck}: its consumers start there again and again, and commit nothing beyond it",
+            "{stuck}: its consumers keep restarting there, and commit nothing beyond it",
             stuck
         );
         let (cause, remedy) = writers.explain(symptom, (client, target), offset);
@@ -243,7 +243,7 @@ fn goes_back(state: &State, _: &Journal) -> Vec<Conclusion> {
         let seen = **progress.backward_commits.as_ref()?;
         let (client, _) = progress.committed?.by?;
         let cause = say!(
-            "Group {group} has committed a lower offset of {target} than before, so records may be read twice",
+            "Group {group} has committed a lower offset of {target} than before, so records may be consumed twice",
             group,
             target
         );
@@ -262,7 +262,7 @@ fn rewinds(state: &State, _: &Journal) -> Vec<Conclusion> {
         } = **reading.rewinds.as_ref()?;
         (seen.duration() >= NOTABLE && goes_on(&seen, client, state)).then_some(())?;
         let symptom = say!(
-            "{who} is stuck at {place}: it fetches these records again and again",
+            "{who} is stuck at {place}: it keeps fetching these records",
             who = consumer(client),
             place = place(target, offset)
         );

@@ -10,9 +10,9 @@ use crate::schema::messages::*;
 /// What producers and consumers want to do with a topic or partition.
 const USES: [(i16, &str); 10] = [
     (DESCRIBE_TOPIC_PARTITIONS_REQUEST.key, "find"),
-    (PRODUCE_REQUEST.key, "write to"),
-    (FETCH_REQUEST.key, "read"),
-    (SHARE_FETCH_REQUEST.key, "read"),
+    (PRODUCE_REQUEST.key, "produce to"),
+    (FETCH_REQUEST.key, "consume"),
+    (SHARE_FETCH_REQUEST.key, "consume"),
     (SHARE_ACKNOWLEDGE_REQUEST.key, "acknowledge records of"),
     (LIST_OFFSETS_REQUEST.key, "get the offsets of"),
     (METADATA_REQUEST.key, "use"),
@@ -46,7 +46,11 @@ const OTHERS: [(i16, &str, &str); 27] = [
     (DELETE_TOPICS_REQUEST.key, "delete", "topic"),
     (CREATE_PARTITIONS_REQUEST.key, "add partitions to", "topic"),
     (DELETE_RECORDS_REQUEST.key, "delete records of", "topic"),
-    (ALTER_PARTITION_REASSIGNMENTS_REQUEST.key, "move partitions of", "topic"),
+    (
+        ALTER_PARTITION_REASSIGNMENTS_REQUEST.key,
+        "reassign partitions of",
+        "topic",
+    ),
     (ALTER_REPLICA_LOG_DIRS_REQUEST.key, "move replicas of", "topic"),
     (ELECT_LEADERS_REQUEST.key, "elect leaders of", "topic"),
     (OFFSET_DELETE_REQUEST.key, "delete offsets of", "topic"),

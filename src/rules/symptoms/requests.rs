@@ -20,10 +20,10 @@ use crate::state::connection::{Connection, PendingRequest};
 /// Finds requests that were sent long ago, on a connection that is still open.
 pub(crate) static NEVER_ANSWERED: EndCheck = EndCheck {
     rule: Rule::new(
-        "never_answered",
+        "no_response",
         Warn,
         Sequence,
-        "Request waits for its answer until the end",
+        "Request has no response at the end of the capture",
     )
     .symptom(),
     look: unexplained,
@@ -101,14 +101,14 @@ fn never_answered(connection: &Connection, state: &State) -> Option<Conclusion> 
     let api = schema::api(call.api.0)?.name;
     let seconds = Argument::Measure(waited.as_secs_f64() as i64);
     let cause = say!(
-        "{server} has not answered a {api} request of client {client} for {seconds} s",
+        "{server} has not responded to a {api} request of client {client} for {seconds} s",
         server,
         api,
         client,
         seconds
     );
     let remedy = match is_repeated(call, connection) {
-        true => "TCP repeats it, because it is not acknowledged: is the host down, or a firewall in between?",
+        true => "TCP retransmits it without getting an ACK: is the host down, or a firewall in between?",
         false => why_late(call),
     };
     Conclusion::at(Who::Client(client), [call.request; 2], 1, (cause, remedy.into()), state)

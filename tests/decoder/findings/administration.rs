@@ -27,26 +27,26 @@ const CHANGES: &[Pair] = &[
                offsets.topic.replication.factor on the brokers, or start those that are missing",
     },
     Pair {
-        rule: "call_refused",
+        rule: "request_failed",
         said: |talk| upgrades(talk, 95),
         unsaid: |talk| upgrades(talk, 41),
         at: "Results[0].ErrorCode",
         by: None,
-        says: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. Kafka calls this \
+        says: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. Error: \
                INVALID_UPDATE_VERSION (95). Upgrade or unregister the nodes that lack it",
     },
     Pair {
-        rule: "call_refused",
+        rule: "request_failed",
         said: |talk| unregisters(talk, 102),
         unsaid: |talk| unregisters(talk, 0),
         at: "ErrorCode",
         by: None,
-        says: "Client admin cannot unregister a broker: no broker with this id is registered. Kafka calls this \
+        says: "Client admin cannot unregister a broker: no broker with this id is registered. Error: \
                BROKER_ID_NOT_REGISTERED (102). Check the id (kafka-cluster.sh list-endpoints)",
     },
     Pair {
         // The value is not shown, because it may be a password.
-        rule: "call_refused",
+        rule: "request_failed",
         said: |talk| {
             configures(
                 talk,
@@ -57,25 +57,24 @@ const CHANGES: &[Pair] = &[
         unsaid: |talk| configures(talk, "orders", ""),
         at: "Responses[0].ErrorCode",
         by: None,
-        says: "Client admin cannot change the configuration of topic orders: segment.bytes: Not a number of type INT. Kafka calls \
-               this INVALID_CONFIG (40). Check its name and its value",
+        says: "Client admin cannot change the configuration of topic orders: segment.bytes: Not a number of type INT. The error is INVALID_CONFIG (40). Check its name and its value",
     },
     Pair {
-        rule: "call_refused",
+        rule: "request_failed",
         said: |talk| forwards(talk, 38),
         unsaid: |talk| forwards(talk, 29),
         at: "ResponseData..Topics[0].ErrorCode",
         by: None,
-        says: "User alice cannot create topic orders: Replication factor: 3 larger than available brokers: 1. Kafka calls this \
+        says: "User alice cannot create topic orders: Replication factor: 3 larger than available brokers: 1. Error: \
                INVALID_REPLICATION_FACTOR (38). Use from 1 to the number of running brokers",
     },
     Pair {
-        rule: "answer_expected",
+        rule: "expected_error",
         said: |talk| creates(talk, 36),
         unsaid: |talk| creates(talk, 38),
         at: "Topics[0].ErrorCode",
         by: None,
-        says: "Client admin cannot create topic orders: the topic exists already. Kafka calls this TOPIC_ALREADY_EXISTS (36)",
+        says: "Client admin cannot create topic orders: the topic exists already. The error is TOPIC_ALREADY_EXISTS (36)",
     },
 ];
 

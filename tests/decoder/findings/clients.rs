@@ -33,7 +33,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| finds(talk, 5),
         at: "Topics[0].ErrorCode",
         by: None,
-        says: "Client shop lacks DESCRIBE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        says: "Client shop is not authorized for DESCRIBE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
@@ -41,7 +41,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| produces(talk, 0, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop lacks WRITE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        says: "Client shop is not authorized for WRITE on topic orders. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
@@ -49,7 +49,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| joins(talk, 15),
         at: "ErrorCode",
         by: None,
-        says: "Client shop lacks READ on group billing. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        says: "Client shop is not authorized for READ on group billing. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "access_denied",
@@ -57,8 +57,8 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| begins(talk, "shop", None, 14),
         at: "ErrorCode",
         by: None,
-        says: "Client shop lacks WRITE on its topic. Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but \
-               no right on the cluster is needed",
+        says: "Client shop is not authorized for WRITE on its topic. Add an ACL (kafka-acls.sh --add). Kafka says CLUSTER_AUTHORIZATION_FAILED, but \
+               no cluster ACL is needed",
     },
     Pair {
         rule: "access_denied",
@@ -66,7 +66,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| begins(talk, "shop", Some("pay-1"), 51),
         at: "ErrorCode",
         by: None,
-        says: "Client shop lacks WRITE on transactional.id pay-1. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
+        says: "Client shop is not authorized for WRITE on transactional.id pay-1. Add an ACL (kafka-acls.sh --add): READ to consume, WRITE to produce",
     },
     Pair {
         rule: "sasl_not_used",
@@ -74,7 +74,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| logs_in(talk, 33),
         at: "ErrorCode",
         by: None,
-        says: "[::]:9093 does not use SASL, but a client logs in. Check security.protocol of the client: this listener needs \
+        says: "[::]:9093 does not use SASL, but a client tries to authenticate. Check security.protocol of the client: this listener needs \
                PLAINTEXT or SSL",
     },
     Pair {
@@ -83,7 +83,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| creates(talk, 36),
         at: "Topics[0].ErrorCode",
         by: None,
-        says: "Client shop is not allowed to send CreateTopics requests. It needs a right on the cluster: add an ACL",
+        says: "Client shop is not authorized to send CreateTopics requests. Add an ACL on the cluster resource",
     },
 ];
 
@@ -94,7 +94,7 @@ const TOPICS: &[Pair] = &[
         unsaid: |talk| misses(talk, 19),
         at: "Topics[0].ErrorCode",
         by: Some(4),
-        says: "Topic orders does not exist, but shop asks for it again and again. Check the name, or create the topic",
+        says: "Topic orders does not exist, but shop keeps requesting it. Check the name, or create the topic",
     },
     Pair {
         rule: "no_partition_leader",
@@ -102,16 +102,16 @@ const TOPICS: &[Pair] = &[
         unsaid: |talk| lacks_leader(talk, 4),
         at: "Topics[0].ErrorCode",
         by: Some(4),
-        says: "Topic orders has partitions without a leader: nobody can write or read them. The brokers with their data are likely \
+        says: "Topic orders has partitions without a leader: clients cannot produce to or consume from them. The brokers with their data are likely \
                down: start them again",
     },
     Pair {
-        rule: "call_retried",
+        rule: "retriable_error",
         said: |talk| produces(talk, 6, None),
         unsaid: |talk| produces(talk, 19, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop cannot write to partition orders-0: the broker does not lead it. Kafka calls this \
+        says: "Client shop cannot produce to partition orders-0: the broker is not its leader. Error: \
                NOT_LEADER_OR_FOLLOWER (6), and it may pass. Does each address lead to its broker?",
     },
     Pair {
@@ -120,7 +120,7 @@ const TOPICS: &[Pair] = &[
         unsaid: |talk| searches(talk, true),
         at: "",
         by: None,
-        says: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Else check \
+        says: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Otherwise check \
                advertised.listeners of the brokers",
     },
     Pair {
@@ -129,7 +129,7 @@ const TOPICS: &[Pair] = &[
         unsaid: |talk| is_not_found(talk, true),
         at: "",
         by: None,
-        says: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. The name server does not know this name: \
+        says: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. DNS cannot resolve this name: \
                check advertised.listeners of the brokers",
     },
 ];
@@ -141,7 +141,7 @@ const FINDING: &[Pair] = &[
         unsaid: |talk| polls(talk, 5000),
         at: "",
         by: None,
-        says: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Else check \
+        says: "shop does not connect to kafka-1.internal:9092, which broker 1 advertises. Can it resolve this name? Otherwise check \
                advertised.listeners of the brokers",
     },
     Pair {
@@ -163,21 +163,20 @@ const FINDING: &[Pair] = &[
                Give each broker its own in advertised.listeners",
     },
     Pair {
-        rule: "call_keeps_failing",
+        rule: "request_keeps_failing",
         said: |talk| misses_leader(talk, &[9092], 15_000),
         unsaid: |talk| misses_leader(talk, &[9092], 14_999),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop has tried for 30 s to write to partition orders-0: the broker does not lead it. Kafka calls \
-               this NOT_LEADER_OR_FOLLOWER (6). Does each address lead to its broker?",
+        says: "Client shop has tried for 30 s to produce to partition orders-0: the broker is not its leader. The error is NOT_LEADER_OR_FOLLOWER (6). Does each address lead to its broker?",
     },
     Pair {
-        rule: "call_often_fails",
+        rule: "request_often_fails",
         said: |talk| times_out(talk, 0),
         unsaid: |talk| times_out(talk, 7),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop often fails to write to partition orders-0: the server did not finish in time. Kafka calls this REQUEST_TIMED_OUT (7). \
+        says: "Client shop often fails to produce to partition orders-0: the request timed out on the server. The error is REQUEST_TIMED_OUT (7). \
                Check the load of the brokers and, with acks=all, their followers",
     },
     Pair {
@@ -193,7 +192,7 @@ const FINDING: &[Pair] = &[
 
 const RECORDS: &[Pair] = &[
     Pair {
-        rule: "records_refused",
+        rule: "records_rejected",
         said: |talk| produces(talk, 10, None),
         unsaid: |talk| produces(talk, 7, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
@@ -202,31 +201,31 @@ const RECORDS: &[Pair] = &[
                batches (batch.size, compression.type)",
     },
     Pair {
-        rule: "records_refused",
+        rule: "records_rejected",
         said: |talk| produces(talk, 87, Some("Compacted topic cannot accept message without key")),
         unsaid: |talk| produces(talk, 0, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: Some(3),
-        says: "Records of shop for topic orders are refused: INVALID_RECORD (87). The broker says: Compacted topic cannot accept \
+        says: "Records of shop for topic orders are rejected: INVALID_RECORD (87). The broker says: Compacted topic cannot accept \
                message without key",
     },
     Pair {
-        rule: "too_few_replicas",
+        rule: "not_enough_replicas",
         said: |talk| produces(talk, 19, None),
         unsaid: |talk| produces(talk, 5, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: Some(3),
-        says: "shop cannot write to topic orders: it has too few in-sync replicas. Start the brokers that are down. If none is, min.insync.replicas may be above the replication factor. \
+        says: "shop cannot produce to topic orders: it has too few in-sync replicas. Start the brokers that are down. If none is, min.insync.replicas may be above the replication factor. \
                A lower one risks losing records",
     },
     Pair {
-        rule: "call_refused",
+        rule: "request_failed",
         said: |talk| produces(talk, 45, None),
         unsaid: |talk| produces(talk, 46, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop cannot write to partition orders-0: earlier batches of this producer are missing. Kafka calls this \
-               OUT_OF_ORDER_SEQUENCE_NUMBER (45). Has it given some up? See its log",
+        says: "Client shop cannot produce to partition orders-0: earlier batches of this producer are missing. Error: \
+               OUT_OF_ORDER_SEQUENCE_NUMBER (45). Did it drop some after a timeout? See its log",
     },
 ];
 
@@ -237,8 +236,7 @@ const PRODUCERS: &[Pair] = &[
         unsaid: |talk| waits(talk, 0),
         at: "ThrottleTimeMs",
         by: None,
-        says: "shop exceeds its quota producer_byte_rate, so brokers slow it down. Raise the quota (kafka-configs.sh), or use \
-               less. The first pause took 800 ms",
+        says: "shop exceeds its quota producer_byte_rate and is throttled. Raise the quota (kafka-configs.sh), or reduce the load. The first throttle time was 800 ms",
     },
     Pair {
         rule: "producer_fenced",
@@ -276,8 +274,8 @@ const CONSUMERS: &[Pair] = &[
         unsaid: |talk| is_out_of_range(talk, "broker-1-fetcher-0"),
         at: "Responses[0].Partitions[0].ErrorCode",
         by: Some(3),
-        says: "Records of topic orders were likely deleted before worker-1 read them: its offset is out of range. Raise retention.ms of \
-               the topic, or read sooner. auto.offset.reset decides where reading resumes",
+        says: "Records of topic orders were likely deleted before worker-1 consumed them: its offset is out of range. Raise retention.ms of \
+               the topic, or consume sooner. auto.offset.reset decides where the consumer resumes",
     },
     Pair {
         rule: "lock_expired",
@@ -285,7 +283,7 @@ const CONSUMERS: &[Pair] = &[
         unsaid: |talk| acknowledges(talk, 6),
         at: "Responses[0].Partitions[0].ErrorCode",
         by: Some(3),
-        says: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Work faster, or raise \
+        says: "worker-1 acknowledges records of its topic too late: their lock has likely expired. Process records faster, or raise \
                share.record.lock.duration.ms of the group. The records are delivered again",
     },
     Pair {
@@ -316,9 +314,9 @@ fn a_topic_is_missing_until_that_topic_is_found() {
 fn missing_replicas_come_back_but_refused_records_stay_lost() {
     let mut talk = Talk::new();
     [10, 19].into_iter().for_each(|error| produces(&mut talk, error, None));
-    assert_eq!(troubles(&talk), ["records_refused", "too_few_replicas"]);
+    assert_eq!(troubles(&talk), ["records_rejected", "not_enough_replicas"]);
     produces(&mut talk, 0, None);
-    assert_eq!(troubles(&talk), ["records_refused"]);
+    assert_eq!(troubles(&talk), ["records_rejected"]);
 }
 
 #[test]
@@ -330,7 +328,7 @@ fn the_story_says_how_long_a_moved_partition_was_not_available() {
     }
     assert_eq!(
         story(&talk)[1..],
-        ["shop can use partition orders-0, 0.12 s after it was refused"]
+        ["shop can use partition orders-0, 0.12 s after the first error"]
     );
 }
 

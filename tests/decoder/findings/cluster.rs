@@ -49,11 +49,10 @@ const CLUSTER: &[Pair] = &[
         unsaid: |talk| forwards_in_vain(talk, 9_999),
         at: "",
         by: Some(1),
-        says: "Broker 1 no longer forwards requests of administrators. It asked a controller that is not the leader, and never the \
-               leader. Restart the broker",
+        says: "Broker 1 no longer forwards admin requests. It only contacted a controller that is not the leader. Restart the broker",
     },
     Pair {
-        rule: "migration_waits",
+        rule: "migration_pending",
         said: |talk| migrates(talk, 2),
         unsaid: |talk| migrates(talk, 1),
         at: "",
@@ -71,7 +70,7 @@ const CLUSTER: &[Pair] = &[
                disks replaced? Stop the controllers, and start the one that has the old log",
     },
     Pair {
-        rule: "controller_id_twice",
+        rule: "duplicate_controller_id",
         said: |talk| asks_itself(talk, 1),
         unsaid: |talk| asks_itself(talk, 2),
         at: "",
@@ -80,7 +79,7 @@ const CLUSTER: &[Pair] = &[
                differ",
     },
     Pair {
-        rule: "stops_at_leader",
+        rule: "exits_on_leader_discovery",
         said: |talk| (0..2).for_each(|_| is_turned_away(talk, 1)),
         unsaid: |talk| is_turned_away(talk, 2),
         at: "",
@@ -89,12 +88,12 @@ const CLUSTER: &[Pair] = &[
                node 9",
     },
     Pair {
-        rule: "snapshot_again",
+        rule: "snapshot_fetch_loop",
         said: |talk| (0..3).for_each(|_| _ = loads(talk, 0)),
         unsaid: |talk| [0, 0, 10].into_iter().for_each(|position| _ = loads(talk, position)),
         at: "",
         by: Some(1),
-        says: "Node 9 begins the metadata snapshot again and again: it never arrives in time. Check the speed of the network, or \
+        says: "Node 9 keeps restarting the metadata snapshot fetch: it never arrives in time. Check the speed of the network, or \
                raise controller.quorum.request.timeout.ms",
     },
     Pair {

@@ -59,8 +59,12 @@ fn ends_after(talk: &mut Talk, seconds: i64, request: &impl Request, version: i1
 fn an_idle_connection_that_is_reset_was_dropped_in_between() {
     let idle = |seconds, last| rules(|talk| ends_after(talk, seconds, &MetadataRequest::default(), 9, (last, SERVER)));
     assert_eq!(idle(5, seen::RST), ["idle_connection_dropped"]);
-    assert_eq!(idle(1, seen::RST), ["login_missing"], "it was not idle");
-    assert_eq!(idle(5, seen::FIN), ["login_missing"], "the broker has closed it");
+    assert_eq!(idle(1, seen::RST), ["closed_after_api_versions"], "it was not idle");
+    assert_eq!(
+        idle(5, seen::FIN),
+        ["closed_after_api_versions"],
+        "the broker has closed it"
+    );
     let twice = said(|talk| {
         for _ in 0..3 {
             ends_after(talk, 5, &MetadataRequest::default(), 9, (seen::RST, SERVER));
@@ -90,17 +94,20 @@ fn a_listener_that_closes_connections_without_a_login_requires_sasl() {
         })
     };
     let all = closes(5, false);
-    assert_eq!((all.len(), all[0].0, all[1].0), (2, "login_missing", "sasl_required"));
+    assert_eq!(
+        (all.len(), all[0].0, all[1].0),
+        (2, "closed_after_api_versions", "sasl_required")
+    );
     assert!(
         all[1]
             .1
-            .starts_with("[::]:9093 likely requires SASL, but its clients do not log in. "),
+            .starts_with("[::]:9093 likely requires SASL, but its clients do not authenticate. "),
         "{all:?}"
     );
     assert!(
         closes(5, true)
             .iter()
-            .all(|(rule, _)| !["login_missing", "sasl_required"].contains(rule))
+            .all(|(rule, _)| !["closed_after_api_versions", "sasl_required"].contains(rule))
     );
 }
 
@@ -120,7 +127,7 @@ fn a_client_that_uses_a_dropped_version_is_too_old() {
     assert_eq!((old.len(), old[0].0), (1, "client_too_old"));
     let text = "Client orders-app is too old for [::]:9093: it sends ListOffsets v0. Upgrade its Kafka library: ";
     assert!(old[0].1.starts_with(text), "{old:?}");
-    assert_eq!(asks(1)[0].0, "login_missing");
+    assert_eq!(asks(1)[0].0, "closed_after_api_versions");
 }
 
 #[test]
@@ -140,7 +147,7 @@ fn a_broker_that_receives_requests_and_is_silent_hangs() {
     assert!(
         hangs[0]
             .1
-            .starts_with("[::]:9093 receives Metadata requests but does not answer them. "),
+            .starts_with("[::]:9093 receives Metadata requests but does not respond to them. "),
         "{hangs:?}"
     );
     assert!(gives_up(3, &metadata, 1).is_empty(), "the client ends");
@@ -172,7 +179,7 @@ fn a_path_that_carries_only_small_packets_is_no_silent_broker() {
         })
     };
     let large = gives_up(3, 1448);
-    assert_eq!((large.len(), large[0].0), (1, "only_small_packets"));
+    assert_eq!((large.len(), large[0].0), (1, "mtu_black_hole"));
     assert!(
         large[0]
             .1
@@ -196,7 +203,7 @@ fn a_large_answer_that_only_begins_was_lost_on_its_way() {
             }
         })
     };
-    assert_eq!(gets(5000), ["only_small_packets"]);
+    assert_eq!(gets(5000), ["mtu_black_hole"]);
     assert!(gets(1000).is_empty(), "the rest would fit into a small packet");
 }
 
@@ -307,7 +314,7 @@ fn tries(host: &'static str, port: i32, seconds: i64, works: bool) -> Vec<(&'sta
 fn a_broker_that_advertises_a_wrong_address_is_named() {
     let wrong = tries("kafka-1", 9093, 5, false);
     assert_eq!((wrong.len(), wrong[0].0), (1, "advertised_address"));
-    let text = "kafka-1:9093 refuses clients, but broker 1 advertises this address. Check advertised.listeners";
+    let text = "kafka-1:9093 refuses connections from clients, but broker 1 advertises this address. Check advertised.listeners";
     assert!(wrong[0].1.starts_with(text), "{wrong:?}");
     assert!(tries("localhost", 9093, 5, false).is_empty(), "that is another host");
     assert!(tries("kafka-1", 9094, 5, false).is_empty(), "that is another server");
@@ -325,7 +332,7 @@ fn a_broker_may_be_down_if_others_are_at_work() {
     assert!(
         down[0]
             .1
-            .starts_with("kafka-1:9093 refuses clients: is broker 1 down? "),
+            .starts_with("kafka-1:9093 refuses connections from clients: is broker 1 down? "),
         "{down:?}"
     );
 }
@@ -347,10 +354,10 @@ fn is_cut(talk: &mut Talk, times: usize, (pause_ms, waits_ms): (i64, i64), by: S
 fn connections_that_work_and_are_closed_again_and_again_do_not_last() {
     assert_eq!(
         rules(|talk| is_cut(talk, 3, (100, 3000), SERVER)).last(),
-        Some(&"connections_cut")
+        Some(&"connections_closed_repeatedly")
     );
     assert!(
-        !rules(|talk| is_cut(talk, 9, (100, 100), SERVER)).contains(&"connections_cut"),
+        !rules(|talk| is_cut(talk, 9, (100, 100), SERVER)).contains(&"connections_closed_repeatedly"),
         "the server stops"
     );
 }
@@ -358,7 +365,7 @@ fn connections_that_work_and_are_closed_again_and_again_do_not_last() {
 #[test]
 fn a_client_that_never_waits_for_its_answer_is_told_why() {
     let said_of = |times, waits_ms| said(|talk| is_cut(talk, times, (100, waits_ms), CLIENT));
-    let [("client_impatient", text)] = &said_of(3, 5000)[..] else {
+    let [("request_timeout_too_short", text)] = &said_of(3, 5000)[..] else {
         panic!("{:?}", said_of(3, 5000))
     };
     assert!(
@@ -366,5 +373,5 @@ fn a_client_that_never_waits_for_its_answer_is_told_why() {
         "{text}"
     );
     assert!(said_of(2, 5000).is_empty() && said_of(30, 400).is_empty());
-    assert_eq!(said_of(1, 8000)[0].0, "call_given_up");
+    assert_eq!(said_of(1, 8000)[0].0, "request_abandoned");
 }

@@ -129,7 +129,10 @@ fn ends(server: &str) -> [SocketAddr; 2] {
 fn lasting_problems_are_warnings() {
     let mut client = OneClient::knowing(ONE);
     assert_eq!(client.come_to(ONE, 20, 3, REFUSED).rules(), ["connection_refused"]);
-    assert_eq!(client.come_to(ONE, 20, 3, REFUSED).rules()[1..], ["nobody_listens"]);
+    assert_eq!(
+        client.come_to(ONE, 20, 3, REFUSED).rules()[1..],
+        ["controller_refuses_connections"]
+    );
     assert_eq!(client.come_to(ONE, 200, 3, REFUSED).rules().len(), 2, "it is said once");
     let told = &client.told()[1];
     assert!(
@@ -176,7 +179,7 @@ fn a_controller_that_stays_down_is_a_trouble_even_if_another_one_leads() {
     for _ in 0..20 {
         client.come_to(ONE, 4, 5, REFUSED).answers(TWO);
     }
-    assert_eq!(client.rules(), ["connection_refused", "nobody_listens"]);
+    assert_eq!(client.rules(), ["connection_refused", "controller_refuses_connections"]);
 }
 
 #[test]
@@ -189,12 +192,12 @@ fn one_controller_may_be_down_for_a_restart() {
     assert_eq!(client.rules(), ["connection_refused"]);
     assert_eq!(
         client.come_to(ONE, 50, 5, REFUSED).rules()[1..],
-        ["nobody_listens"],
+        ["controller_refuses_connections"],
         "that one is down, too"
     );
     assert_eq!(
         client.come_to(ONE, 12, 10, ASKED).rules()[2..],
-        ["syn_unanswered", "nobody_answers"]
+        ["syn_unanswered", "controller_unreachable"]
     );
 }
 
@@ -202,18 +205,18 @@ fn one_controller_may_be_down_for_a_restart() {
 fn an_unreachable_controller_is_named_among_others() {
     assert_eq!(
         OneClient::knowing(TWO).come_to(ONE, 20, 5, REFUSED).rules(),
-        ["connection_refused", "nobody_listens"]
+        ["connection_refused", "controller_refuses_connections"]
     );
 }
 
 #[test]
 fn a_port_next_to_a_controller_port_is_likely_wrong() {
     let mut client = OneClient::knowing(ONE);
-    let wrong = ["no_controller_found", "nobody_listens"];
+    let wrong = ["no_controller_found", "controller_refuses_connections"];
     assert_eq!(client.come_to("10.0.0.1:9099", 20, 5, REFUSED).rules(), wrong);
     assert_eq!(
         client.come_to("10.0.0.1:9098", 12, 10, ASKED).rules()[2..],
-        ["nobody_answers"]
+        ["controller_unreachable"]
     );
     assert_eq!(
         client.come_to("10.0.0.1:29093", 20, 5, REFUSED).rules()[3..],
@@ -241,7 +244,7 @@ fn late_controllers_are_waited_for() {
     );
     assert_eq!(
         client.come_to("10.0.0.1:9094", 20, 5, REFUSED).rules()[1..],
-        ["nobody_listens"]
+        ["controller_refuses_connections"]
     );
 }
 
@@ -255,7 +258,7 @@ fn controllers_that_come_late_are_no_trouble() {
     assert_eq!(client.come_to(TWO, 50, 5, REFUSED).rules()[1..], ["connection_refused"]);
     assert_eq!(
         client.come_to(TWO, 50, 5, REFUSED).rules()[2..],
-        ["nobody_listens"],
+        ["controller_refuses_connections"],
         "it does not come"
     );
     // Two short restarts, one after the other.
@@ -298,18 +301,21 @@ fn other_programs_on_the_port_of_controllers_are_left_alone() {
         ["no_controller_found"],
         "as stubborn as Kafka"
     );
-    assert_eq!(client.come_to(ONE, 40, 5, REFUSED).rules()[1..], ["nobody_listens"]);
+    assert_eq!(
+        client.come_to(ONE, 40, 5, REFUSED).rules()[1..],
+        ["controller_refuses_connections"]
+    );
 }
 
 #[test]
 fn the_side_that_closes_an_unanswered_connection_matters() {
     assert_eq!(
         OneClient::knowing(ONE).come_to(ONE, 9, 5, CLOSED).rules(),
-        ["closed_unanswered", "closed_unanswered_again"]
+        ["closed_without_response", "closed_without_response_again"]
     );
     assert_eq!(
         OneClient::knowing(ONE).come_to(ONE, 9, 20, GIVEN_UP).rules(),
-        ["gave_up", "silent_controller"]
+        ["client_gave_up", "controller_unresponsive"]
     );
     // The server has answered, or the client has not asked. A FIN counts as one byte.
     for sent in [[30, 50], [1, 0]] {
@@ -331,8 +337,8 @@ fn a_listener_that_answers_in_plaintext_has_no_tls() {
         .come_to(ONE, 9, 5, CLOSED)
         .rules()
     };
-    assert_eq!(rules(ONE), ["tls_client"]);
-    assert_eq!(rules(TWO), ["tls_unanswered", "tls_client"]);
+    assert_eq!(rules(ONE), ["tls_to_plaintext_listener"]);
+    assert_eq!(rules(TWO), ["tls_closed_without_response", "tls_to_plaintext_listener"]);
 }
 
 #[test]
@@ -345,10 +351,16 @@ fn unfinished_logins_are_reported_on_any_port() {
         .come_to("10.0.0.1:7777", 9, 5, end)
         .rules()
     };
-    assert_eq!(rules(SaslTurn::Server, GIVEN_UP), ["sasl_unanswered", "sasl_silent"]);
-    assert_eq!(rules(SaslTurn::Server, CLOSED), ["sasl_cut", "sasl_cut_again"]);
+    assert_eq!(
+        rules(SaslTurn::Server, GIVEN_UP),
+        ["sasl_no_response", "sasl_no_response_again"]
+    );
+    assert_eq!(rules(SaslTurn::Server, CLOSED), ["sasl_closed", "sasl_closed_again"]);
     for end in [GIVEN_UP, CLOSED] {
-        assert_eq!(rules(SaslTurn::Client, end), ["sasl_unfinished", "sasl_never_finished"]);
+        assert_eq!(
+            rules(SaslTurn::Client, end),
+            ["sasl_incomplete", "sasl_incomplete_again"]
+        );
     }
 }
 
@@ -359,7 +371,11 @@ fn no_text_about_a_connection_is_longer_than_wireshark_shows() {
     client.come_to("[2001:db8:1234:5678:9abc:def:0:1]:65533", 20, 10, ASKED);
     assert_eq!(
         client.rules(),
-        ["no_controller_found", "nobody_listens", "nobody_answers"]
+        [
+            "no_controller_found",
+            "controller_refuses_connections",
+            "controller_unreachable"
+        ]
     );
     client
         .told()

@@ -22,49 +22,49 @@ pub const PAIRS: &[&[Pair]] = &[LEAVING, COMMITTING, JOINING, READING];
 
 const LEAVING: &[Pair] = &[
     Pair {
-        rule: "poll_too_late",
+        rule: "max_poll_interval_exceeded",
         said: |talk| leaves(talk, "consumer poll timeout has expired."),
         unsaid: |talk| leaves(talk, "the consumer is being closed"),
         at: "Members[0].Reason",
         by: Some(1),
-        says: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). Handle fewer records \
+        says: "Consumer worker-2 left group billing: it did not call poll() within max.poll.interval.ms (2.5 s). Process fewer records per poll \
                (Java: max.poll.records), or raise the limit",
     },
     Pair {
-        rule: "member_in_circle",
+        rule: "rejoin_loop",
         said: |talk| joins_again(talk, 3, 2500),
         unsaid: |talk| joins_again(talk, 2, 2500),
         at: "",
         by: None,
-        says: "Consumer worker-2 leaves group billing and joins again and again: it likely calls poll() too late for \
-               max.poll.interval.ms (2.5 s). Handle fewer records (Java: max.poll.records), or raise the limit",
+        says: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
+               max.poll.interval.ms (2.5 s). Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
-        rule: "member_in_circle",
+        rule: "rejoin_loop",
         said: |talk| joins_again(talk, 3, 2500),
         unsaid: |talk| joins_again(talk, 3, 2499),
         at: "",
         by: None,
-        says: "Consumer worker-2 leaves group billing and joins again and again: it likely calls poll() too late for \
-               max.poll.interval.ms (2.5 s). Handle fewer records (Java: max.poll.records), or raise the limit",
+        says: "Consumer worker-2 keeps leaving and rejoining group billing: it likely calls poll() too late for \
+               max.poll.interval.ms (2.5 s). Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
-        rule: "member_silent",
+        rule: "member_session_expired",
         said: |talk| is_removed_after(talk, 10_000),
         unsaid: |talk| is_removed_after(talk, 9_999),
         at: "ErrorCode",
         by: None,
         says: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
-               or paused, or its machine overloaded? Else raise session.timeout.ms",
+               or paused, or its machine overloaded? Otherwise raise session.timeout.ms",
     },
     Pair {
-        rule: "member_silent",
+        rule: "member_session_expired",
         said: |talk| lists(talk, &["b"]),
         unsaid: |talk| lists(talk, &["a", "b"]),
         at: "",
         by: None,
         says: "Consumer pod-1 was removed from group billing: it sent no heartbeat within the session timeout. Was it stopped or \
-               paused, or its machine overloaded? Else raise session.timeout.ms",
+               paused, or its machine overloaded? Otherwise raise session.timeout.ms",
     },
 ];
 
@@ -75,11 +75,10 @@ const COMMITTING: &[Pair] = &[
         unsaid: |talk| commits_after_leave(talk, 2499),
         at: "Topics[0].Partitions[0].ErrorCode",
         by: None,
-        says: "Consumer worker-2 has left group billing before its commit: it likely calls poll() too late for max.poll.interval.ms. Handle \
-               fewer records (Java: max.poll.records), or raise the limit",
+        says: "Consumer worker-2 has left group billing before its commit: it likely calls poll() too late for max.poll.interval.ms. Process fewer records per poll (Java: max.poll.records), or raise the limit",
     },
     Pair {
-        rule: "commit_of_stranger",
+        rule: "commit_by_non_member",
         said: |talk| {
             let line = talk.connect(HOST_1);
             is_unknown_at_commit(talk, line, "")
@@ -90,41 +89,41 @@ const COMMITTING: &[Pair] = &[
         },
         at: "Topics[0].Partitions[0].ErrorCode",
         by: Some(1),
-        says: "Client broker cannot commit offsets of group billing: it is no member, and the group has some. Stop the members first. A consumer \
+        says: "Client broker cannot commit offsets of group billing: it is not a member, and the group has active members. Stop the members first. A consumer \
                that assigns its partitions itself needs a group id of its own",
     },
     Pair {
-        rule: "member_gone",
+        rule: "member_exited",
         said: |talk| ends(talk, Side::A),
         unsaid: |talk| ends(talk, Side::B),
         at: "",
         by: Some(1),
-        says: "Consumer worker-2 has ended without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not \
+        says: "Consumer worker-2 exited without leaving group billing, so its partitions waited for the session timeout (10 s). If it was not \
                stopped, see its log",
     },
     Pair {
-        rule: "member_silent",
+        rule: "member_session_expired",
         said: |talk| ends(talk, Side::B),
         unsaid: |talk| ends(talk, Side::A),
         at: "",
         by: None,
         says: "Consumer worker-2 was removed from group billing: it sent no heartbeat within the session timeout (10 s). Was it stopped \
-               or paused, or its machine overloaded? Else raise session.timeout.ms",
+               or paused, or its machine overloaded? Otherwise raise session.timeout.ms",
     },
     Pair {
-        rule: "starts_at_end",
+        rule: "starts_at_latest",
         said: |talk| starts_at_end(talk, None),
         unsaid: |talk| starts_at_end(talk, Some(20)),
         at: "Responses[0].Partitions[0].HighWatermark",
         by: None,
-        says: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. If it should read them, let \
+        says: "Group billing has no offset for orders-0, so it starts at the end and skips 20 older records. If it should consume them, let \
                auto.offset.reset choose the earliest offset, and reset the group",
     },
 ];
 
 const JOINING: &[Pair] = &[
     Pair {
-        rule: "instance_id_twice",
+        rule: "duplicate_instance_id",
         said: |talk| have_one_instance(talk, 82),
         unsaid: |talk| have_one_instance(talk, 0),
         at: "ErrorCode",
@@ -153,20 +152,20 @@ const JOINING: &[Pair] = &[
 
 const READING: &[Pair] = &[
     Pair {
-        rule: "group_falls_behind",
+        rule: "consumer_lag_growing",
         said: |talk| reads(talk, 2000, [183, 399]),
         unsaid: |talk| reads(talk, 1999, [183, 399]),
         at: "Responses[0].Partitions[0].HighWatermark",
         by: None,
-        says: "Group billing falls behind: it reads partition orders-0 more slowly than others write. The table time shows whether the consumer, the network or the broker is slow",
+        says: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
     },
     Pair {
-        rule: "group_falls_behind",
+        rule: "consumer_lag_growing",
         said: |talk| reads(talk, 2000, [183, 399]),
         unsaid: |talk| reads(talk, 2000, [183, 219]),
         at: "Responses[0].Partitions[0].HighWatermark",
         by: None,
-        says: "Group billing falls behind: it reads partition orders-0 more slowly than others write. The table time shows whether the consumer, the network or the broker is slow",
+        says: "Group billing falls behind: its lag on partition orders-0 is growing. The latency breakdown (--table latency) shows whether the consumer, the network or the broker is slow",
     },
 ];
 

@@ -65,7 +65,7 @@ const REQUEST: &[Pair] = &[
         unsaid: |talk| is_sent(talk, &heartbeat(1, 7)),
         at: "BrokerEpoch",
         by: Some(2),
-        says: "Heartbeat of broker 1 does not have the epoch of its registration: likely refused with STALE_BROKER_EPOCH (77)",
+        says: "Heartbeat of broker 1 does not have the epoch of its registration: likely rejected with STALE_BROKER_EPOCH (77)",
     },
     Pair {
         rule: "log_dir_offline",
@@ -137,20 +137,20 @@ const RESPONSE: &[Pair] = &[
         says: "The controller does not know broker 1 or its epoch. The registration was not captured",
     },
     Pair {
-        rule: "heartbeat_refused",
+        rule: "heartbeat_rejected",
         said: |talk| epoch_gets(talk, 7, -1),
         unsaid: |talk| epoch_gets(talk, 7, 41),
         at: "ErrorCode",
         by: None,
-        says: "The heartbeat was refused with UNKNOWN_SERVER_ERROR (-1). See the log of controller [::]:9093",
+        says: "The heartbeat was rejected with UNKNOWN_SERVER_ERROR (-1). See the log of controller [::]:9093",
     },
     Pair {
-        rule: "heartbeat_refused",
+        rule: "heartbeat_rejected",
         said: |talk| epoch_gets(talk, 7, 999),
         unsaid: |talk| epoch_gets(talk, 7, 77),
         at: "ErrorCode",
         by: None,
-        says: "The heartbeat was refused with an unknown error (999). See the log of controller [::]:9093",
+        says: "The heartbeat was rejected with an unknown error (999). See the log of controller [::]:9093",
     },
     Pair {
         rule: "heartbeat_timed_out",
@@ -175,7 +175,7 @@ const RESPONSE: &[Pair] = &[
         unsaid: |talk| asks_around(talk, &[(CONTROLLER, 0), (CONTROLLER_2, 0), (CONTROLLER, 0)]),
         at: "ErrorCode",
         by: Some(4),
-        says: "There is likely no active controller: all 2 controllers seen here answered NOT_CONTROLLER. Check the quorum",
+        says: "There is likely no active controller: all 2 controllers in the capture responded with NOT_CONTROLLER. Check the quorum",
     },
     Pair {
         rule: "heartbeat_not_controller",
@@ -401,21 +401,21 @@ fn asks_around(talk: &mut Talk, answers: &[(Address, i16)]) {
 
 const API_VERSIONS: &[Pair] = &[
     Pair {
-        rule: "version_refused",
+        rule: "api_versions_unsupported",
         said: |talk| asks_what_is_offered(talk, 35),
         unsaid: |talk| asks_what_is_offered(talk, 0),
         at: "ErrorCode",
         by: None,
-        says: "The server does not support this version of ApiVersions and answers in v0; the client has to retry with a \
+        says: "The server does not support this version of ApiVersions and responds in v0; the client has to retry with a \
                supported version (KIP-511)",
     },
     Pair {
-        rule: "api_versions_refused",
+        rule: "api_versions_failed",
         said: |talk| asks_what_is_offered(talk, 42),
         unsaid: |talk| asks_what_is_offered(talk, 35),
         at: "ErrorCode",
         by: None,
-        says: "The ApiVersions request was refused with INVALID_REQUEST (42)",
+        says: "The ApiVersions request was rejected with INVALID_REQUEST (42)",
     },
 ];
 

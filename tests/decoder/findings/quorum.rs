@@ -209,15 +209,15 @@ const VOTES: &[Pair] = &[
         says: "Candidate 2 has 2 pre-votes, including its own",
     },
     Pair {
-        rule: "vote_refused",
+        rule: "vote_rejected",
         said: |talk| votes(talk, &vote(2, 8, false), &voted(false, (-1, 9))),
         unsaid: |talk| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8))),
         at: "",
         by: None,
-        says: "Candidate 2 was refused: this voter is already in a later epoch",
+        says: "Candidate 2 was rejected: this voter is already in a later epoch",
     },
     Pair {
-        rule: "vote_refused",
+        rule: "vote_rejected",
         said: |talk| {
             leads(talk, (1, 7));
             votes(talk, &vote(2, 7, true), &voted(false, (1, 7)));
@@ -228,10 +228,10 @@ const VOTES: &[Pair] = &[
         },
         at: "",
         by: Some(1),
-        says: "Candidate 2 was refused: this voter follows node 1, the leader",
+        says: "Candidate 2 was rejected: this voter follows node 1, the leader",
     },
     Pair {
-        rule: "vote_refused",
+        rule: "vote_rejected",
         said: |talk| {
             let line = talk.connect(HOST_1);
             talk.ask(line, 2, &vote(3, 8, false).with_voter_id(BrokerId(2)));
@@ -240,10 +240,10 @@ const VOTES: &[Pair] = &[
         unsaid: |talk| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8))),
         at: "",
         by: Some(1),
-        says: "Candidate 2 was refused: this voter is itself a candidate",
+        says: "Candidate 2 was rejected: this voter is itself a candidate",
     },
     Pair {
-        rule: "vote_refused",
+        rule: "vote_rejected",
         said: |talk| {
             let line = talk.connect(HOST_1);
             fetches(talk, line, 3, 50, 50);
@@ -256,10 +256,10 @@ const VOTES: &[Pair] = &[
         },
         at: "",
         by: Some(1),
-        says: "Candidate 2 was refused: its log is shorter than this voter's",
+        says: "Candidate 2 was rejected: its log is shorter than this voter's",
     },
     Pair {
-        rule: "vote_refused",
+        rule: "vote_rejected",
         said: |talk| {
             elects(talk, &[1, 3]);
             votes(talk, &vote(2, 8, false), &voted(false, (-1, 8)));
@@ -270,18 +270,18 @@ const VOTES: &[Pair] = &[
         },
         at: "",
         by: Some(2),
-        says: "Candidate 2 was refused: it is not a voter. The voters are 1, 3",
+        says: "Candidate 2 was rejected: it is not a voter. The voters are 1, 3",
     },
     Pair {
-        rule: "vote_refused",
+        rule: "vote_rejected",
         said: |talk| votes(talk, &vote(2, 8, false), &voted(false, (-1, 8))),
         unsaid: |talk| votes(talk, &vote(2, 8, false), &voted(true, (-1, 8))),
         at: "",
         by: None,
-        says: "Candidate 2 was refused: this voter likely voted for another candidate, or its log is longer",
+        says: "Candidate 2 was rejected: this voter likely voted for another candidate, or its log is longer",
     },
     Pair {
-        rule: "candidate_cut_off",
+        rule: "candidate_isolated",
         said: |talk| asks_on(talk, 5, 1),
         unsaid: |talk| {
             asks_on(talk, 4, 1);
@@ -291,7 +291,7 @@ const VOTES: &[Pair] = &[
         },
         at: "",
         by: Some(1),
-        says: "Node 2 is likely cut off from leader 1: check the network between them. The voters refuse its votes, \
+        says: "Node 2 is likely cut off from leader 1: check the network between them. The voters reject its vote requests, \
                because they follow that leader",
     },
 ];
@@ -375,7 +375,7 @@ const LEADERS: &[Pair] = &[
         says: "Node 1 is leader again, in a new epoch",
     },
     Pair {
-        rule: "leader_changes_often",
+        rule: "leader_flapping",
         said: |talk| follow_each_other(talk, &[1, 2, 3, 1, 1, 2, 3]),
         unsaid: |talk| follow_each_other(talk, &[1, 2, 3, 1, 1, 2]),
         at: "",
@@ -384,7 +384,7 @@ const LEADERS: &[Pair] = &[
                loss",
     },
     Pair {
-        rule: "leader_gave_up",
+        rule: "leader_stepped_down",
         said: |talk| {
             let line = elects(talk, &[1, 2, 3]);
             turns_away(talk, line, (1, 7));
@@ -589,7 +589,7 @@ const LAG: &[Pair] = &[
                frozen machine)?",
     },
     Pair {
-        rule: "node_id_twice",
+        rule: "duplicate_node_id",
         said: |talk| read_in_turn(talk, 9, 2),
         unsaid: |talk| read_in_turn(talk, 9, 1),
         at: "",
@@ -597,7 +597,7 @@ const LAG: &[Pair] = &[
         says: "Two processes have node.id 9: change one of them. Both read the metadata log",
     },
     Pair {
-        rule: "node_id_twice",
+        rule: "duplicate_node_id",
         said: |talk| read_in_turn_from(talk, [HOST_1, HOST_2], 9, 2),
         unsaid: |talk| read_in_turn_from(talk, [HOST_1, HOST_2], 9, 1),
         at: "",
@@ -605,7 +605,7 @@ const LAG: &[Pair] = &[
         says: "Two processes have node.id 9, change one: ::1 and ::2. Both read the metadata log",
     },
     Pair {
-        rule: "removed_voter_goes_on",
+        rule: "removed_voter_running",
         said: |talk| is_removed(talk, 5000),
         unsaid: |talk| is_removed(talk, 4999),
         at: "",
@@ -613,7 +613,7 @@ const LAG: &[Pair] = &[
         says: "Node 4 was removed from the voters but is still running, as an observer. Stop it, or add it again",
     },
     Pair {
-        rule: "majority_silent",
+        rule: "majority_not_fetching",
         said: |talk| stop(talk, 8000, &[1, 2, 3]),
         unsaid: |talk| stop(talk, 8000, &[1, 2, 3, 4, 5]),
         at: "",
@@ -738,8 +738,8 @@ type Lasting<'a> = &'a dyn Fn(&mut Talk);
 #[test]
 fn a_lasting_quorum_problem_is_reported_once() {
     let lasting: [(&str, Lasting); 8] = [
-        ("candidate_cut_off", &|talk| asks_on(talk, 50, 1)),
-        ("vote_refused", &|talk| asks_on(talk, 50, 1)),
+        ("candidate_isolated", &|talk| asks_on(talk, 50, 1)),
+        ("vote_rejected", &|talk| asks_on(talk, 50, 1)),
         ("no_leader", &|talk| asks_in_vain(talk, 8..60)),
         ("leader_resigned", &|talk| {
             (0..9).for_each(|_| resigns(talk, (1, 7), &[2]))
@@ -748,11 +748,11 @@ fn a_lasting_quorum_problem_is_reported_once() {
             (0..9).for_each(|_| [(1, 7), (2, 7)].into_iter().for_each(|led| leads(talk, led)))
         }),
         ("replica_stalled", &|talk| asks_again(talk, 35)),
-        ("leader_gave_up", &|talk| {
+        ("leader_stepped_down", &|talk| {
             let line = elects(talk, &[1, 2, 3]);
             (0..9).for_each(|_| turns_away(talk, line, (1, 7)));
         }),
-        ("majority_silent", &|talk| {
+        ("majority_not_fetching", &|talk| {
             stop(talk, 8000, &[1, 2, 3]);
             let line = talk.connect(HOST_1);
             (0..9).for_each(|_| fetches(talk, line, 9, 41, 41));
@@ -778,7 +778,7 @@ fn a_quorum_problem_that_returns_is_reported_again() {
         talk.pause(9000);
         fetches(talk, line, 9, 41, 41);
     });
-    assert_eq!(spoken(&talk, "majority_silent"), 2);
+    assert_eq!(spoken(&talk, "majority_not_fetching"), 2);
 }
 
 #[test]
@@ -794,7 +794,7 @@ fn voters_may_have_a_leader_that_was_not_captured() {
         }
     });
     assert_eq!(
-        [spoken(&talk, "majority_silent"), spoken(&talk, "leader_changed")],
+        [spoken(&talk, "majority_not_fetching"), spoken(&talk, "leader_changed")],
         [0, 1]
     );
 }

@@ -129,7 +129,7 @@ const CLUSTERS: &[Pair] = &[
         },
         at: "ErrorCode",
         by: Some(2),
-        says: "Controller [::]:9093 refuses cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was its storage \
+        says: "Controller [::]:9093 rejects cluster id 3iGUV1m1HTdSD1vw6s_3qA, which it accepted before. Was its storage \
                reformatted?",
     },
     Pair {
@@ -194,7 +194,7 @@ const RIGHTS: &[Pair] = &[
         },
         at: "ErrorCode",
         by: None,
-        says: "SASL user alice of node 2 lacks ClusterAction on the cluster. Check the controller's ACLs and super.users",
+        says: "SASL user alice of node 2 is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users",
     },
     Pair {
         rule: "quorum_not_authorized",
@@ -202,7 +202,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| asks(talk, CLUSTER, &answer(0)),
         at: "ErrorCode",
         by: None,
-        says: "Node 2 lacks ClusterAction on the cluster. Check the controller's ACLs and super.users, and the node's SASL \
+        says: "Node 2 is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users, and the node's SASL \
                or TLS identity",
     },
     Pair {
@@ -211,7 +211,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| asks_cut(talk, &top(104)),
         at: "ErrorCode",
         by: None,
-        says: "The client lacks ClusterAction on the cluster. Check the controller's ACLs and super.users, and the \
+        says: "The client is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users, and the \
                client's SASL or TLS identity",
     },
     Pair {
@@ -220,7 +220,7 @@ const RIGHTS: &[Pair] = &[
         unsaid: |talk| registers_as_alice(talk, 7),
         at: "ErrorCode",
         by: None,
-        says: "SASL user alice lacks ClusterAction on the cluster. Check the controller's ACLs and super.users",
+        says: "SASL user alice is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users",
     },
 ];
 
@@ -422,20 +422,20 @@ const VOTES: &[Pair] = &[
     },
     Pair {
         // A request that was not answered in time is not refused.
-        rule: "quorum_refused",
+        rule: "quorum_request_failed",
         said: |talk| votes(talk, 1, 56),
         unsaid: |talk| votes(talk, 1, 7),
         at: "Topics[0].Partitions[0].ErrorCode",
         by: None,
-        says: "Controller [::]:9093 refused the request with KAFKA_STORAGE_ERROR (56). See its log for the reason",
+        says: "Controller [::]:9093 rejected the request with KAFKA_STORAGE_ERROR (56). See its log for the reason",
     },
     Pair {
-        rule: "quorum_refused",
+        rule: "quorum_request_failed",
         said: |talk| votes_where_leads(talk, -1),
         unsaid: |talk| votes_where_leads(talk, 3000),
         at: "Topics[0].Partitions[0].ErrorCode",
         by: None,
-        says: "Controller [::]:9093 refused the request with INVALID_REQUEST (42). See its log for the reason",
+        says: "Controller [::]:9093 rejected the request with INVALID_REQUEST (42). See its log for the reason",
     },
 ];
 
@@ -479,7 +479,7 @@ const EPOCHS: &[Pair] = &[
         unsaid: |talk| asks(talk, CLUSTER, &led_by(6, 3000, 4)),
         at: "Responses[0].Partitions[0].ErrorCode",
         by: None,
-        says: "The epoch of the request is over: node 3000 is the new leader",
+        says: "The request has a stale epoch: node 3000 is the new leader",
     },
     Pair {
         rule: "quorum_fenced_epoch",
@@ -487,7 +487,7 @@ const EPOCHS: &[Pair] = &[
         unsaid: |talk| asks(talk, CLUSTER, &led_by(6, -1, 4)),
         at: "Responses[0].Partitions[0].ErrorCode",
         by: None,
-        says: "The epoch of the request is over, and the next one has no leader yet",
+        says: "The request has a stale epoch, and the next one has no leader yet",
     },
     Pair {
         rule: "quorum_fenced_epoch",
@@ -495,7 +495,7 @@ const EPOCHS: &[Pair] = &[
         unsaid: |talk| asks_cut(talk, &answer(6)),
         at: "Responses[0].Partitions[0].ErrorCode",
         by: None,
-        says: "The epoch of the request is over",
+        says: "The request has a stale epoch",
     },
     Pair {
         rule: "quorum_unknown_epoch",
@@ -527,7 +527,7 @@ const EPOCHS: &[Pair] = &[
         unsaid: |talk| asks(talk, CLUSTER, &answer(0)),
         at: "Responses[0].Partitions[0].ErrorCode",
         by: None,
-        says: "Node 2 wants to read what the leader does not have, and starts over. If this repeats, compare the logs of \
+        says: "Node 2 requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
                both",
     },
     Pair {
@@ -536,7 +536,7 @@ const EPOCHS: &[Pair] = &[
         unsaid: |talk| asks_cut(talk, &answer(0)),
         at: "Responses[0].Partitions[0].ErrorCode",
         by: None,
-        says: "The node wants to read what the leader does not have, and starts over. If this repeats, compare the logs of \
+        says: "The node requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
                both",
     },
     Pair {
@@ -589,7 +589,7 @@ fn reads_snapshot(talk: &mut Talk, is_cut: bool, code: i16) {
 
 const SNAPSHOTS: &[Pair] = &[
     Pair {
-        rule: "snapshot_gone",
+        rule: "snapshot_not_found",
         said: |talk| reads_snapshot(talk, false, 98),
         unsaid: |talk| reads_snapshot(talk, false, 0),
         at: "ErrorCode",
@@ -597,7 +597,7 @@ const SNAPSHOTS: &[Pair] = &[
         says: "The snapshot that node 2 fetches no longer exists. The node will fetch a newer one",
     },
     Pair {
-        rule: "snapshot_gone",
+        rule: "snapshot_not_found",
         said: |talk| reads_snapshot(talk, true, 98),
         unsaid: |talk| reads_snapshot(talk, true, 0),
         at: "ErrorCode",
@@ -610,7 +610,7 @@ const SNAPSHOTS: &[Pair] = &[
         unsaid: |talk| reads_snapshot(talk, false, 98),
         at: "ErrorCode",
         by: None,
-        says: "Node 2 wants to read what the leader does not have, and starts over. If this repeats, compare the logs of \
+        says: "Node 2 requests an offset or position that the leader does not have, and starts over. If this repeats, compare the logs of \
                both",
     },
 ];
@@ -732,7 +732,7 @@ const VOTERS: &[Pair] = &[
         unsaid: |talk| adds_as_alice(talk, 0),
         at: "ErrorCode",
         by: None,
-        says: "SASL user alice may not change the voters. It needs Alter on the cluster, or ClusterAction for an \
+        says: "SASL user alice is not authorized to change the voters. It needs Alter on the cluster, or ClusterAction for an \
                update. Check ACLs and super.users",
     },
     Pair {
@@ -741,24 +741,24 @@ const VOTERS: &[Pair] = &[
         unsaid: |talk| adds(talk, false, 0, None),
         at: "ErrorCode",
         by: None,
-        says: "The principal of this connection may not change the voters. It needs Alter on the cluster, or \
+        says: "The principal of this connection is not authorized to change the voters. It needs Alter on the cluster, or \
                ClusterAction for an update. Check ACLs and super.users",
     },
     Pair {
-        rule: "voter_change_refused",
+        rule: "voter_change_rejected",
         said: |talk| adds(talk, false, 42, Some("Add voter request didn't include the endpoint")),
         unsaid: |talk| adds(talk, false, 7, Some("Add voter request didn't include the endpoint")),
         at: "ErrorCode",
         by: None,
-        says: "The change of voter 3001 was refused with INVALID_REQUEST (42): Add voter request didn't include the endpoint",
+        says: "The change of voter 3001 was rejected with INVALID_REQUEST (42): Add voter request didn't include the endpoint",
     },
     Pair {
-        rule: "voter_change_refused",
+        rule: "voter_change_rejected",
         said: |talk| adds(talk, false, -1, None),
         unsaid: |talk| adds(talk, false, 6, None),
         at: "ErrorCode",
         by: None,
-        says: "The voter change was refused with UNKNOWN_SERVER_ERROR (-1). See the leader's log for the reason",
+        says: "The voter change was rejected with UNKNOWN_SERVER_ERROR (-1). See the leader's log for the reason",
     },
     Pair {
         rule: "voter_change_timed_out",
@@ -770,7 +770,7 @@ const VOTERS: &[Pair] = &[
                caught up?",
     },
     Pair {
-        rule: "voter_change_elsewhere",
+        rule: "voter_change_not_leader",
         said: |talk| adds(talk, false, 6, None),
         unsaid: |talk| adds(talk, false, 0, None),
         at: "ErrorCode",
@@ -804,7 +804,7 @@ const CONTROLLERS: &[Pair] = &[
         says: "The controller was not registered: CLUSTER_AUTHORIZATION_FAILED (31). Check the active controller's log",
     },
     Pair {
-        rule: "controller_elsewhere",
+        rule: "controller_registration_not_leader",
         said: |talk| controller_gets(talk, false, 41),
         unsaid: |talk| controller_gets(talk, false, 0),
         at: "ErrorCode",
@@ -865,7 +865,7 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| bears(talk, 180),
         at: "AuthBytes",
         by: None,
-        says: "The OAUTHBEARER token had expired 3 min before this login. Check the clock of the client, and whether it gets \
+        says: "The OAUTHBEARER token had expired 3 min before this authentication. Check the clock of the client, and whether it gets \
                a new token in time",
     },
     Pair {
@@ -901,7 +901,7 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| is_answered(talk, ALICE, 0, None),
         at: "ErrorCode",
         by: None,
-        says: "SASL user alice was refused. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
+        says: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. The server says: Authentication \
                failed: Invalid username or password",
     },
     Pair {
@@ -910,7 +910,7 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| is_answered(talk, ALICE, 0, None),
         at: "ErrorCode",
         by: None,
-        says: "SASL user alice was refused. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
+        says: "SASL user alice failed to authenticate. Check user and password (sasl.jaas.config) on both sides. See the log of the server",
     },
     Pair {
         rule: "sasl_failed",
@@ -935,7 +935,7 @@ const LOGINS: &[Pair] = &[
         unsaid: |talk| asks_after_login(talk, ALICE, 60_000),
         at: "",
         by: Some(4),
-        says: "The SASL session of alice is over: the server closes the connection. The client must log in again in time \
+        says: "The SASL session of alice has expired: the server closes the connection. The client must re-authenticate in time \
                (KIP-368)",
     },
     Pair {
@@ -951,7 +951,7 @@ const LOGINS: &[Pair] = &[
         },
         at: "",
         by: Some(4),
-        says: "The SASL session is over: the server closes the connection. The client must log in again in time (KIP-368)",
+        says: "The SASL session has expired: the server closes the connection. The client must re-authenticate in time (KIP-368)",
     },
 ];
 
@@ -1045,7 +1045,9 @@ fn failed_logins_name_the_user_but_not_the_password() {
         .collect();
     assert_eq!(
         all,
-        ["SASL user bob was refused. Check user and password (sasl.jaas.config) on both sides. The server says: no"]
+        [
+            "SASL user bob failed to authenticate. Check user and password (sasl.jaas.config) on both sides. The server says: no"
+        ]
     );
     assert!(!format!("{:?}", talk.analysis).contains("bob-secret"));
 }

@@ -22,7 +22,7 @@ const LOG_DIRS: &[Pair] = &[
         unsaid: |talk| asks(talk, &registration(1)),
         at: "LogDirs",
         by: None,
-        says: "No log directories: check the broker's log for failed directories. Refused with INVALID_REGISTRATION (119) \
+        says: "No log directories: check the broker's log for failed directories. Rejected with INVALID_REGISTRATION (119) \
                from metadata.version 3.7-IV2 on",
     },
     Pair {
@@ -32,7 +32,7 @@ const LOG_DIRS: &[Pair] = &[
         at: "",
         by: Some(2),
         says: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
-               registration v1 cannot name. Likely refused with INVALID_REGISTRATION (119)",
+               registration v1 cannot name. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "no_log_dirs",
@@ -41,7 +41,7 @@ const LOG_DIRS: &[Pair] = &[
         at: "",
         by: Some(2),
         says: "The broker is too old, upgrade it: metadata.version 17 (3.7-IV2) requires log directories, which \
-               registration v0 cannot name. Likely refused with INVALID_REGISTRATION (119)",
+               registration v0 cannot name. Likely rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "reserved_log_dir",
@@ -59,7 +59,7 @@ const LOG_DIRS: &[Pair] = &[
         },
         at: "LogDirs[1]",
         by: None,
-        says: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved: check directory.id in meta.properties. Refused with \
+        says: "Directory id AAAAAAAAAAAAAAAAAAAAYw is reserved: check directory.id in meta.properties. Rejected with \
                INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
@@ -69,7 +69,7 @@ const LOG_DIRS: &[Pair] = &[
         unsaid: |talk| asks(talk, &registration(1).with_log_dirs(vec![Uuid::from_u128(1 << 64)])),
         at: "LogDirs[0]",
         by: None,
-        says: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved: check directory.id in meta.properties. Refused with \
+        says: "Directory id AAAAAAAAAACAAAAAAAAAAA is reserved: check directory.id in meta.properties. Rejected with \
                INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
@@ -78,7 +78,7 @@ const LOG_DIRS: &[Pair] = &[
         unsaid: |talk| asks(talk, &registration(1).with_log_dirs([1, 2, 3].map(directory).to_vec())),
         at: "LogDirs[2]",
         by: None,
-        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties? Refused with \
+        says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ is listed twice. Was it copied with its meta.properties? Rejected with \
                INVALID_REGISTRATION (119) from metadata.version 3.7-IV2 on",
     },
     Pair {
@@ -141,7 +141,7 @@ const FEATURES: &[Pair] = &[
         unsaid: |talk| offers(talk, ("kraft.version", 1, 1)),
         at: "Features[1]",
         by: None,
-        says: "kraft.version 1-0 has its minimum above its maximum, so no level is supported. Refused with \
+        says: "kraft.version 1-0 has its minimum above its maximum, so no level is supported. Rejected with \
                UNSUPPORTED_VERSION (35)",
     },
     Pair {
@@ -163,7 +163,7 @@ const FEATURES: &[Pair] = &[
         unsaid: |talk| asks(talk, &registration(1)),
         at: "Features",
         by: None,
-        says: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or refuses the registration (4.x). Is \
+        says: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
                this a broker of 3.2 or older?",
     },
     Pair {
@@ -173,7 +173,7 @@ const FEATURES: &[Pair] = &[
         unsaid: |talk| cut_at(talk, "Features[0].Name"),
         at: "Features",
         by: None,
-        says: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or refuses the registration (4.x). Is \
+        says: "metadata.version is missing: the controller assumes 1-1 (Kafka 3.x) or rejects the registration (4.x). Is \
                this a broker of 3.2 or older?",
     },
     Pair {
@@ -192,7 +192,7 @@ const FEATURES: &[Pair] = &[
         at: "Features[0]",
         by: Some(2),
         says: "The broker supports metadata.version 1-25, but the finalized level is 26 (4.1-IV0). Upgrade this broker: \
-               likely refused with UNSUPPORTED_VERSION (35)",
+               likely rejected with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         rule: "level_not_supported",
@@ -221,7 +221,7 @@ const FEATURES: &[Pair] = &[
         at: "Features",
         by: Some(2),
         says: "The broker does not support group.version, but level 1 is finalized. It lacks 2 finalized features in all. \
-               Upgrade this broker: likely refused with UNSUPPORTED_VERSION (35)",
+               Upgrade this broker: likely rejected with UNSUPPORTED_VERSION (35)",
     },
     Pair {
         // Without log directories the controller refuses with another code first.
@@ -269,7 +269,7 @@ fn cut_at(talk: &mut Talk, path: &str) {
 
 const NAMES: &[Pair] = &[
     Pair {
-        rule: "odd_cluster_id",
+        rule: "nonstandard_cluster_id",
         said: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qB".into())),
         unsaid: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s_3qA".into())),
         at: "ClusterId",
@@ -278,7 +278,7 @@ const NAMES: &[Pair] = &[
                controller's exactly",
     },
     Pair {
-        rule: "odd_cluster_id",
+        rule: "nonstandard_cluster_id",
         said: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s+3qA".into())),
         unsaid: |talk| asks(talk, &registration(1).with_cluster_id("3iGUV1m1HTdSD1vw6s-3qA".into())),
         at: "ClusterId",
@@ -287,7 +287,7 @@ const NAMES: &[Pair] = &[
                controller's exactly",
     },
     Pair {
-        rule: "odd_cluster_id",
+        rule: "nonstandard_cluster_id",
         said: |talk| asks(talk, &registration(1).with_cluster_id("".into())),
         unsaid: |talk| asks(talk, &registration(1)),
         at: "ClusterId",
@@ -348,7 +348,7 @@ const NAMES: &[Pair] = &[
         unsaid: |talk| speaks(talk, 3),
         at: "Listeners[0].SecurityProtocol",
         by: None,
-        says: "Security protocol 4 does not exist: the controller answers UNKNOWN_SERVER_ERROR (-1) and resigns",
+        says: "Security protocol 4 does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
     },
     Pair {
         rule: "zk_migration",
@@ -356,8 +356,7 @@ const NAMES: &[Pair] = &[
         unsaid: |talk| asks(talk, &registration(1).with_is_migrating_zk_broker(false)),
         at: "IsMigratingZkBroker",
         by: None,
-        says: "The broker is migrating from ZooKeeper: only a controller in migration accepts it. Others answer \
-               BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
+        says: "The broker is migrating from ZooKeeper: only a controller in migration accepts it. Others respond with BROKER_ID_NOT_REGISTERED (102); Kafka 4.0 and later never accepts it",
     },
     Pair {
         rule: "rack_missing",
@@ -453,7 +452,7 @@ const SEQUENCE: &[Pair] = &[
         unsaid: |talk| tries_again(talk, 2, |talk, line| talk.close(line, Side::B)),
         at: "",
         by: Some(3),
-        says: "Broker 1 got no answer: the server closed the last connection. Does the listener require SASL or TLS?",
+        says: "Broker 1 got no response: the server closed the last connection. Does the listener require SASL or TLS?",
     },
     Pair {
         rule: "retry",
@@ -461,7 +460,7 @@ const SEQUENCE: &[Pair] = &[
         unsaid: |talk| tries_again(talk, 2, |talk, line| talk.close(line, Side::A)),
         at: "",
         by: Some(3),
-        says: "Broker 1 got no answer and closed the last connection. Is the controller overloaded?",
+        says: "Broker 1 got no response and closed the last connection. Is the controller overloaded?",
     },
     Pair {
         rule: "retry",
@@ -469,7 +468,7 @@ const SEQUENCE: &[Pair] = &[
         unsaid: |talk| tries_again(talk, 2, |_, _| ()),
         at: "",
         by: Some(3),
-        says: "Broker 1 tries to register again: its last attempt had no answer yet",
+        says: "Broker 1 tries to register again: its last attempt has had no response yet",
     },
     Pair {
         rule: "restart",

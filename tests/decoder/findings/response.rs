@@ -42,7 +42,7 @@ const PLAIN: &[Pair] = &[
         unsaid: |talk| gets(talk, &registration(1), &accepted(31)),
         at: "ErrorCode",
         by: None,
-        says: "The broker lacks ClusterAction on the cluster. Check the controller's ACLs and super.users, and the \
+        says: "The broker is not authorized for ClusterAction on the cluster. Check the controller's ACLs and super.users, and the \
                broker's SASL or TLS identity",
     },
     Pair {
@@ -59,7 +59,7 @@ const PLAIN: &[Pair] = &[
         unsaid: |talk| asks_around(talk, &[(CONTROLLER, 7), (CONTROLLER_2, 7), (CONTROLLER, 7)]),
         at: "ErrorCode",
         by: Some(2),
-        says: "There is likely no active controller: all 2 controllers seen here answered NOT_CONTROLLER. Check the quorum",
+        says: "There is likely no active controller: all 2 controllers in the capture responded with NOT_CONTROLLER. Check the quorum",
     },
     Pair {
         rule: "not_controller",
@@ -81,7 +81,7 @@ const PLAIN: &[Pair] = &[
         unsaid: |talk| speaks(talk, 4, 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Security protocol 4 does not exist: the controller answers UNKNOWN_SERVER_ERROR (-1) and resigns",
+        says: "Security protocol 4 does not exist: the controller responds with UNKNOWN_SERVER_ERROR (-1) and resigns",
     },
     Pair {
         rule: "controller_failed",
@@ -97,8 +97,7 @@ const PLAIN: &[Pair] = &[
         unsaid: |talk| gets(talk, &registration(1), &refused(41)),
         at: "ErrorCode",
         by: None,
-        says: "The registration was refused with POLICY_VIOLATION (44). Apache Kafka's controllers never answer a \
-               registration with that error",
+        says: "The registration was rejected with POLICY_VIOLATION (44). Apache Kafka's controllers never respond to a registration with that error",
     },
 ];
 
@@ -267,7 +266,7 @@ const DUPLICATE: &[Pair] = &[
                (default 9 s)",
     },
     Pair {
-        rule: "session_lingers",
+        rule: "session_not_expired",
         said: |talk| comes_back_soon(talk, true),
         unsaid: |talk| comes_back_soon(talk, false),
         at: "ErrorCode",
@@ -512,7 +511,7 @@ const INVALID: &[Pair] = &[
         unsaid: |talk| gets(talk, &registration(1).with_features(vec![]), &accepted(7)),
         at: "ErrorCode",
         by: Some(1),
-        says: "metadata.version is missing in the request, which Kafka 4.x refuses. Is this a broker of 3.2 or older?",
+        says: "metadata.version is missing in the request, which Kafka 4.x rejects. Is this a broker of 3.2 or older?",
     },
     Pair {
         rule: "invalid_registration",
@@ -556,7 +555,7 @@ const ACCEPTED: &[Pair] = &[
         unsaid: |talk| amends(talk, 1, 7),
         at: "BrokerEpoch",
         by: Some(2),
-        says: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be refused with \
+        says: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with \
                STALE_BROKER_EPOCH (77), see KAFKA-16952",
     },
     Pair {
@@ -565,7 +564,7 @@ const ACCEPTED: &[Pair] = &[
         unsaid: |talk| amends(talk, 2, 9),
         at: "BrokerEpoch",
         by: Some(2),
-        says: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be refused with \
+        says: "Broker 1 has a new epoch without a restart: heartbeats with the old one will be rejected with \
                STALE_BROKER_EPOCH (77), see KAFKA-16952",
     },
     Pair {

@@ -103,7 +103,7 @@ fn a_readable_certificate_tells_what_is_wrong_with_it() {
     let other = of_server(0..9 * DAY_S, &["a", "b", "c"]);
     assert!(other.starts_with("The certificate of 10.0.0.1:9093 is not for c1.example.test, only for a, b ..."));
     let fits = of_server(0..9 * DAY_S, &["*.example.test"]);
-    assert!(fits.starts_with("10.0.0.9 refuses the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
+    assert!(fits.starts_with("10.0.0.9 rejects the certificate of 10.0.0.1:9093. Check that it is for c1.example"));
     let of_client = warning(&refused(TlsFailureCause::ClientCertificate, 0..DAY_S / 2, &[]));
     assert!(
         of_client.starts_with("The certificate of 10.0.0.9 expired on 1970-01-01. "),
@@ -133,9 +133,9 @@ fn each_cause_has_its_own_text() {
     assert_eq!(
         causes,
         [
-            "10.0.0.9 refuses the certificate of 10.0.0.1:9093",
-            "10.0.0.9 refuses the certificate of 10.0.0.1:9093: unknown authority (CA)",
-            "10.0.0.1:9093 refuses the certificate of 10.0.0.9",
+            "10.0.0.9 rejects the certificate of 10.0.0.1:9093",
+            "10.0.0.9 rejects the certificate of 10.0.0.1:9093: unknown authority (CA)",
+            "10.0.0.1:9093 rejects the certificate of 10.0.0.9",
             "10.0.0.9 sends no certificate, but 10.0.0.1:9093 requires one",
             "10.0.0.9 and 10.0.0.1:9093 have no common TLS cipher",
             "10.0.0.9 and 10.0.0.1:9093 have no common TLS version",

@@ -175,7 +175,7 @@ const UNDECODED: &[Pair] = &[
                message that is recognized",
     },
     Pair {
-        rule: "tls_answer",
+        rule: "plaintext_to_tls_listener",
         said: |talk| answers_with_tls(talk, HOST_1, CONTROLLER),
         unsaid: |talk| {
             let line = asking(talk, &registration(1));
@@ -186,7 +186,7 @@ const UNDECODED: &[Pair] = &[
         says: "[::]:9093 speaks TLS, but the client speaks plaintext. Check security.protocol and listener.security.protocol.map",
     },
     Pair {
-        rule: "http_answer",
+        rule: "http_response",
         said: |talk| {
             let line = asking(talk, &registration(1));
             talk.stray_answer(line, b"HTTP/1.1 400 Bad Request\r\n".to_vec());

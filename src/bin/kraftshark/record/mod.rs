@@ -68,7 +68,7 @@ fn put_keys_into(file: &Path, keys: &KeyLog, has_run: bool) -> Option<PathBuf> {
             let name = file.display();
             say(format_args!("The keys are not in {name}, because {error}"));
             say(format_args!(
-                "They stay in {keys_name}. To read the capture again: kraft-story --keys {keys_name} {name}"
+                "They stay in {keys_name}. To read the capture again: kraftshark --keys {keys_name} {name}"
             ));
             return Some(keys.path().to_owned());
         }

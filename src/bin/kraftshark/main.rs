@@ -1,4 +1,4 @@
-//! The command `kraft-story`: prints the report of captures. It only uses what the library offers to everybody.
+//! The command `kraftshark`: prints the report of captures. It only uses what the library offers to everybody.
 
 #![forbid(unsafe_code)]
 
@@ -32,7 +32,7 @@ fn main() -> ExitCode {
             say(error);
             FAILURE
         }
-        Ok(Verdict::Trouble) if arguments.check => 1,
+        Ok(Verdict::Problems) if arguments.check => 1,
         Ok(Verdict::Incomplete | Verdict::NoKafka) if arguments.check => 3,
         Ok(_) => 0,
     })
@@ -43,7 +43,7 @@ fn say(text: impl Display) {
     // A terminal would execute the control characters in the name of a file.
     let _ = writeln!(
         io::stderr(),
-        "kraft-story: {}",
+        "kraftshark: {}",
         text.to_string().replace(char::is_control, "\u{fffd}")
     );
 }
@@ -100,7 +100,7 @@ fn reader(arguments: &Arguments) -> io::Result<Reader<'static>> {
     let is_pipe = |file: &Path| is_input(file) || file.metadata().is_ok_and(|it| !it.is_file() && !it.is_dir());
     match arguments.files.iter().filter(|file| is_input(file)).count() {
         1 if io::stdin().is_terminal() => {
-            return Err(io::Error::other("- is for a pipe: tcpdump -U -w - | kraft-story -"));
+            return Err(io::Error::other("- is for a pipe: tcpdump -U -w - | kraftshark -"));
         }
         2.. => return Err(io::Error::other("- can be given only once")),
         _ => {}

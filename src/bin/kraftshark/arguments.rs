@@ -9,12 +9,12 @@ use kraft::Report;
 
 const MORE: &str = "\
 Examples:
-  kraft-story kafka.pcap
-  kraft-story --table clients ring_*.pcapng
-  kraft-story --html --mask kafka.pcap > kafka.html
-  kraft-story --json kafka.pcap.gz | jq -r '.troubles[].text'
-  sudo tcpdump -i any -U -w - 'tcp or port 53' | kraft-story --follow -
-  kraft-story --record kafka.pcapng -- python3 app.py
+  kraftshark kafka.pcap
+  kraftshark --table clients ring_*.pcapng
+  kraftshark --html --mask kafka.pcap > kafka.html
+  kraftshark --json kafka.pcap.gz | jq -r '.problems[].text'
+  sudo tcpdump -i any -U -w - 'tcp or port 53' | kraftshark --follow -
+  kraftshark capture kafka.pcapng -- python3 app.py
 
 Exit status:
   0  The report was printed. With --check: no trouble was found
@@ -27,8 +27,8 @@ Exit status:
 /// Reads captures of tcpdump, dumpcap or Wireshark, and says what is wrong at their end, what to do, and what could not be read. It needs
 /// no Wireshark, and little memory however large the captures are. On a terminal, the text has color unless NO_COLOR is set.
 #[derive(Debug, Parser)]
-#[command(name = "kraft-story", version, after_help = MORE, arg_required_else_help = true, max_term_width = 100)]
-#[command(override_usage = "kraft-story [OPTIONS] FILE...\n       kraft-story [OPTIONS] --record FILE -- PROGRAM...")]
+#[command(name = "kraftshark", version, after_help = MORE, arg_required_else_help = true, max_term_width = 100)]
+#[command(override_usage = "kraftshark [OPTIONS] FILE...\n       kraftshark [OPTIONS] --record FILE -- PROGRAM...")]
 pub struct Arguments {
     /// Captures: pcap or pcapng, with or without gzip, or - for a pipe
     ///
@@ -174,6 +174,6 @@ mod tests {
             page += &format!(".SH {}\n.nf\n{}.fi\n", title.to_uppercase(), lines.collect::<String>());
         }
         page += ".SH SEE ALSO\n.BR tshark (1),\n.BR dumpcap (1),\n.BR tcpdump (1),\n.BR mergecap (1)\n";
-        expect_test::expect_file!["../../../packaging/kraft-story.1"].assert_eq(&page);
+        expect_test::expect_file!["../../../packaging/kraftshark.1"].assert_eq(&page);
     }
 }
