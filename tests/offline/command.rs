@@ -69,6 +69,15 @@ fn it_prints_the_report_of_the_library() {
 }
 
 #[test]
+fn report_is_the_default_command() {
+    assert_eq!(run(&["report", TROUBLE]), run(&[TROUBLE]));
+    assert_eq!(
+        run(&["report", "--check", "--json", TROUBLE]),
+        run(&["--check", "--json", TROUBLE])
+    );
+}
+
+#[test]
 fn only_with_check_the_exit_status_tells_the_verdict() {
     let files = [
         HEALTHY,
@@ -89,13 +98,16 @@ fn wrong_usage_says_what_is_wrong_and_prints_no_report() {
         (&["--table", "brokers", "--json", HEALTHY], "cannot be used with"),
         (&["--port", "70000", HEALTHY], "70000"),
         (&["--keys", "nowhere.keys", HEALTHY], "nowhere.keys cannot be read"),
-        (&["--record", "new.pcapng"], "<PROGRAM>"),
-        (&["--record", "-", "--", "true"], "not a pipe"),
+        (&["capture", "new.pcapng"], "<PROGRAM>"),
+        (&["capture", "-", "--", "true"], "not a pipe"),
+        (&["capture", "new.pcapng", HEALTHY, "--", "true"], "unexpected argument"),
+        (&["--java-agent", "agent.jar", HEALTHY], "unexpected argument"),
+        (&["--record", "new.pcapng", "--", "true"], "unexpected argument"),
         (
-            &["--record", "new.pcapng", HEALTHY, "--", "true"],
-            "cannot be used with",
+            &["--json", "capture", "new.pcapng", "--", "true"],
+            "Put options after the command",
         ),
-        (&["--java-agent", "agent.jar", HEALTHY], "cannot be used with"),
+        (&["report"], "<FILE>"),
         (&["-", "-"], "only once"),
         (&["a\x1b[2J"], "a\u{fffd}[2J cannot be read"),
         (&["-"], "The standard input cannot be read: it is empty"),

@@ -1,6 +1,8 @@
 //! Tests of the library and of the command `kraftshark`, as their users call them.
 
 mod api;
+#[cfg(target_os = "linux")]
+mod capture;
 mod command;
 mod encrypted;
 mod files;
@@ -9,8 +11,6 @@ mod memory;
 mod messages;
 mod news;
 mod page;
-#[cfg(target_os = "linux")]
-mod record;
 mod report;
 mod slow;
 mod tcp;

@@ -151,7 +151,7 @@ fn a_recording_contains_the_keys_of_its_program() {
     let folder = tshark().folder("record");
     let script = format!(
         r#"cd '{}' && rm -f out* && printf '#!/bin/sh\ncat "{packets}"; exec sleep 60\n' >dumpcap && chmod +x dumpcap &&
-        PATH=$PWD:'{}':$PATH kraftshark --json --record out -- sh -c 'cat "{keys}" >>"$SSLKEYLOGFILE"' && stat -c '%n %a' out* >&2"#,
+        PATH=$PWD:'{}':$PATH kraftshark capture --json out -- sh -c 'cat "{keys}" >>"$SSLKEYLOGFILE"' && stat -c '%n %a' out* >&2"#,
         folder.display(),
         tshark().commands().display()
     );

@@ -1,179 +1,263 @@
-//! The command line. The manual page is made from it.
+//! The command line. The manual page is generated from these definitions.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
-use clap::{Args, Parser};
+use clap::{Args, Parser, Subcommand};
 use kraft::Report;
 
-const MORE: &str = "\
+const USAGE: &str = "\
+kraftshark [report] [OPTIONS] FILE...
+       kraftshark capture [OPTIONS] FILE -- PROGRAM...";
+
+const EXAMPLES_AND_EXIT_STATUS: &str = "\
 Examples:
   kraftshark kafka.pcap
-  kraftshark --table clients ring_*.pcapng
+  kraftshark --table latency ring_*.pcapng
   kraftshark --html --mask kafka.pcap > kafka.html
   kraftshark --json kafka.pcap.gz | jq -r '.problems[].text'
   sudo tcpdump -i any -U -w - 'tcp or port 53' | kraftshark --follow -
   kraftshark capture kafka.pcapng -- python3 app.py
 
 Exit status:
-  0  The report was printed. With --check: no trouble was found
-  1  With --check: there is trouble
-  2  Wrong usage, a file cannot be read, or --record cannot start
-  3  With --check: not all could be read, or there is no Kafka";
+  0  The report was printed. With --check: no problems were detected
+  1  With --check: there is a problem
+  2  Wrong usage, a file cannot be read, or the capture cannot start
+  3  With --check: some traffic could not be read, or there is no Kafka traffic";
 
-/// Says why Kafka does not work, from a capture of its traffic
+/// Diagnoses Kafka from a capture of its traffic
 ///
-/// Reads captures of tcpdump, dumpcap or Wireshark, and says what is wrong at their end, what to do, and what could not be read. It needs
-/// no Wireshark, and little memory however large the captures are. On a terminal, the text has color unless NO_COLOR is set.
+/// Reads captures from tcpdump, dumpcap or Wireshark, and reports the problems that remain at the end, how to fix
+/// them, and which traffic could not be read. It needs no Wireshark, and little memory however large the captures are.
+/// On a terminal, the text is colored unless NO_COLOR is set. Without a command, it runs "report".
 #[derive(Debug, Parser)]
-#[command(name = "kraftshark", version, after_help = MORE, arg_required_else_help = true, max_term_width = 100)]
-#[command(override_usage = "kraftshark [OPTIONS] FILE...\n       kraftshark [OPTIONS] --record FILE -- PROGRAM...")]
-pub struct Arguments {
-    /// Captures: pcap or pcapng, with or without gzip, or - for a pipe
+#[command(name = "kraftshark", version, max_term_width = 100)]
+#[command(override_usage = USAGE, after_help = EXAMPLES_AND_EXIT_STATUS)]
+#[command(
+    arg_required_else_help = true,
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true
+)]
+pub struct CommandLine {
+    #[command(subcommand)]
+    action: Option<Action>,
+
+    #[command(flatten)]
+    report: ReportArguments,
+}
+
+impl CommandLine {
+    /// Returns the subcommand, which is `report` if the user has named none.
+    pub fn into_action(self) -> Action {
+        self.action.unwrap_or(Action::Report(self.report))
+    }
+}
+
+/// The subcommands.
+#[derive(Debug, Subcommand)]
+pub enum Action {
+    /// Print the report of capture files (the default)
+    #[command(after_help = EXAMPLES_AND_EXIT_STATUS)]
+    Report(ReportArguments),
+
+    /// Capture the traffic and TLS keys of a program, then print the report (Linux only)
     ///
-    /// Several files are one story: they are merged by time, and frames are numbered as mergecap does. Traffic inside VXLAN and Geneve is
-    /// read, too.
-    #[arg(value_name = "FILE", required_unless_present = "record")]
+    /// Starts dumpcap, runs PROGRAM with the settings that make Python and Node log their TLS keys, adds the keys to
+    /// FILE, and prints the report. Ctrl+C stops the program, and a second Ctrl+C kills it. With --json, --html,
+    /// --table or --mask, the output of the program goes to standard error.
+    #[command(override_usage = "kraftshark capture [OPTIONS] FILE -- PROGRAM...")]
+    Capture(CaptureArguments),
+}
+
+/// The arguments of `kraftshark report`.
+#[derive(Debug, Args)]
+pub struct ReportArguments {
+    /// Captures: pcap or pcapng, with or without gzip, or - for standard input
+    ///
+    /// Several files give one report: they are merged by time, and frames are numbered as by mergecap. Traffic inside
+    /// VXLAN and Geneve is read, too.
+    #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
 
+    #[command(flatten)]
+    pub options: ReportOptions,
+
+    /// Print each problem when it begins and when it is resolved; Ctrl+C prints the report
+    ///
+    /// This is for a pipe from a live capture. With --json, --html or --table, these lines go to standard error.
+    #[arg(long)]
+    pub follow: bool,
+
+    /// Decrypt TLS with this key log; needs tshark with the plugin
+    ///
+    /// Decryption is done by tshark, and works on a single file. A pcapng file that contains its secrets is passed to
+    /// tshark without this option.
+    #[arg(long, value_name = "KEYLOG")]
+    pub keys: Option<PathBuf>,
+}
+
+/// The options of all subcommands that print a report.
+#[derive(Debug, Args)]
+pub struct ReportOptions {
     /// Print the whole report as one JSON object
     #[arg(long)]
     pub json: bool,
 
-    /// Print the report as one web page with pictures
+    /// Print the report as one HTML page with charts
     ///
-    /// The page loads nothing, can be printed, and has less than 2 MB.
+    /// The page is self-contained, printable, and smaller than 2 MB.
     #[arg(long, conflicts_with_all = ["json", "table"])]
     pub html: bool,
 
-    /// Replace hosts, users, clients, groups, topics and ids
+    /// Mask the names of hosts, users, clients, groups and topics, and ids
     ///
-    /// They become host-1, topic-2 and so on. The words of servers are left out, and filters name only frames. The capture itself stays
-    /// unmasked.
+    /// They become host-1, topic-2 and so on. Error messages from servers are omitted, and filters contain only frame
+    /// numbers. The capture file is not changed.
     #[arg(long)]
     pub mask: bool,
 
-    /// Print a table instead of the story
-    #[arg(long, value_name = "NAME", conflicts_with = "json", value_parser = PossibleValuesParser::new(Report::table_names()))]
+    /// Print one table instead of the report
+    #[arg(long, value_name = "NAME", conflicts_with = "json")]
+    #[arg(value_parser = PossibleValuesParser::new(Report::table_names()))]
     pub table: Option<String>,
 
-    /// Let the exit status tell the verdict
+    /// Set the exit status according to the verdict
     #[arg(long)]
     pub check: bool,
 
-    /// Say each trouble when it begins and ends; Ctrl+C prints the report
+    /// A broker port, in addition to 9092
     ///
-    /// This is for a pipe from a running capture. With --json, --html or --table, these lines go to standard error.
-    #[arg(long)]
-    pub follow: bool,
-
-    /// A port of brokers, besides 9092
-    ///
-    /// Kafka in clear text is found at any port by its first request. Name the port if connections begin before the capture, fail, or use
-    /// TLS. Separate several ports with commas.
+    /// Unencrypted Kafka is recognized on any port by its first request. Give the port if connections were opened
+    /// before the capture began, fail, or use TLS. Separate several ports with commas.
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Vec<u16>,
 
-    /// A port of controllers, besides 9093
+    /// A controller port, in addition to 9093
     #[arg(long, value_name = "PORT", value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     pub controller_port: Vec<u16>,
 
     /// broker.session.timeout.ms of the controllers, if it is not 9000
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1..))]
     pub session_timeout: Option<u32>,
-
-    /// Decrypt TLS with this key log; needs tshark with the plugin
-    ///
-    /// Only tshark decrypts, and only a single file. A pcapng file that contains its secrets is passed to tshark without this option.
-    #[arg(long, value_name = "KEYLOG")]
-    pub keys: Option<PathBuf>,
-
-    #[command(flatten)]
-    pub recording: Recording,
 }
 
-impl Arguments {
-    /// Whether the standard output is only for the report.
-    pub fn prints_only_report(&self) -> bool {
+impl ReportOptions {
+    /// Whether standard output is reserved for the report, because a program or a browser is going to read it.
+    pub fn reserves_stdout(&self) -> bool {
         self.json || self.html || self.table.is_some()
     }
 }
 
-/// What `--record` captures, and which program it runs.
+/// The arguments of `kraftshark capture`.
 #[derive(Debug, Args)]
 #[cfg_attr(
     not(target_os = "linux"),
     allow(
         dead_code,
-        reason = "other systems take the options only to say that they cannot record"
+        reason = "other systems parse the arguments only to say that they cannot capture"
     )
 )]
-pub struct Recording {
-    /// Capture while PROGRAM runs, with its TLS keys; only on Linux
+pub struct CaptureArguments {
+    /// The pcapng file to create
     ///
-    /// Runs dumpcap, starts PROGRAM with the settings that make Python and Node log their TLS keys, puts the keys into FILE, and tells the
-    /// story. FILE must not exist. Only you can read it: it contains passwords. Ctrl+C ends the program, and a second one kills it. With
-    /// --json, --html, --table or --mask, the output of the program goes to standard error.
-    #[arg(long, value_name = "FILE", requires = "program", conflicts_with_all = ["files", "follow", "keys"])]
-    #[arg(value_parser = PathBufValueParser::new().try_map(no_pipe))]
-    pub record: Option<PathBuf>,
+    /// It must not exist. It is readable only by you, because it contains passwords.
+    #[arg(value_name = "FILE", value_parser = PathBufValueParser::new().try_map(reject_stdout))]
+    pub file: PathBuf,
 
-    /// With --record: the agent that logs the TLS keys of Java
+    /// The program to run, and its arguments
+    #[arg(last = true, required = true)]
+    pub program: Vec<OsString>,
+
+    /// The agent that logs the TLS keys of a Java program
     ///
-    /// This is the jar of name.neykov:extract-tls-secrets in Maven Central, or another agent that takes the key log as its argument.
-    #[arg(long, value_name = "JAR", requires = "record", conflicts_with = "files")]
+    /// This is the jar of name.neykov:extract-tls-secrets in Maven Central, or another agent that takes the path of
+    /// the key log as its argument.
+    #[arg(long, value_name = "JAR")]
     pub java_agent: Option<PathBuf>,
 
-    /// With --record: the packets to capture, as for tcpdump
-    #[arg(long, value_name = "FILTER", requires = "record", conflicts_with = "files")]
-    #[arg(default_value = "port 53 or (tcp and not port 22)")]
+    /// The packets to capture, in the syntax of tcpdump
+    #[arg(long, value_name = "FILTER", default_value = "port 53 or (tcp and not port 22)")]
     pub capture_filter: String,
 
-    /// With --record: the program to run, and its arguments
-    #[arg(last = true, requires = "record", conflicts_with = "files")]
-    pub program: Vec<OsString>,
+    #[command(flatten)]
+    pub options: ReportOptions,
 }
 
-fn no_pipe(file: PathBuf) -> Result<PathBuf, &'static str> {
+fn reject_stdout(file: PathBuf) -> Result<PathBuf, &'static str> {
     if file == Path::new("-") {
-        Err("a recording needs a file, not a pipe")
-    } else {
-        Ok(file)
+        return Err("the capture needs a file, not a pipe");
     }
+    Ok(file)
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
+    use std::fmt::Write;
+
+    use clap::{Command, CommandFactory};
+    use clap_mangen::Man;
 
     use super::*;
 
-    #[test]
-    fn the_manual_page_says_the_same_as_the_help() {
-        let mut page = Vec::new();
-        // A manual fills lines, unless they are indented.
-        let manual = clap_mangen::Man::new(Arguments::command().after_help(None::<&str>));
-        let more = MORE.split("\n\n");
-        manual.render(&mut page).expect("memory can be written");
-        let mut page = String::from_utf8(page).expect("it is text");
-        // The crate leaves the values out of the synopsis.
-        let synopsis = page.find(".SH SYNOPSIS");
-        let description = page.find(".SH DESCRIPTION");
-        let (start, end) = synopsis.zip(description).expect("a manual has both");
-        let command = r"\fBkraft\-story\fR [\fIOPTIONS\fR]";
-        let record = r"\fB\-\-record\fR \fIFILE\fR \-\- \fIPROGRAM\fR";
-        page.replace_range(
-            start..end,
-            &format!(".SH SYNOPSIS\n{command} \\fIFILE\\fR...\n.br\n{command} {record}...\n"),
-        );
-        for (title, lines) in more.filter_map(|section| section.split_once(":\n")) {
-            let lines = lines
-                .lines()
-                .map(|line| line.trim_start().replace('-', "\\-").replace('\'', "\\(aq") + "\n");
-            page += &format!(".SH {}\n.nf\n{}.fi\n", title.to_uppercase(), lines.collect::<String>());
+    const SYNOPSIS: &str = r".SH SYNOPSIS
+\fBkraftshark\fR [\fBreport\fR] [\fIOPTIONS\fR] \fIFILE\fR...
+.br
+\fBkraftshark capture\fR [\fIOPTIONS\fR] \fIFILE\fR \-\- \fIPROGRAM\fR...
+";
+
+    const SEE_ALSO: &str = ".SH SEE ALSO\n.BR tshark (1),\n.BR dumpcap (1),\n.BR tcpdump (1),\n.BR mergecap (1)\n";
+
+    /// Renders one part of a manual page, without the preamble that clap_mangen repeats before each part.
+    fn section(manual: &Man, render: fn(&Man, &mut dyn std::io::Write) -> std::io::Result<()>) -> String {
+        let mut bytes = Vec::new();
+        render(manual, &mut bytes).expect("writing to memory cannot fail");
+        let text = String::from_utf8(bytes).expect("the page is UTF-8");
+        let start = text.find(".SH").unwrap_or(0);
+        text[start..].to_owned()
+    }
+
+    /// The subcommand `capture`, without the options that it shares with `report`.
+    fn capture_command() -> Command {
+        let shared = ReportOptions::augment_args(Command::new("shared"));
+        let root = CommandLine::command();
+        let capture = root.find_subcommand("capture").expect("it is defined above").clone();
+        capture.disable_help_flag(true).mut_args(|argument| {
+            let is_shared = shared.get_arguments().any(|other| other.get_id() == argument.get_id());
+            argument.hide(is_shared)
+        })
+    }
+
+    /// The examples and the exit status as sections in which `man` does not fill the lines.
+    fn literal_sections() -> String {
+        let mut text = String::new();
+        for part in EXAMPLES_AND_EXIT_STATUS.split("\n\n") {
+            let (title, lines) = part.split_once(":\n").expect("each part has a title");
+            let _ = writeln!(text, ".SH {}\n.nf", title.to_uppercase());
+            for line in lines.lines() {
+                let _ = writeln!(text, "{}", line.trim_start().replace('-', r"\-").replace('\'', r"\(aq"));
+            }
+            text.push_str(".fi\n");
         }
-        page += ".SH SEE ALSO\n.BR tshark (1),\n.BR dumpcap (1),\n.BR tcpdump (1),\n.BR mergecap (1)\n";
-        expect_test::expect_file!["../../../packaging/kraftshark.1"].assert_eq(&page);
+        text
+    }
+
+    #[test]
+    fn the_manual_page_matches_the_help() {
+        let report = Man::new(CommandLine::command());
+        let capture = Man::new(capture_command());
+        let page = [
+            section(&report, Man::render_title),
+            section(&report, Man::render_name_section),
+            SYNOPSIS.to_owned(),
+            section(&report, Man::render_description_section),
+            section(&report, Man::render_options_section),
+            section(&capture, Man::render_description_section).replace(".SH DESCRIPTION", ".SH CAPTURE"),
+            ".PP\nThe options above apply, except \\-\\-follow and \\-\\-keys.\n".to_owned(),
+            section(&capture, Man::render_options_section).replace(".SH OPTIONS\n", ""),
+            literal_sections(),
+            SEE_ALSO.to_owned(),
+        ];
+        expect_test::expect_file!["../../../packaging/kraftshark.1"].assert_eq(&page.concat());
     }
 }

@@ -1,16 +1,15 @@
-//! The command `kraftshark`: prints the report of captures. It only uses what the library offers to everybody.
+//! The command `kraftshark`, which prints the report of captures. It uses only the public API of the library.
 
 #![forbid(unsafe_code)]
 
 mod arguments;
-mod pipe;
 #[cfg(target_os = "linux")]
-mod record;
+mod capture;
+mod messages;
+mod pipe;
+mod progress;
 mod tshark;
-mod watch;
 
-use std::fmt::Display;
-use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
@@ -19,129 +18,173 @@ use std::time::Duration;
 use clap::Parser;
 use kraft::{NotRead, NotReadReason, Reader, Report, Style, Verdict};
 
-use crate::arguments::Arguments;
+use crate::arguments::{Action, CaptureArguments, CommandLine, ReportArguments, ReportOptions};
+use crate::messages::{open, print_message};
 use crate::pipe::Pipe;
 
-/// The exit status after wrong usage, as clap has it, or if a file cannot be read or written.
-const FAILURE: u8 = 2;
+/// The exit status with `--check` if there is a problem.
+const EXIT_PROBLEMS: u8 = 1;
+/// The exit status if a file cannot be read or written. clap uses the same one for wrong usage.
+const EXIT_FAILURE: u8 = 2;
+/// The exit status with `--check` if some traffic could not be read, or there is no Kafka traffic.
+const EXIT_INCOMPLETE: u8 = 3;
 
 fn main() -> ExitCode {
-    let mut arguments = Arguments::parse();
-    ExitCode::from(match record_if_asked(&mut arguments).and_then(|()| tell(&arguments)) {
+    match run(CommandLine::parse().into_action()) {
+        Ok(status) => status,
         Err(error) => {
-            say(error);
-            FAILURE
+            print_message(error);
+            ExitCode::from(EXIT_FAILURE)
         }
-        Ok(Verdict::Problems) if arguments.check => 1,
-        Ok(Verdict::Incomplete | Verdict::NoKafka) if arguments.check => 3,
-        Ok(_) => 0,
-    })
-}
-
-/// Writes a line to standard error. If nobody reads it, the work goes on, and the exit status still tells a failure.
-fn say(text: impl Display) {
-    // A terminal would execute the control characters in the name of a file.
-    let _ = writeln!(
-        io::stderr(),
-        "kraftshark: {}",
-        text.to_string().replace(char::is_control, "\u{fffd}")
-    );
-}
-
-/// With `--record`, makes the capture, which is then read like one that the user has named.
-fn record_if_asked(arguments: &mut Arguments) -> io::Result<()> {
-    match arguments.recording.record.clone() {
-        None => Ok(()),
-        #[cfg(target_os = "linux")]
-        Some(file) => {
-            arguments.keys = record::record(&file, arguments)?;
-            arguments.files = vec![file];
-            Ok(())
-        }
-        #[cfg(not(target_os = "linux"))]
-        Some(_) => Err(io::Error::other(
-            "--record works only on Linux. Capture with Wireshark, and log the keys as docs/tls.md says",
-        )),
     }
 }
 
-fn tell(arguments: &Arguments) -> io::Result<Verdict> {
-    arguments.keys.iter().try_for_each(|keys| open(keys).map(drop))?;
-    let mut reading = reader(arguments)?.start()?;
-    watch::read(&mut reading, arguments);
-    let has_secrets = reading.has_secrets() || arguments.keys.is_some();
-    let is_cut_short = pipe::has_left_input();
-    let mut report = reading.report();
-    if is_cut_short {
-        let text = "Ctrl+C has ended the reading before the end of the capture"
-            .to_owned()
-            .into();
-        let remedy = String::new();
+fn run(action: Action) -> io::Result<ExitCode> {
+    let arguments = match action {
+        Action::Report(arguments) => arguments,
+        Action::Capture(arguments) => run_capture(arguments)?,
+    };
+    let report = build_report(&arguments)?;
+
+    if let Err(error) = print_report(&report, &arguments.options) {
+        // A reader that closes the pipe, such as `head`, has all that it wants.
+        if error.kind() != ErrorKind::BrokenPipe {
+            return Err(io::Error::other(format!("The report cannot be written: {error}")));
+        }
+    }
+
+    if !arguments.options.check {
+        return Ok(ExitCode::SUCCESS);
+    }
+    Ok(match report.verdict {
+        Verdict::Ok => ExitCode::SUCCESS,
+        Verdict::Problems => ExitCode::from(EXIT_PROBLEMS),
+        Verdict::Incomplete | Verdict::NoKafka => ExitCode::from(EXIT_INCOMPLETE),
+    })
+}
+
+/// Captures the traffic of the user's program, and returns the arguments for the report of that capture.
+#[cfg(target_os = "linux")]
+fn run_capture(arguments: CaptureArguments) -> io::Result<ReportArguments> {
+    let keys = capture::run(&arguments)?;
+    Ok(ReportArguments {
+        files: vec![arguments.file],
+        options: arguments.options,
+        follow: false,
+        keys,
+    })
+}
+
+#[cfg(not(target_os = "linux"))]
+fn run_capture(_: CaptureArguments) -> io::Result<ReportArguments> {
+    Err(io::Error::other(
+        "kraftshark capture works only on Linux. Capture with Wireshark, and log the keys as described in docs/tls.md",
+    ))
+}
+
+fn build_report(arguments: &ReportArguments) -> io::Result<Report> {
+    // Fail before a long capture is read.
+    if let Some(keys) = &arguments.keys {
+        open(keys)?;
+    }
+
+    let mut reader = configure_reader(arguments)?.start()?;
+    progress::read_all(&mut reader, arguments);
+    let has_secrets = reader.has_secrets() || arguments.keys.is_some();
+    let was_interrupted = pipe::has_unread_input();
+    let mut report = reader.report();
+
+    if was_interrupted {
         report.add_not_read(NotRead {
             reason: NotReadReason::Limit,
-            text,
-            remedy,
+            text: "Ctrl+C stopped the analysis before the end of the capture"
+                .to_owned()
+                .into(),
+            remedy: String::new(),
             count: 1,
         });
     } else if has_secrets {
         report = tshark::decrypt(report, arguments);
     }
-    match print(&report, arguments) {
-        // Who has closed the pipe wants no more.
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            Err(io::Error::other(format!("The report cannot be written: {error}")))
-        }
-        _ => Ok(report.verdict),
-    }
+    Ok(report)
 }
 
-fn reader(arguments: &Arguments) -> io::Result<Reader<'static>> {
-    let is_input = |file: &Path| file == Path::new("-");
-    let is_pipe = |file: &Path| is_input(file) || file.metadata().is_ok_and(|it| !it.is_file() && !it.is_dir());
-    match arguments.files.iter().filter(|file| is_input(file)).count() {
-        1 if io::stdin().is_terminal() => {
-            return Err(io::Error::other("- is for a pipe: tcpdump -U -w - | kraftshark -"));
-        }
-        2.. => return Err(io::Error::other("- can be given only once")),
-        _ => {}
+fn is_stdin(file: &Path) -> bool {
+    file == Path::new("-")
+}
+
+fn is_pipe(file: &Path) -> bool {
+    is_stdin(file)
+        || file
+            .metadata()
+            .is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
+}
+
+/// Rejects mistakes in the list of files that clap cannot see.
+fn check_files(arguments: &ReportArguments) -> io::Result<()> {
+    let stdin_count = arguments.files.iter().filter(|file| is_stdin(file)).count();
+    if stdin_count > 1 {
+        return Err(io::Error::other("- can be given only once"));
     }
-    let mut reader = if arguments.mask {
-        Reader::new().mask()
-    } else {
-        Reader::new()
-    };
+    if stdin_count == 1 && io::stdin().is_terminal() {
+        return Err(io::Error::other("- is for a pipe: tcpdump -U -w - | kraftshark -"));
+    }
+
+    // After an option, clap takes the name of a subcommand for that of a file.
+    for command in ["report", "capture"] {
+        let path = Path::new(command);
+        if arguments.files.first().is_some_and(|file| file == path) && !path.exists() {
+            return Err(io::Error::other(format!(
+                "Put options after the command: kraftshark {command} [OPTIONS] FILE"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn configure_reader(arguments: &ReportArguments) -> io::Result<Reader<'static>> {
+    check_files(arguments)?;
+    let options = &arguments.options;
+
+    let mut reader = Reader::new();
     for file in &arguments.files {
-        reader = match file {
-            _ if is_input(file) => reader.stream("The standard input", Pipe::new(io::stdin())),
-            _ if is_pipe(file) => reader.stream(&file.to_string_lossy(), Pipe::new(open(file)?)),
-            _ => reader.file(file),
+        reader = if is_stdin(file) {
+            reader.stream("The standard input", Pipe::new(io::stdin()))
+        } else if is_pipe(file) {
+            reader.stream(&file.to_string_lossy(), Pipe::new(open(file)?))
+        } else {
+            reader.file(file)
         };
     }
     if arguments.follow || arguments.files.iter().any(|file| is_pipe(file)) {
         pipe::catch_interrupts()?;
     }
-    let reader = arguments.port.iter().fold(reader, |reader, port| reader.port(*port));
-    let reader = arguments
-        .controller_port
-        .iter()
-        .fold(reader, |reader, port| reader.controller_port(*port));
-    let timeout = arguments
-        .session_timeout
-        .map(|millis| Duration::from_millis(millis.into()));
-    Ok(timeout.into_iter().fold(reader, Reader::session_timeout))
+
+    if options.mask {
+        reader = reader.mask();
+    }
+    for &port in &options.port {
+        reader = reader.port(port);
+    }
+    for &port in &options.controller_port {
+        reader = reader.controller_port(port);
+    }
+    if let Some(millis) = options.session_timeout {
+        reader = reader.session_timeout(Duration::from_millis(millis.into()));
+    }
+    Ok(reader)
 }
 
-fn open(path: &Path) -> io::Result<File> {
-    File::open(path).map_err(|error| io::Error::other(format!("{} cannot be read: {error}", path.display())))
-}
-
-fn print(report: &Report, arguments: &Arguments) -> io::Result<()> {
+fn print_report(report: &Report, options: &ReportOptions) -> io::Result<()> {
     let mut out = BufWriter::new(io::stdout().lock());
-    match &arguments.table {
-        _ if arguments.json => report.write_json(&mut out),
-        _ if arguments.html => report.write_html(&mut out),
-        Some(name) => report.write_table(name, Style::of_stdout(), &mut out),
-        None => report.write_text(Style::of_stdout(), &mut out),
-    }?;
+    if options.json {
+        report.write_json(&mut out)?;
+    } else if options.html {
+        report.write_html(&mut out)?;
+    } else if let Some(name) = &options.table {
+        report.write_table(name, Style::of_stdout(), &mut out)?;
+    } else {
+        report.write_text(Style::of_stdout(), &mut out)?;
+    }
     out.flush()
 }

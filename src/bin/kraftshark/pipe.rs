@@ -1,89 +1,117 @@
-//! Reads a pipe without ever waiting long, so that news are told and Ctrl+C is heard while a capture is silent.
+//! Reads a pipe without blocking for long, so that `--follow` and Ctrl+C work while a live capture has no traffic.
 
 use std::io::{self, Cursor, ErrorKind, Read};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 use std::{process, thread};
 
-/// How long a read waits. It is also how long tcpdump may be silent after Ctrl+C before it has written its last packets.
-const WAIT: Duration = Duration::from_millis(200);
-/// How long after Ctrl+C a capture is read that goes on.
-const GRACE: Duration = Duration::from_secs(1);
+/// How long a read blocks. This is also the time that tcpdump gets after Ctrl+C to write its last packets.
+const READ_TIMEOUT: Duration = Duration::from_millis(200);
+/// How long after Ctrl+C a pipe is read if packets keep arriving.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
+/// The exit status of a process that SIGINT has ended, by the convention of shells.
+const EXIT_INTERRUPTED: i32 = 130;
 
-static INTERRUPTED: OnceLock<Instant> = OnceLock::new();
-/// How long reads have waited since then, in microseconds. Who waits much keeps up with the capture.
-static WAITED: AtomicU64 = AtomicU64::new(0);
+/// The size of one read from the pipe, in bytes.
+const CHUNK_SIZE: usize = 256 << 10;
+/// The number of chunks by which the reading thread may be ahead.
+const MAX_QUEUED_CHUNKS: usize = 16;
 
-/// From now on, Ctrl+C and SIGTERM only end the reading. A second one ends the program.
+/// The time of the first Ctrl+C.
+static INTERRUPTED_AT: OnceLock<Instant> = OnceLock::new();
+/// How long reads have blocked since Ctrl+C, in microseconds. A reader that blocks a lot keeps up with the capture.
+static BLOCKED_MICROS: AtomicU64 = AtomicU64::new(0);
+
+/// Makes Ctrl+C and SIGTERM stop the reading instead of the program. A second signal ends the program.
+///
+/// # Errors
+/// If the signal handler cannot be installed.
 pub fn catch_interrupts() -> io::Result<()> {
-    let handler = || INTERRUPTED.set(Instant::now()).unwrap_or_else(|_| process::exit(130));
+    let handler = || {
+        if INTERRUPTED_AT.set(Instant::now()).is_err() {
+            process::exit(EXIT_INTERRUPTED);
+        }
+    };
     ctrlc::set_handler(handler).map_err(io::Error::other)
 }
 
-/// Whether the user wants the report now. `is_silent` tells whether the last read has brought nothing.
-pub fn is_time_to_stop(is_silent: bool) -> bool {
-    INTERRUPTED
-        .get()
-        .is_some_and(|at| at.elapsed() > if is_silent { WAIT } else { GRACE })
+/// Whether the user has pressed Ctrl+C and the grace period is over. `is_idle` means that the last read timed out.
+pub fn should_stop(is_idle: bool) -> bool {
+    let delay = if is_idle { READ_TIMEOUT } else { GRACE_PERIOD };
+    INTERRUPTED_AT.get().is_some_and(|time| time.elapsed() > delay)
 }
 
-/// Whether the user has ended the reading while there was more to read.
-pub fn has_left_input() -> bool {
-    is_time_to_stop(false) && Duration::from_micros(WAITED.load(Ordering::Relaxed)) < GRACE / 3
+/// Whether Ctrl+C stopped the reading while there was still a backlog of input.
+pub fn has_unread_input() -> bool {
+    let blocked = Duration::from_micros(BLOCKED_MICROS.load(Ordering::Relaxed));
+    should_stop(false) && blocked < GRACE_PERIOD / 3
 }
 
-/// A pipe that a thread reads. A read fails with [`ErrorKind::WouldBlock`] if nothing comes for a while.
+/// A pipe that a thread reads. A read fails with [`ErrorKind::WouldBlock`] if nothing arrives within [`READ_TIMEOUT`].
 pub struct Pipe {
     chunks: Receiver<io::Result<Vec<u8>>>,
-    chunk: Cursor<Vec<u8>>,
+    current: Cursor<Vec<u8>>,
 }
 
 impl Pipe {
-    /// Starts to read.
-    pub fn new(mut source: impl Read + Send + 'static) -> Pipe {
-        let (sender, chunks) = sync_channel(16);
-        let mut buffer = vec![0; 256 << 10];
-        let read = move || {
-            loop {
-                let chunk = match source.read(&mut buffer) {
-                    Ok(0) => return,
-                    chunk => chunk.map(|count| buffer[..count].to_vec()),
-                };
-                if sender.send(chunk).is_err() {
-                    return;
-                }
-            }
-        };
-        thread::spawn(read);
+    /// Starts a thread that reads `source`.
+    pub fn new(source: impl Read + Send + 'static) -> Pipe {
+        let (sender, chunks) = sync_channel(MAX_QUEUED_CHUNKS);
+        thread::spawn(move || forward_chunks(source, &sender));
         Pipe {
             chunks,
-            chunk: Cursor::default(),
+            current: Cursor::default(),
+        }
+    }
+
+    /// Waits for the next chunk. Returns `None` at the end of the input.
+    fn next_chunk(&self) -> io::Result<Option<Vec<u8>>> {
+        // Ctrl+C also ends the writer, maybe in the middle of a packet. That must not look like a truncated file.
+        let is_in_grace_period = INTERRUPTED_AT.get().is_some_and(|time| time.elapsed() <= GRACE_PERIOD);
+
+        let started_at = Instant::now();
+        let received = self.chunks.recv_timeout(READ_TIMEOUT);
+        if let Some(&interrupted_at) = INTERRUPTED_AT.get() {
+            let blocked = started_at.max(interrupted_at).elapsed();
+            BLOCKED_MICROS.fetch_add(blocked.as_micros() as u64, Ordering::Relaxed);
+        }
+
+        let has_read_nothing = self.current.position() == 0;
+        match received {
+            Ok(chunk) => chunk.map(Some),
+            Err(RecvTimeoutError::Disconnected) if !is_in_grace_period => Ok(None),
+            // The capture reader would wait for the file header forever.
+            Err(RecvTimeoutError::Timeout) if INTERRUPTED_AT.get().is_some() && has_read_nothing => Ok(None),
+            Err(_) => Err(ErrorKind::WouldBlock.into()),
         }
     }
 }
 
 impl Read for Pipe {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.chunk.position() == self.chunk.get_ref().len() as u64 {
-            // Ctrl+C also ends the writer, maybe in the middle of a packet. That is the end of a capture, and no damage.
-            let is_dying = INTERRUPTED.get().is_some_and(|at| at.elapsed() <= GRACE);
-            let began = Instant::now();
-            let next = self.chunks.recv_timeout(WAIT);
-            if let Some(at) = INTERRUPTED.get() {
-                WAITED.fetch_add(began.max(*at).elapsed().as_micros() as u64, Ordering::Relaxed);
-            }
-            self.chunk = match next {
-                Ok(chunk) => Cursor::new(chunk?),
-                Err(RecvTimeoutError::Disconnected) if !is_dying => return Ok(0),
-                // The reader of files waits for the header as long as it takes.
-                Err(RecvTimeoutError::Timeout) if INTERRUPTED.get().is_some() && self.chunk.position() == 0 => {
-                    return Ok(0);
-                }
-                Err(_) => return Err(ErrorKind::WouldBlock.into()),
+        if self.current.position() == self.current.get_ref().len() as u64 {
+            let Some(chunk) = self.next_chunk()? else {
+                return Ok(0);
             };
+            self.current = Cursor::new(chunk);
         }
-        self.chunk.read(buffer)
+        self.current.read(buffer)
+    }
+}
+
+/// Sends the content of `source` in chunks, until it ends or the receiver is dropped.
+fn forward_chunks(mut source: impl Read, sender: &SyncSender<io::Result<Vec<u8>>>) {
+    let mut buffer = vec![0; CHUNK_SIZE];
+    loop {
+        let chunk = match source.read(&mut buffer) {
+            Ok(0) => return,
+            Ok(length) => Ok(buffer[..length].to_vec()),
+            Err(error) => Err(error),
+        };
+        if sender.send(chunk).is_err() {
+            return;
+        }
     }
 }

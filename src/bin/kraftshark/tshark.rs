@@ -1,4 +1,4 @@
-//! Gets the report of an encrypted capture from tshark. Only Wireshark decrypts.
+//! Gets the report of an encrypted capture from tshark, because this command cannot decrypt TLS itself.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
@@ -7,10 +7,10 @@ use std::process::{Command, Output, Stdio};
 
 use kraft::{NotRead, NotReadReason, Report, Verdict};
 
-use crate::arguments::Arguments;
+use crate::arguments::ReportArguments;
 
-/// Where tshark may be. The installers for Windows and macOS do not add it to the path.
-const PROGRAMS: &[&str] = &[
+/// The paths to try for tshark. The installers for Windows and macOS do not add it to `PATH`.
+const TSHARK_PATHS: &[&str] = &[
     "tshark",
     #[cfg(windows)]
     r"C:\Program Files\Wireshark\tshark.exe",
@@ -18,122 +18,127 @@ const PROGRAMS: &[&str] = &[
     "/Applications/Wireshark.app/Contents/MacOS/tshark",
 ];
 
-/// The report with secrets. `own` is the one without them; it is the answer if tshark cannot help, and then says why.
-pub fn decrypt(mut own: Report, arguments: &Arguments) -> Report {
+const NOT_INSTALLED: &str = "Decryption needs tshark. Install it with the plugin, as described in docs/install.md";
+const NEEDS_FILE: &str = "Decryption needs tshark, which needs a file. Save the capture, and read that";
+const NEEDS_ONE_FILE: &str =
+    "Decryption needs tshark, which reads one file. Merge them: mergecap -w all.pcapng FILE...";
+const WRONG_SECRETS: &str =
+    "The secrets do not match. They must be from the same run, and the capture must contain the handshakes";
+
+/// Returns the report of the decrypted capture. If tshark cannot provide one, returns `undecrypted` with the reason.
+pub fn decrypt(undecrypted: Report, arguments: &ReportArguments) -> Report {
     let result = match &arguments.files[..] {
-        [file] if file.is_file() => ask(file, arguments),
-        [_] => Err("Only tshark decrypts, and it needs a file. Save the capture, and read that".into()),
-        _ => Err("Only tshark decrypts, and it reads one file. Merge them: mergecap -w all.pcapng FILE...".into()),
+        [file] if file.is_file() => report_from_tshark(file, arguments),
+        [_] => Err(NEEDS_FILE.to_owned()),
+        _ => Err(NEEDS_ONE_FILE.to_owned()),
     };
     match result {
-        Ok(mut report) => {
-            for entry in report
-                .not_read
-                .iter_mut()
-                .filter(|it| it.reason == NotReadReason::Encrypted)
-            {
-                entry.remedy =
-                    "The secrets do not fit. They must be of the same run, and the capture must have the handshakes"
-                        .into();
-            }
-            let damaged = own
-                .not_read
-                .into_iter()
-                .filter(|it| it.reason == NotReadReason::FileDamaged);
-            damaged.for_each(|it| report.add_not_read(it));
-            return report;
-        }
-        Err(remedy) => match own.not_read.iter_mut().find(|it| it.reason == NotReadReason::Encrypted) {
-            Some(entry) => entry.remedy = remedy,
-            // TLS at another port may be Kafka's, or that of a browser beside it.
-            None if own.verdict == Verdict::NoKafka || arguments.keys.is_some() => {
-                let text = "There are secrets for TLS, but nothing was decrypted".to_owned().into();
-                own.add_not_read(NotRead {
-                    reason: NotReadReason::Encrypted,
-                    text,
-                    remedy,
-                    count: 1,
-                });
-            }
-            None => {}
-        },
+        Ok(decrypted) => complete(decrypted, undecrypted),
+        Err(remedy) => explain_failure(undecrypted, remedy, arguments),
     }
-    own
 }
 
-/// The report of tshark, or what to do to get one.
-fn ask(file: &Path, arguments: &Arguments) -> Result<Report, String> {
-    const INSTALL: &str = "Only tshark decrypts. Install it with the plugin, as docs/install.md says";
-    let output = run(file, arguments).map_err(|error| match error.kind() {
-        ErrorKind::NotFound => INSTALL.to_owned(),
-        _ => format!("Only tshark decrypts, and it cannot be started: {error}"),
+/// Adds to tshark's report what the plugin cannot know: that there were secrets, and that the file is damaged.
+fn complete(mut decrypted: Report, undecrypted: Report) -> Report {
+    for entry in &mut decrypted.not_read {
+        if entry.reason == NotReadReason::Encrypted {
+            WRONG_SECRETS.clone_into(&mut entry.remedy);
+        }
+    }
+    for entry in undecrypted.not_read {
+        if entry.reason == NotReadReason::FileDamaged {
+            decrypted.add_not_read(entry);
+        }
+    }
+    decrypted
+}
+
+/// Adds to a report why its encrypted traffic was not decrypted.
+fn explain_failure(mut report: Report, remedy: String, arguments: &ReportArguments) -> Report {
+    let is_encrypted = |entry: &&mut NotRead| entry.reason == NotReadReason::Encrypted;
+    if let Some(entry) = report.not_read.iter_mut().find(is_encrypted) {
+        entry.remedy = remedy;
+    } else if report.verdict == Verdict::NoKafka || arguments.keys.is_some() {
+        // TLS on another port may be Kafka's, or that of a browser on the same machine.
+        report.add_not_read(NotRead {
+            reason: NotReadReason::Encrypted,
+            text: "There are secrets for TLS, but nothing was decrypted".to_owned().into(),
+            remedy,
+            count: 1,
+        });
+    }
+    report
+}
+
+/// Runs tshark and parses its report. The error tells the user how to get one.
+fn report_from_tshark(file: &Path, arguments: &ReportArguments) -> Result<Report, String> {
+    let output = run_tshark(file, arguments).map_err(|error| match error.kind() {
+        ErrorKind::NotFound => NOT_INSTALLED.to_owned(),
+        _ => format!("Decryption needs tshark, which cannot be started: {error}"),
     })?;
-    // For a file that is cut, tshark fails after it has printed the report.
+
+    // The exit status is ignored: for a truncated file, tshark fails after it has printed the report.
     Report::from_json(&output.stdout).map_err(|error| {
-        let said = String::from_utf8_lossy(&output.stderr);
-        match said.lines().find(|line| line.starts_with("tshark:")) {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        match stderr.lines().find(|line| line.starts_with("tshark:")) {
             Some(line) if line.contains("kraft") => {
-                format!("{INSTALL}. The tshark on this machine does not load the plugin")
+                format!("{NOT_INSTALLED}. The tshark on this machine does not load the plugin")
             }
-            Some(_) if arguments.mask => "Only tshark decrypts, and it fails. To see why, leave out --mask".to_owned(),
-            Some(line) => format!("Only tshark decrypts, and it fails. {line}"),
+            Some(_) if arguments.options.mask => {
+                "Decryption needs tshark, which failed. To see why, run without --mask".to_owned()
+            }
+            Some(line) => format!("Decryption needs tshark, which failed. {line}"),
             None => format!(
-                "Only tshark decrypts, and its report cannot be read ({}): {error}",
+                "Decryption needs tshark, whose report cannot be read ({}): {error}",
                 output.status
             ),
         }
     })
 }
 
-fn run(file: &Path, arguments: &Arguments) -> io::Result<Output> {
-    let start = |program: &&str| {
-        let mut tshark = Command::new(program);
-        // JSON does not tell where names are, so the plugin has to mask them.
-        let report = if arguments.mask {
-            "kraft,json,mask"
-        } else {
-            "kraft,json"
-        };
-        tshark
-            .args(["-n", "-q", "-z", report, "-r"])
-            .arg(file)
-            .args(options(arguments));
-        tshark.stdin(Stdio::null()).output()
+/// Runs the first of [`TSHARK_PATHS`] that exists.
+fn run_tshark(file: &Path, arguments: &ReportArguments) -> io::Result<Output> {
+    // JSON does not mark the names in its texts, so the plugin has to mask them.
+    let statistic = if arguments.options.mask {
+        "kraft,json,mask"
+    } else {
+        "kraft,json"
     };
-    let is_found =
-        |result: &io::Result<Output>| !result.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    PROGRAMS
-        .iter()
-        .map(start)
-        .find(is_found)
-        .unwrap_or(Err(ErrorKind::NotFound.into()))
+    for path in TSHARK_PATHS {
+        let result = Command::new(path)
+            .args(["-n", "-q", "-z", statistic, "-r"])
+            .arg(file)
+            .args(tshark_options(arguments))
+            .stdin(Stdio::null())
+            .output();
+        match result {
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            result => return result,
+        }
+    }
+    Err(ErrorKind::NotFound.into())
 }
 
-/// The same settings, as tshark takes them.
-fn options(arguments: &Arguments) -> Vec<OsString> {
-    let mut options = Vec::new();
-    let mut add = |option: &str, value: OsString| options.extend([option.into(), value]);
-    arguments
-        .port
-        .iter()
-        .for_each(|port| add("-d", format!("tcp.port=={port},kraft").into()));
-    if !arguments.controller_port.is_empty() {
-        let ports: String = arguments
-            .controller_port
-            .iter()
-            .map(|port| format!(",{port}"))
-            .collect();
+/// Translates the user's options into those of tshark.
+fn tshark_options(arguments: &ReportArguments) -> Vec<OsString> {
+    let options = &arguments.options;
+    let mut words = Vec::new();
+    let mut add = |option: &str, value: OsString| words.extend([option.into(), value]);
+
+    for port in &options.port {
+        add("-d", format!("tcp.port=={port},kraft").into());
+    }
+    if !options.controller_port.is_empty() {
+        let ports: String = options.controller_port.iter().map(|port| format!(",{port}")).collect();
         add("-o", format!("kraft.tcp.port:9093{ports}").into());
     }
-    arguments
-        .session_timeout
-        .iter()
-        .for_each(|millis| add("-o", format!("kraft.session_timeout:{millis}").into()));
-    arguments.keys.iter().for_each(|keys| {
-        add(
-            "-o",
-            OsString::from_iter(["tls.keylog_file:".as_ref(), keys.as_os_str()]),
-        )
-    });
-    options
+    if let Some(millis) = options.session_timeout {
+        add("-o", format!("kraft.session_timeout:{millis}").into());
+    }
+    if let Some(keys) = &arguments.keys {
+        let mut preference = OsString::from("tls.keylog_file:");
+        preference.push(keys);
+        add("-o", preference);
+    }
+    words
 }

@@ -1,4 +1,4 @@
-//! Tests `kraftshark --record` without rights to capture and without Wireshark: scripts stand in for dumpcap and editcap.
+//! Tests `kraftshark capture` without rights to capture and without Wireshark: scripts stand in for dumpcap and editcap.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -42,8 +42,9 @@ impl Scene {
     fn start(&self, options: &[&str]) -> Child {
         let mut command = Command::new(env!("CARGO_BIN_EXE_kraftshark"));
         command
+            .arg("capture")
             .args(options)
-            .args(["--record", "out", "--", "app", "--json"])
+            .args(["out", "--", "app", "--json"])
             .current_dir(&self.0)
             .env_clear();
         command

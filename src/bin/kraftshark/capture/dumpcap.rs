@@ -1,4 +1,4 @@
-//! Runs dumpcap. It is the only part of a recording that needs rights.
+//! Runs dumpcap, the only part of `kraftshark capture` that needs privileges.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
@@ -9,16 +9,16 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use super::{failure, one_line, send};
+use super::system::{failure, one_line, send_signal};
 
-/// The kernel hands packets to dumpcap in blocks, a quarter of a second late. Those that it still has at the end are lost.
+/// The kernel hands packets to dumpcap in blocks, a quarter of a second late. Packets that the kernel still holds at the end are lost.
 const LINGER: Duration = Duration::from_secs(1);
 /// The kernel's buffer in MB. The default of 2 drops packets of a single large Fetch response.
-const BUFFER: &str = "64";
+const BUFFER_MB: &str = "64";
 
-const INSTALL: &str = "--record needs dumpcap, which is not in the PATH. Install the package wireshark-common (Debian, Ubuntu) or \
+const NOT_INSTALLED: &str = "kraftshark capture needs dumpcap, which is not in the PATH. Install the package wireshark-common (Debian, Ubuntu) or \
     wireshark-cli (Fedora, Arch)";
-const RIGHTS: &str = "dumpcap has no permission to capture. Run `sudo usermod -aG wireshark $USER`, and log in again. On Debian and \
+const NO_PERMISSION: &str = "dumpcap has no permission to capture. Run `sudo usermod -aG wireshark $USER`, and log in again. On Debian and \
     Ubuntu, first run `sudo dpkg-reconfigure wireshark-common` and answer Yes. A container needs the capability NET_RAW";
 
 /// A dumpcap that captures on all interfaces. It writes into a pipe, so it cannot go on filling the disk if this process is killed.
@@ -28,10 +28,13 @@ pub struct Dumpcap {
 }
 
 impl Dumpcap {
-    /// Returns when packets are being captured.
+    /// Starts dumpcap with a capture filter, and returns once it is capturing.
+    ///
+    /// # Errors
+    /// If dumpcap is missing, has no permission, or rejects the filter. The error names the remedy.
     pub fn start(filter: &str) -> io::Result<Dumpcap> {
         let mut command = Command::new("dumpcap");
-        command.args(["-q", "-i", "any", "-B", BUFFER, "-f", filter, "-w", "-"]);
+        command.args(["-q", "-i", "any", "-B", BUFFER_MB, "-f", filter, "-w", "-"]);
         // In a group of its own it does not get Ctrl+C, and captures how the program closes its connections.
         command
             .process_group(0)
@@ -39,18 +42,18 @@ impl Dumpcap {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         let mut process = Process(command.spawn().map_err(|error| match error.kind() {
-            ErrorKind::NotFound => failure(INSTALL),
-            ErrorKind::PermissionDenied => failure(RIGHTS),
+            ErrorKind::NotFound => failure(NOT_INSTALLED),
+            ErrorKind::PermissionDenied => failure(NO_PERMISSION),
             _ => failure(format_args!("dumpcap cannot be started: {error}")),
         })?);
         let mut packets = BufReader::new(process.0.stdout.take().expect("it is piped"));
-        // It writes the header of the file when the interface is open and has its filter.
+        // dumpcap writes the header of the file when the interface is open and has its filter.
         if !packets.fill_buf()?.is_empty() {
             return Ok(Dumpcap { process, packets });
         }
-        match process.last_words()? {
-            said if said.contains("permission") => Err(failure(RIGHTS)),
-            said => Err(failure(format_args!("dumpcap does not capture. It says: {said}"))),
+        match process.wait_for_stderr()? {
+            stderr if stderr.contains("permission") => Err(failure(NO_PERMISSION)),
+            stderr => Err(failure(format_args!("dumpcap failed to start: {stderr}"))),
         }
     }
 
@@ -65,32 +68,33 @@ impl Dumpcap {
         thread::sleep(LINGER);
         let stopped = process.stop();
         // If the file cannot be written, dumpcap fails, too, but only knows of a broken pipe.
-        (result, copy.join().expect("copying does not panic").and(stopped))
+        let copied = copy.join().expect("copying does not panic");
+        (result, copied.and(stopped))
     }
 }
 
-/// Ends dumpcap on every way out.
+/// The dumpcap process. It is killed when this value is dropped.
 struct Process(Child);
 
 impl Process {
-    /// Lets dumpcap write its last packets. Fails if it has ended by itself.
+    /// Lets dumpcap write its last packets. Fails if dumpcap has already exited.
     fn stop(&mut self) -> io::Result<()> {
         if let Some(status) = self.0.try_wait()? {
             return Err(failure(format_args!(
-                "dumpcap has ended early ({status}). It says: {}",
-                self.last_words()?
+                "dumpcap exited early ({status}): {}",
+                self.wait_for_stderr()?
             )));
         }
-        send(&self.0, Signal::SIGTERM)?;
-        self.last_words().map(drop)
+        send_signal(&self.0, Signal::SIGTERM)?;
+        self.wait_for_stderr().map(drop)
     }
 
-    /// Waits for the end, and returns what dumpcap has written to standard error.
-    fn last_words(&mut self) -> io::Result<String> {
-        let mut said = Vec::new();
-        self.0.stderr.as_mut().expect("it is piped").read_to_end(&mut said)?;
+    /// Waits for dumpcap to exit, and returns its standard error.
+    fn wait_for_stderr(&mut self) -> io::Result<String> {
+        let mut stderr = Vec::new();
+        self.0.stderr.as_mut().expect("it is piped").read_to_end(&mut stderr)?;
         self.0.wait()?;
-        Ok(one_line(&said))
+        Ok(one_line(&stderr))
     }
 }
 

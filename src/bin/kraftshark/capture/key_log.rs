@@ -6,23 +6,30 @@ use std::path::{self, Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-use super::{create_private, failure, one_line, remove};
+use super::system::{create_private, failure, one_line, remove};
+use crate::messages::open;
 
-/// `FILE.keys`. Its path is absolute, because the program may change its folder.
+/// The key log `FILE.keys`. The path is absolute, because the program may change its working directory.
 pub struct KeyLog(PathBuf);
 
 impl KeyLog {
-    /// The key log of a capture. The file is not made yet.
-    pub fn beside(capture: &Path) -> io::Result<KeyLog> {
+    /// Names the key log of a capture, without creating the file.
+    ///
+    /// # Errors
+    /// If the working directory is unknown.
+    pub fn for_capture(capture: &Path) -> io::Result<KeyLog> {
         Ok(KeyLog(with_suffix(&path::absolute(capture)?, ".keys")))
     }
 
-    /// Where it is.
+    /// The absolute path of the key log.
     pub fn path(&self) -> &Path {
         &self.0
     }
 
-    /// The variables for Python, Node and Java. All are set, because a script may start any of them.
+    /// The environment variables for Python, Node and Java. All are set, because a script may start any of them.
+    ///
+    /// # Errors
+    /// If the agent cannot be read, or a path has a character that these runtimes cannot quote.
     pub fn environment(&self, java_agent: Option<&Path>) -> io::Result<Vec<(&'static str, OsString)>> {
         let keys = quotable(&self.0, &[])?;
         let mut variables = vec![
@@ -30,7 +37,7 @@ impl KeyLog {
             with_option("NODE_OPTIONS", &format!("--tls-keylog={keys}")),
         ];
         if let Some(agent) = java_agent {
-            crate::open(agent)?;
+            open(agent)?;
             let agent = path::absolute(agent)?;
             // Java takes all after the first = as the argument of the agent.
             variables.push(with_option(
@@ -41,7 +48,10 @@ impl KeyLog {
         Ok(variables)
     }
 
-    /// Puts the keys into the capture, and returns how many there are. If that fails, the capture stays as it is.
+    /// Adds the keys to the capture, and returns their number.
+    ///
+    /// # Errors
+    /// If the key log cannot be read or editcap fails. The capture is then unchanged.
     pub fn inject(&self, capture: &Path) -> io::Result<usize> {
         let log = fs::read(&self.0).map_err(|error| failure(format_args!("the key log cannot be read: {error}")))?;
         // Python writes a comment before it has any key.
@@ -68,7 +78,7 @@ fn run_editcap(mut editcap: Command) -> io::Result<()> {
     match editcap.output() {
         Ok(output) if output.status.success() => Ok(()),
         Ok(output) => Err(failure(format_args!(
-            "editcap fails ({}): {}",
+            "editcap failed ({}): {}",
             output.status,
             one_line(&output.stderr)
         ))),
@@ -83,27 +93,27 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     OsString::from_iter([path.as_os_str(), suffix.as_ref()]).into()
 }
 
-/// A variable with the options that the user has in it, and one more. Node and Java both take double quotes for an option with spaces.
+/// Appends an option to the current value of a variable. Node and Java both take double quotes for an option with spaces.
 fn with_option(variable: &'static str, option: &str) -> (&'static str, OsString) {
     let mut options = env::var_os(variable).unwrap_or_default();
     options.push(format!("{}\"{option}\"", if options.is_empty() { "" } else { " " }));
     (variable, options)
 }
 
-/// A path as text that can stand in double quotes, and that has none of the `reserved` characters.
+/// Converts a path to text for use in double quotes. Fails if it has a quote, a backslash or a `reserved` character.
 fn quotable<'a>(path: &'a Path, reserved: &[char]) -> io::Result<&'a str> {
-    let refuse = |what: &str| {
+    let reject = |what: &str| {
         failure(format_args!(
             "{} cannot be passed to the program: {what}. Use another path",
             path.display()
         ))
     };
-    let text = path.to_str().ok_or_else(|| refuse("it is not UTF-8"))?;
+    let text = path.to_str().ok_or_else(|| reject("it is not UTF-8"))?;
     match text
         .chars()
-        .find(|it| ['"', '\\'].contains(it) || reserved.contains(it))
+        .find(|character| ['"', '\\'].contains(character) || reserved.contains(character))
     {
-        Some(character) => Err(refuse(&format!("it contains {character}"))),
+        Some(character) => Err(reject(&format!("it contains {character}"))),
         None => Ok(text),
     }
 }

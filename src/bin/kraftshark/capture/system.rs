@@ -1,0 +1,53 @@
+//! File and process helpers for `kraftshark capture`.
+
+use std::fmt::Display;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::process::Child;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::messages::print_message;
+
+/// Creates a file that only the user can read. A symbolic link is not followed.
+///
+/// # Errors
+/// If the file exists, or cannot be created.
+pub fn create_private(path: &Path) -> io::Result<File> {
+    let name = path.display();
+    let result = File::options().write(true).create_new(true).mode(0o600).open(path);
+    result.map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => failure(format_args!("{name} exists. Remove it, or capture to another file")),
+        _ => failure(format_args!("{name} cannot be written: {error}")),
+    })
+}
+
+/// Removes a file that this command has created. The file may contain secrets, so a failure is printed.
+pub fn remove(path: &Path) {
+    if let Err(error) = fs::remove_file(path) {
+        print_message(format_args!("{} cannot be removed: {error}", path.display()));
+    }
+}
+
+/// Sends a signal to a child that has not been waited for. After a wait, its id may belong to another process.
+///
+/// # Errors
+/// If `kill(2)` fails.
+pub fn send_signal(child: &Child, signal: Signal) -> io::Result<()> {
+    let id = child.id().try_into().map_err(io::Error::other)?;
+    Ok(kill(Pid::from_raw(id), signal)?)
+}
+
+/// Creates an error with a message for the user.
+pub fn failure(text: impl Display) -> io::Error {
+    io::Error::other(text.to_string())
+}
+
+/// Joins the standard error of a Wireshark tool into one line.
+pub fn one_line(stderr: &[u8]) -> String {
+    let text = String::from_utf8_lossy(stderr);
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
