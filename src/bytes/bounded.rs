@@ -1,4 +1,4 @@
-//! The map for everything that a capture can make grow.
+//! A map with a fixed capacity, for state whose size the capture controls.
 
 use std::hash::Hash;
 
@@ -6,15 +6,15 @@ use foldhash::fast::RandomState;
 use hashlink::LinkedHashMap;
 use hashlink::linked_hash_map::RawEntryMut;
 
-/// A map with at most `MOST` entries. If it is full, the entry that was not changed for the longest time makes room for a new one. That
-/// is counted, so that the report can say that something may be missing.
+/// A map with at most `CAPACITY` entries. When it is full, inserting a new key evicts the least recently modified
+/// entry. Evictions are counted, so that the report can say that something may be missing.
 #[derive(Clone, Debug)]
-pub struct BoundedMap<K: Eq + Hash, V, const MOST: usize> {
+pub struct BoundedMap<K: Eq + Hash, V, const CAPACITY: usize> {
     entries: LinkedHashMap<K, V, RandomState>,
     evictions: u64,
 }
 
-impl<K: Eq + Hash, V, const MOST: usize> Default for BoundedMap<K, V, MOST> {
+impl<K: Eq + Hash, V, const CAPACITY: usize> Default for BoundedMap<K, V, CAPACITY> {
     fn default() -> Self {
         BoundedMap {
             entries: LinkedHashMap::default(),
@@ -23,30 +23,33 @@ impl<K: Eq + Hash, V, const MOST: usize> Default for BoundedMap<K, V, MOST> {
     }
 }
 
-impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
-    /// The value of a key.
+impl<K: Copy + Eq + Hash, V, const CAPACITY: usize> BoundedMap<K, V, CAPACITY> {
+    /// Returns the value of `key`. Reading does not protect an entry from eviction.
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
         self.entries.get(key)
     }
 
-    /// The value of a key, to change it.
+    /// Returns the value of `key` for modification, and marks the entry as the most recently modified.
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         self.entries.to_back(key)
     }
 
-    /// The same, but `new` makes the value if there is none.
-    pub(crate) fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> V) -> &mut V {
+    /// Returns the value of `key` for modification, inserting `make_value()` if there is none. May evict an entry.
+    pub(crate) fn get_or_insert_with(&mut self, key: K, make_value: impl FnOnce() -> V) -> &mut V {
         self.evict_if_full(&key);
         match self.entries.raw_entry_mut().from_key(&key) {
-            RawEntryMut::Occupied(mut known) => {
-                known.to_back();
-                known.into_mut()
+            RawEntryMut::Occupied(mut entry) => {
+                entry.to_back();
+                entry.into_mut()
             }
-            RawEntryMut::Vacant(place) => place.insert(key, new()).1,
+            RawEntryMut::Vacant(entry) => {
+                let (_, value) = entry.insert(key, make_value());
+                value
+            }
         }
     }
 
-    /// The same, with the default for a new value.
+    /// Returns the value of `key` for modification, inserting the default if there is none. May evict an entry.
     pub fn entry(&mut self, key: K) -> &mut V
     where
         V: Default,
@@ -54,44 +57,45 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
         self.get_or_insert_with(key, V::default)
     }
 
-    /// Sets the value of a key. Returns the entry that had to make room, if one did.
+    /// Sets the value of `key`. Returns the entry that was evicted for it, if any.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
-        let idlest = self.evict_if_full(&key);
+        let evicted = self.evict_if_full(&key);
         self.entries.insert(key, value);
-        idlest
+        evicted
     }
 
+    /// Evicts and returns the least recently modified entry if inserting `key` would exceed the capacity.
     fn evict_if_full(&mut self, key: &K) -> Option<(K, V)> {
-        if self.entries.len() < MOST || self.entries.contains_key(key) {
+        if self.entries.len() < CAPACITY || self.entries.contains_key(key) {
             return None;
         }
         self.evictions += 1;
         self.entries.pop_front()
     }
 
-    /// Removes a key.
+    /// Removes `key` and returns its value. A removal does not count as an eviction.
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         self.entries.remove(key)
     }
 
-    /// All entries, in the order of their last change.
+    /// Iterates over the entries, from the least to the most recently modified.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (K, &V)> + Clone {
         self.entries.iter().map(|(key, value)| (*key, value))
     }
 
-    /// All values, in the same order.
+    /// Iterates over the values, from the least to the most recently modified.
     pub(crate) fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
         self.entries.values()
     }
 
-    /// The entry, if there is exactly one.
+    /// Returns the only entry, or `None` if the map is empty or has several.
     pub(crate) fn single_entry(&self) -> Option<(K, &V)> {
-        self.iter().next().filter(|_| self.len() == 1)
+        if self.len() == 1 { self.iter().next() } else { None }
     }
 
-    /// Gives each entry another key.
-    pub(crate) fn map_keys(&mut self, new: impl Fn(K) -> K) {
-        self.entries = self.entries.drain().map(|(key, value)| (new(key), value)).collect();
+    /// Replaces each key with `new_key(key)`.
+    pub(crate) fn map_keys(&mut self, new_key: impl Fn(K) -> K) {
+        self.entries = self.entries.drain().map(|(key, value)| (new_key(key), value)).collect();
     }
 
     /// The number of entries.
@@ -99,12 +103,12 @@ impl<K: Copy + Eq + Hash, V, const MOST: usize> BoundedMap<K, V, MOST> {
         self.entries.len()
     }
 
-    /// Whether there are none.
+    /// Whether the map has no entries.
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// The number of entries that had to make room.
+    /// The number of entries that have been evicted so far.
     pub fn evictions(&self) -> u64 {
         self.evictions
     }
@@ -115,15 +119,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_idle_make_room_for_the_new() {
+    fn evicts_the_least_recently_modified_entry() {
         let mut map = BoundedMap::<char, u32, 2>::default();
         for key in "abacaa".chars() {
             *map.entry(key) += 1;
         }
         assert_eq!(map.iter().collect::<Vec<_>>(), [('c', &1), ('a', &4)]);
-        assert_eq!(
-            (map.insert('a', 0), map.insert('d', 0), map.evictions()),
-            (None, Some(('c', 1)), 2)
-        );
+        assert_eq!(map.insert('a', 0), None);
+        assert_eq!(map.insert('d', 0), Some(('c', 1)));
+        assert_eq!(map.evictions(), 2);
     }
 }

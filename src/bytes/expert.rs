@@ -1,4 +1,4 @@
-//! What Wireshark must know of a kind of finding or fault. Each becomes an expert item `kraft.expert.<name>`.
+//! The description of a Wireshark expert item. Each kind of finding or fault is registered as `kraft.expert.<name>`.
 
 /// How serious a finding is. These are Wireshark's four levels (`PI_CHAT` to `PI_ERROR`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -8,10 +8,10 @@ pub enum Severity {
     Chat,
     /// Legal, but notable.
     Note,
-    /// Likely trouble.
+    /// Probably a problem.
     #[serde(rename = "warning")]
     Warn,
-    /// A refused request, or bytes that Kafka rejects.
+    /// A rejected request, or bytes that Kafka rejects.
     Error,
 }
 
@@ -32,12 +32,12 @@ pub enum ExpertGroup {
     Sequence,
 }
 
-/// A kind of expert item.
+/// The static description of one kind of expert item (`ei_register_info` in epan).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExpertInfo {
     /// Last part of the filter name `kraft.expert.<name>`.
     pub name: &'static str,
-    /// How serious it is.
+    /// The default severity. Users can override it in Wireshark's preferences.
     pub severity: Severity,
     /// Wireshark's expert group.
     pub group: ExpertGroup,
@@ -46,7 +46,7 @@ pub struct ExpertInfo {
 }
 
 impl ExpertInfo {
-    /// A kind of expert item.
+    /// Describes the expert item `kraft.expert.<name>`.
     pub const fn new(name: &'static str, severity: Severity, group: ExpertGroup, summary: &'static str) -> ExpertInfo {
         ExpertInfo {
             name,

@@ -4,8 +4,8 @@ use std::fmt;
 
 use super::expert::{ExpertGroup, ExpertInfo, Severity};
 
-/// Something wrong or unusual in the bytes themselves. There are three groups: Kafka rejects the message; Kafka accepts it; and
-/// limits of this plugin.
+/// Something wrong or unusual in the encoding of a message. Kafka rejects some faults and tolerates others; still
+/// others are limits of this plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// A value needs more bytes than are left in its frame or tagged field.
@@ -84,8 +84,8 @@ pub enum Fault {
     Unframed,
     /// Bytes that do not start a message, while reassembly is off.
     NotReassembled,
-    /// A record batch that is cut off at the end of its field. This is normal: brokers fill a response up to a number of bytes,
-    /// not up to a whole batch.
+    /// A record batch that is cut off at the end of its field. This is normal: brokers fill a response up to a number
+    /// of bytes, not up to a whole batch.
     CutBatch,
     /// The checksum of a record batch does not match its bytes.
     WrongCrc {
@@ -99,7 +99,7 @@ pub enum Fault {
     },
     /// A record batch in an unknown format.
     UnknownMagic {
-        /// Its magic number.
+        /// The magic byte of the batch.
         magic: i8,
     },
     /// Compressed bytes that cannot be decompressed.
@@ -111,14 +111,14 @@ pub enum Fault {
     },
     /// A metadata record with a type or version that the schema does not contain.
     UnknownRecord {
-        /// Its type.
+        /// The type number of the record.
         kind: u32,
-        /// Its version.
+        /// The version of the record.
         version: u32,
     },
-    /// A value in the metadata log that does not begin as its records do.
+    /// A value in the metadata log that does not start with the frame version of metadata records.
     NoMetadataRecord,
-    /// The server answers in another protocol.
+    /// The server responds in a protocol other than Kafka's.
     OtherProtocol,
     /// A part of a record batch in a chunk of a snapshot.
     PartOfBatch {
@@ -137,11 +137,11 @@ pub enum Fault {
 pub enum BatchPart {
     /// The start of the batch.
     Start,
-    /// Its end, which an earlier response already contained.
+    /// The end of the batch, which an earlier response already contained.
     RepeatedEnd,
-    /// Neither its start nor its end.
+    /// Bytes from the middle of the batch.
     Middle,
-    /// Unknown, because the start was not captured.
+    /// An unknown part, because the start of the batch was not captured.
     Unknown,
     /// Any part of a batch that is too large to be reassembled.
     TooLarge,
@@ -150,7 +150,7 @@ pub enum BatchPart {
 use ExpertGroup::{Malformed, Protocol, Undecoded};
 use Severity::{Chat, Error, Note, Warn};
 
-/// The rules of all faults. [`Fault::expert_info`] selects one.
+/// The expert items of all faults. [`Fault::expert_info`] selects one.
 pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
     ExpertInfo::new("truncated", Error, Malformed, "Value runs past the end of the message"),
     ExpertInfo::new(
@@ -231,7 +231,7 @@ pub static FAULT_EXPERT_INFOS: [ExpertInfo; 26] = [
 ];
 
 impl Fault {
-    /// The index of this fault's rule in [`FAULT_EXPERT_INFOS`].
+    /// The index of this fault's expert item in [`FAULT_EXPERT_INFOS`].
     pub(crate) const fn index(self) -> usize {
         match self {
             Fault::Truncated { .. } => 0,
@@ -263,7 +263,7 @@ impl Fault {
         }
     }
 
-    /// The rule, which determines the expert item in Wireshark.
+    /// The expert item under which Wireshark shows this fault.
     pub fn expert_info(self) -> &'static ExpertInfo {
         &FAULT_EXPERT_INFOS[self.index()]
     }
@@ -343,8 +343,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_fault_has_the_rule_of_its_place() {
-        let names: std::collections::HashSet<_> = FAULT_EXPERT_INFOS.iter().map(|rule| rule.name).collect();
+    fn faults_map_to_their_expert_items() {
+        let names: std::collections::HashSet<_> = FAULT_EXPERT_INFOS.iter().map(|info| info.name).collect();
         assert_eq!(names.len(), FAULT_EXPERT_INFOS.len());
         assert_eq!(Fault::TooManyValues { limit: 1 }.expert_info().name, "too_many_values");
         assert_eq!(

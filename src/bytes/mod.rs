@@ -1,5 +1,5 @@
-//! Reading bytes: a cursor for Kafka's primitive types, and the flat list of events that decoding produces. Nothing here
-//! depends on a particular message.
+//! Building blocks that do not depend on any particular Kafka message: a reader for Kafka's primitive types, the tape
+//! of events that decoding produces, interned names, time, and bounded collections.
 
 pub(crate) mod bounded;
 pub(crate) mod cursor;

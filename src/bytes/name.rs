@@ -1,4 +1,4 @@
-//! Names from the wire. Each is stored once, and knows what kind of thing it names.
+//! Interned names from the wire: hosts, topics, client ids and so on. Each name is stored once and carries its kind.
 
 use std::cell::RefCell;
 use std::fmt::{self, Display, Write};
@@ -13,16 +13,16 @@ use super::bounded::BoundedMap;
 use super::pdu::PduId;
 use super::text::{kafka_uuid, truncate_utf8, write_text};
 
-/// What a name is the name of.
+/// The kind of thing that a [`Name`] refers to. Masking treats each kind separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum NameKind {
-    /// A machine, by its host name or its IP address.
+    /// A host name or an IP address.
     Host,
     /// A SASL user.
     User,
     /// A client id.
     Client,
-    /// A group of consumers.
+    /// A consumer group id.
     Group,
     /// A topic.
     Topic,
@@ -30,9 +30,9 @@ pub enum NameKind {
     Cluster,
     /// Another id: of a transaction, a static member, a process or a directory.
     Id,
-    /// What a server says in its own words.
+    /// Free text from a server, such as an error message.
     ServerMessage,
-    /// What is mostly the same at all sites: a feature, a mechanism, an assignor, a library, the name of a listener.
+    /// A name that is mostly the same at all sites: a feature, SASL mechanism, assignor, client library or listener.
     Keyword,
     /// A capture file.
     File,
@@ -56,22 +56,23 @@ impl NameKind {
     };
 }
 
-/// The maximum number of names of each kind. Many topics leave room for clients.
+/// The maximum number of names of one kind. The limit is per kind, so that many topics cannot crowd out client ids.
 const MAX_NAMES: usize = 200_000;
-/// The maximum size of all names of a kind. Only client ids and words can be so long.
+/// The maximum total size of the names of one kind, in bytes. Only client ids and server messages can reach it.
 const MAX_BYTES: usize = MAX_NAMES * MAX_LENGTH;
-/// The maximum length of a name, in bytes. Client ids are kept whole, because responses repeat them for filters. So are the words of a
-/// server, whose end may be what matters.
+/// The length in bytes at which names are truncated. Client ids are kept whole, because responses repeat them for
+/// display filters. So are server messages, whose end may be the important part.
 const MAX_LENGTH: usize = 256;
-/// How much of a client id is shown in a text.
+/// The number of bytes of a client id that are shown in a text.
 const MAX_CLIENT_ID_SHOWN: usize = 64;
 
-/// A name in a [`NameTable`]: its kind in the upper byte, and its number among those of this kind.
+/// A handle to a name in a [`NameTable`]. The top byte is the kind, and the rest is its number within that kind, plus
+/// 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(NonZeroU32);
 
 impl Name {
-    /// The lowest in the order of names.
+    /// The smallest name in the order of [`Ord`].
     pub(crate) const MIN: Name = Name(NonZeroU32::MIN);
 
     const fn new(kind: NameKind, number: usize) -> Name {
@@ -82,121 +83,132 @@ impl Name {
         (self.0.get() as usize - 1) & 0xff_ffff
     }
 
-    /// Its kind.
+    /// The kind of thing that this name refers to.
     pub(crate) const fn kind(self) -> NameKind {
         NameKind::ALL[self.0.get() as usize >> 24]
     }
 
-    /// Whether there was room for it. All others of its kind are the same name.
+    /// Whether the name was stored. All names that did not fit into the table share one "unknown" handle per kind.
     pub const fn is_known(self) -> bool {
         self.number() < MAX_NAMES
     }
 }
 
-/// How people know a machine: `broker-1:9092` or `10.0.0.5`.
+/// A host with an optional port, such as `broker-1:9092` or `10.0.0.5`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint {
-    /// Its host name or IP address.
+    /// The host name or IP address.
     pub(crate) host: Name,
-    /// The port of its listener; 0 if only the host matters.
+    /// The port of the listener; 0 if only the host matters.
     pub(crate) port: u16,
 }
 
 impl Endpoint {
-    /// A machine whose address was not captured.
+    /// An endpoint whose address was not captured.
     pub(crate) const UNKNOWN: Endpoint = Endpoint::host_only(Name::new(NameKind::Host, MAX_NAMES));
 
-    /// A host, whatever its ports are.
+    /// An endpoint that stands for a host, regardless of the port.
     pub(crate) const fn host_only(host: Name) -> Endpoint {
         Endpoint { host, port: 0 }
     }
 
-    /// Whether its address is known.
+    /// Whether the address of the endpoint is known.
     pub(crate) const fn is_known(self) -> bool {
         self.host.is_known()
     }
 }
 
-/// Whether a host is reachable only from the same machine.
+/// Whether a host name or address refers to the loopback interface.
 pub(crate) fn is_loopback(host: &[u8]) -> bool {
     matches!(host, b"localhost" | b"::1") || host.starts_with(b"127.")
 }
 
-/// All names of a capture. Adding one does not need a mutable reference, because rules only read the state.
+/// All names of a capture. Interning needs only a shared reference, because rules have read-only access to the state.
 #[derive(Debug, Default)]
 pub struct NameTable {
+    /// One interner for each [`NameKind`].
     interners: RefCell<[Interner; NameKind::ALL.len()]>,
+    /// A cache that avoids formatting an IP address again.
     addresses: RefCell<HashMap<IpAddr, Name>>,
-    /// The topic ids that have stood for a name.
+    /// The topic ids that were used in place of a topic name, each with its interned text form.
     topic_placeholders: RefCell<HashMap<u128, Name>>,
-    /// The name of each topic id, and the PDU that said it first.
+    /// The name of each topic id, and the first PDU that contained both.
     topics: BoundedMap<u128, (Name, PduId), MAX_NAMES>,
 }
 
-/// The names of one kind. None is ever removed, because everything refers to them.
+/// The names of one kind. Names are never removed, because handles to them are everywhere.
 #[derive(Debug, Default)]
 struct Interner {
+    /// The names, indexed by number.
     names: Vec<Rc<[u8]>>,
     numbers: HashMap<Rc<[u8]>, usize>,
-    /// The last one that was searched for. Often the next one is the same.
+    /// The result of the last lookup. The next lookup is often for the same name.
     last: usize,
-    /// The bytes of all.
     total_bytes: usize,
-    /// How often there was no room.
+    /// How often a name did not fit.
     overflows: u64,
 }
 
 impl Interner {
+    /// Returns the number of a name, adding the name if it is new. Returns [`MAX_NAMES`] if it does not fit.
     fn intern(&mut self, bytes: &[u8]) -> usize {
         if self.names.get(self.last).is_some_and(|last| **last == *bytes) {
             return self.last;
         }
-        let next = if self.total_bytes + bytes.len() > MAX_BYTES {
-            MAX_NAMES
-        } else {
-            self.names.len()
+        self.last = match self.numbers.get(bytes) {
+            Some(&number) => number,
+            None => self.add(bytes),
         };
-        self.last = self.numbers.get(bytes).copied().unwrap_or(next);
-        if self.last == MAX_NAMES {
-            self.overflows += 1;
-        } else if self.last == self.names.len() {
-            self.total_bytes += bytes.len();
-            self.names.push(bytes.into());
-            self.numbers.insert(Rc::clone(&self.names[self.last]), self.last);
-        }
         self.last
+    }
+
+    fn add(&mut self, bytes: &[u8]) -> usize {
+        let number = self.names.len();
+        if number == MAX_NAMES || self.total_bytes + bytes.len() > MAX_BYTES {
+            self.overflows += 1;
+            return MAX_NAMES;
+        }
+
+        let name: Rc<[u8]> = bytes.into();
+        self.total_bytes += bytes.len();
+        self.names.push(Rc::clone(&name));
+        self.numbers.insert(name, number);
+        number
     }
 }
 
 impl NameTable {
-    /// A name, which is added if it is new.
+    /// Returns the handle of a name, adding the name if it is new. Long names of most kinds are truncated. If the table
+    /// is full, the handle is not [known](Name::is_known).
     pub fn intern(&self, kind: NameKind, bytes: &[u8]) -> Name {
-        let is_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
-        let bytes = if is_whole || bytes.len() <= MAX_LENGTH {
+        let keep_whole = matches!(kind, NameKind::Client | NameKind::ServerMessage);
+        let bytes = if keep_whole || bytes.len() <= MAX_LENGTH {
             bytes
         } else {
             truncate_utf8(bytes, MAX_LENGTH)
         };
-        Name::new(kind, self.interners.borrow_mut()[kind as usize].intern(bytes))
+        let number = self.interners.borrow_mut()[kind as usize].intern(bytes);
+        Name::new(kind, number)
     }
 
-    /// The host with this IP address.
+    /// Interns an IP address as a host name.
     pub fn host(&self, address: IpAddr) -> Name {
-        self.known_host(address).unwrap_or_else(|| {
-            let host = self.intern(NameKind::Host, address.to_string().as_bytes());
-            self.addresses
-                .borrow_mut()
-                .extend(host.is_known().then_some((address, host)));
-            host
-        })
+        if let Some(host) = self.known_host(address) {
+            return host;
+        }
+        let host = self.intern(NameKind::Host, address.to_string().as_bytes());
+        if host.is_known() {
+            self.addresses.borrow_mut().insert(address, host);
+        }
+        host
     }
 
-    /// The same, if it was asked for before.
+    /// Returns the host name of an IP address, or `None` if [`host`](Self::host) has not interned it.
     pub(crate) fn known_host(&self, address: IpAddr) -> Option<Name> {
         self.addresses.borrow().get(&address).copied()
     }
 
-    /// The machine with this IP address and port.
+    /// Interns a socket address as an endpoint.
     pub fn endpoint(&self, address: SocketAddr) -> Endpoint {
         Endpoint {
             host: self.host(address.ip()),
@@ -204,42 +216,44 @@ impl NameTable {
         }
     }
 
-    /// The bytes of a name.
+    /// Returns the bytes of a name. They are empty if the name is not [known](Name::is_known).
     pub fn bytes(&self, name: Name) -> Rc<[u8]> {
         self.with_bytes(name, |bytes| bytes.cloned().unwrap_or_default())
     }
 
-    /// Whether a name is these bytes.
+    /// Whether `name` consists of exactly these bytes.
     pub(crate) fn equals(&self, name: Name, bytes: &[u8]) -> bool {
-        self.with_bytes(name, |known| known.is_some_and(|known| **known == *bytes))
+        self.with_bytes(name, |stored| stored.is_some_and(|stored| **stored == *bytes))
     }
 
     fn with_bytes<T>(&self, name: Name, read: impl FnOnce(Option<&Rc<[u8]>>) -> T) -> T {
-        read(self.interners.borrow()[name.kind() as usize].names.get(name.number()))
+        let interners = self.interners.borrow();
+        read(interners[name.kind() as usize].names.get(name.number()))
     }
 
-    /// The name of a topic id, and the PDU that said it first.
+    /// Returns the name of a topic id and the first PDU that contained both, or `None` if no PDU has named the id.
     pub fn topic_name(&self, id: [u8; 16]) -> Option<(Name, PduId)> {
         self.topics.get(&u128::from_be_bytes(id)).copied()
     }
 
-    /// The name of a topic id. As long as that is unknown, the id stands for it.
+    /// Returns the name of a topic id. While the name is unknown, the text form of the id is its placeholder.
     pub(crate) fn topic_name_or_id(&self, id: [u8; 16]) -> Name {
-        let stand_in = || {
-            let key = u128::from_be_bytes(id);
-            let known = self.topic_placeholders.borrow().get(&u128::from_be_bytes(id)).copied();
-            known.unwrap_or_else(|| {
-                let name = self.intern(NameKind::Id, kafka_uuid(id).as_bytes());
-                self.topic_placeholders
-                    .borrow_mut()
-                    .extend(name.is_known().then_some((key, name)));
-                name
-            })
-        };
-        self.topic_name(id).map_or_else(stand_in, |(name, _)| name)
+        if let Some((name, _)) = self.topic_name(id) {
+            return name;
+        }
+        let key = u128::from_be_bytes(id);
+        if let Some(&placeholder) = self.topic_placeholders.borrow().get(&key) {
+            return placeholder;
+        }
+
+        let placeholder = self.intern(NameKind::Id, kafka_uuid(id).as_bytes());
+        if placeholder.is_known() {
+            self.topic_placeholders.borrow_mut().insert(key, placeholder);
+        }
+        placeholder
     }
 
-    /// The ids that stand for topics whose names are still unknown.
+    /// Returns the placeholders of the topics whose names are still unknown.
     pub(crate) fn unnamed_topics(&self) -> HashSet<Name> {
         self.topic_placeholders
             .borrow()
@@ -254,64 +268,76 @@ impl NameTable {
         !self.topics.is_empty()
     }
 
-    /// Records the name of a topic id. The zero id is ignored.
-    pub(crate) fn record_topic_name(&mut self, id: [u8; 16], name: Name, seen: PduId) {
+    /// Records that `pdu` gives a topic id this name. The first name wins, and the zero id is ignored.
+    pub(crate) fn record_topic_name(&mut self, id: [u8; 16], name: Name, pdu: PduId) {
         if id != [0; 16] && name.is_known() {
-            self.topics.get_or_insert_with(u128::from_be_bytes(id), || (name, seen));
+            self.topics.get_or_insert_with(u128::from_be_bytes(id), || (name, pdu));
         }
     }
 
-    /// How often there was no room for a name.
+    /// How often a name did not fit or a topic id was evicted.
     pub(crate) fn evictions(&self) -> u64 {
-        self.interners.borrow().iter().map(|shelf| shelf.overflows).sum::<u64>() + self.topics.evictions()
+        let overflows: u64 = self.interners.borrow().iter().map(|interner| interner.overflows).sum();
+        overflows + self.topics.evictions()
     }
 
-    /// Writes a name for people.
+    /// Writes a name for display: escaped, and shortened if it is long.
     pub(crate) fn write(&self, name: Name, out: &mut impl TextSink) {
-        let most = match name.kind() {
+        let max_len = match name.kind() {
             NameKind::Client => MAX_CLIENT_ID_SHOWN,
             NameKind::ServerMessage => usize::MAX,
             _ => MAX_LENGTH,
         };
         self.with_bytes(name, |bytes| match bytes {
             Some(bytes) => out.write_name(name.kind(), |text| {
-                write_text(truncate_utf8(bytes, most), text);
-                text.push_str(if bytes.len() > most { "..." } else { "" });
+                write_text(truncate_utf8(bytes, max_len), text);
+                if bytes.len() > max_len {
+                    text.push_str("...");
+                }
             }),
             None => out.text().push_str("(unknown)"),
         });
     }
 
-    /// Writes the address of a machine.
-    pub(crate) fn write_endpoint(&self, machine: Endpoint, out: &mut impl TextSink) {
-        let Endpoint { host, port } = machine;
-        if !machine.is_known() {
-            return out.text().push_str("an unknown address");
+    /// Writes an endpoint as `host`, `host:port` or `[IPv6]:port`.
+    pub(crate) fn write_endpoint(&self, endpoint: Endpoint, out: &mut impl TextSink) {
+        let Endpoint { host, port } = endpoint;
+        if !endpoint.is_known() {
+            out.text().push_str("an unknown address");
+            return;
         }
-        let has_brackets = port > 0 && self.bytes(host).contains(&b':');
-        out.text().extend(has_brackets.then_some('['));
-        self.write(host, out);
-        out.text().extend(has_brackets.then_some(']'));
-        if port > 0 {
-            let _ = write!(out.text(), ":{port}");
+        if port == 0 {
+            self.write(host, out);
+            return;
         }
+
+        let is_ipv6 = self.bytes(host).contains(&b':');
+        if is_ipv6 {
+            out.text().push('[');
+            self.write(host, out);
+            out.text().push(']');
+        } else {
+            self.write(host, out);
+        }
+        let _ = write!(out.text(), ":{port}");
     }
 }
 
-/// What texts are written to.
+/// A destination for text that may contain names: a plain `String`, or a [`RedactableText`].
 pub trait TextSink {
-    /// The text so far.
+    /// The text written so far.
     fn text(&mut self) -> &mut String;
 
-    /// Begins the next sentence. Returns where the last one has ended.
+    /// Ends the current sentence, so that another can follow. Returns the length of the text before the separator.
     fn end_sentence(&mut self) -> usize {
-        let end = self.text().len();
-        let is_question = self.text().ends_with('?');
-        self.text().push_str(if is_question { " " } else { ". " });
+        let text = self.text();
+        let end = text.len();
+        let separator = if text.ends_with('?') { " " } else { ". " };
+        text.push_str(separator);
         end
     }
 
-    /// Adds a name of this kind.
+    /// Appends a name of the given kind, which `write` produces.
     fn write_name(&mut self, _: NameKind, write: impl FnOnce(&mut String)) {
         write(self.text());
     }
@@ -323,17 +349,17 @@ impl TextSink for String {
     }
 }
 
-/// A text that knows where its names are, so that nobody has to search for them. It reads like a `str`.
+/// A text that records where its names are, so that they can be masked without searching. Dereferences to `str`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RedactableText {
     /// The text.
     pub text: String,
-    /// The bytes of each name in it, from left to right. JSON does not keep them.
+    /// The byte range and kind of each name in the text, from left to right. Not serialized.
     pub(crate) names: Vec<(Range<usize>, NameKind)>,
 }
 
 impl RedactableText {
-    /// The same without spare memory, for a report that keeps thousands.
+    /// Returns the text without spare capacity, for a report that keeps thousands.
     pub(crate) fn compact(self) -> RedactableText {
         RedactableText {
             text: self.text.as_str().into(),
@@ -341,21 +367,20 @@ impl RedactableText {
         }
     }
 
-    /// Adds another text.
+    /// Appends another text with its names.
     pub(crate) fn push(&mut self, other: &RedactableText) {
-        let start = self.text.len();
+        let shift = self.text.len();
         self.text.push_str(&other.text);
-        self.names.extend(
-            other
-                .names
-                .iter()
-                .map(|(bytes, kind)| (start + bytes.start..start + bytes.end, *kind)),
-        );
+        let shifted = other
+            .names
+            .iter()
+            .map(|(range, kind)| (shift + range.start..shift + range.end, *kind));
+        self.names.extend(shifted);
     }
 }
 
 impl From<String> for RedactableText {
-    /// A text without names.
+    /// Wraps a text that contains no names.
     fn from(text: String) -> RedactableText {
         RedactableText {
             text,
@@ -410,7 +435,7 @@ impl serde::Serialize for RedactableText {
 
 #[cfg(test)]
 impl Name {
-    /// The cluster with this number, for tests without a dictionary.
+    /// The cluster with this number, for tests without a name table.
     pub(crate) const fn cluster(number: usize) -> Name {
         Name::new(NameKind::Cluster, number)
     }
@@ -421,22 +446,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_topics_leave_room_for_other_names() {
+    fn the_limit_on_names_is_per_kind() {
         let names = NameTable::default();
-        let known = (0..MAX_NAMES + 2).filter(|i| names.intern(NameKind::Topic, &i.to_be_bytes()).is_known());
-        assert_eq!((known.count(), names.evictions()), (MAX_NAMES, 2));
+        let stored = (0..MAX_NAMES + 2).filter(|i| names.intern(NameKind::Topic, &i.to_be_bytes()).is_known());
+        assert_eq!(stored.count(), MAX_NAMES);
+        assert_eq!(names.evictions(), 2);
+
         let client = names.intern(NameKind::Client, b"shop");
-        assert_eq!((client.kind(), &*names.bytes(client)), (NameKind::Client, &b"shop"[..]));
+        assert_eq!(client.kind(), NameKind::Client);
+        assert_eq!(&*names.bytes(client), b"shop");
     }
 
     #[test]
-    fn a_text_knows_where_its_names_are() {
+    fn redactable_text_records_where_its_names_are() {
         let names = NameTable::default();
-        let mut prose = RedactableText::default();
-        names.write_endpoint(names.endpoint("[::1]:9092".parse().unwrap()), &mut prose);
-        assert_eq!(
-            (&*prose.text, &prose.names[..]),
-            ("[::1]:9092", &[(1..4, NameKind::Host)][..])
-        );
+        let mut text = RedactableText::default();
+        names.write_endpoint(names.endpoint("[::1]:9092".parse().unwrap()), &mut text);
+        assert_eq!(text.text, "[::1]:9092");
+        assert_eq!(text.names, [(1..4, NameKind::Host)]);
     }
 }

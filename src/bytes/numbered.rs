@@ -1,13 +1,15 @@
-//! The list for what a capture has without end: PDUs and connections.
+//! A list with stable numbers, for things of which a capture has unboundedly many: PDUs and connections.
 
-/// Values that are numbered in the order in which they were added. Wireshark keeps all of them, because the user may look at any packet
-/// again. A reader of files [keeps](Numbered::retain) only those that it still needs; their numbers stay the same.
+/// Values that are numbered in insertion order. The Wireshark plugin keeps all of them, because the user may look at
+/// any packet again. The offline reader [retains](NumberedList::retain) only those that it still needs; their numbers
+/// do not change.
 #[derive(Debug)]
 pub(crate) struct NumberedList<T> {
-    /// Those that were retained, in the order of their numbers.
+    /// The values that survived the last `retain`, sorted by number.
     retained: Vec<(u32, T)>,
-    /// The number of the first one in `newer`.
+    /// The number of `recent[0]`.
     first_recent: u32,
+    /// The values added since the last `retain`, numbered consecutively.
     recent: Vec<T>,
 }
 
@@ -33,26 +35,30 @@ impl<T> NumberedList<T> {
         self.next_number() - 1
     }
 
-    /// The value with a number, unless it is forgotten.
+    /// Returns the value with this number, or `None` if it was dropped or never existed.
     #[inline]
     pub(crate) fn get(&self, number: u32) -> Option<&T> {
-        self.recent
-            .get(number.wrapping_sub(self.first_recent) as usize)
-            .or_else(|| Some(&self.retained[self.retained_index(number)?].1))
+        // A number below `first_recent` wraps around to an index that is out of range.
+        if let Some(value) = self.recent.get(number.wrapping_sub(self.first_recent) as usize) {
+            return Some(value);
+        }
+        let index = self.retained_index(number)?;
+        Some(&self.retained[index].1)
     }
 
-    /// The same, to change it.
+    /// Returns the value with this number for modification, or `None` if it was dropped or never existed.
     #[inline]
     pub(crate) fn get_mut(&mut self, number: u32) -> Option<&mut T> {
-        match number.checked_sub(self.first_recent) {
-            Some(place) => self.recent.get_mut(place as usize),
-            None => self.retained_index(number).map(|place| &mut self.retained[place].1),
+        if let Some(index) = number.checked_sub(self.first_recent) {
+            return self.recent.get_mut(index as usize);
         }
+        let index = self.retained_index(number)?;
+        Some(&mut self.retained[index].1)
     }
 
     #[inline(never)]
     fn retained_index(&self, number: u32) -> Option<usize> {
-        self.retained.binary_search_by_key(&number, |(of, _)| *of).ok()
+        self.retained.binary_search_by_key(&number, |(number, _)| *number).ok()
     }
 
     /// All values, in the order of their numbers.
@@ -60,15 +66,16 @@ impl<T> NumberedList<T> {
         self.retained.iter().map(|(_, value)| value).chain(&self.recent)
     }
 
-    /// Forgets the values for which `keep` returns false.
+    /// Drops the values for which `keep` returns false.
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(u32, &mut T) -> bool) {
-        let first = self.first_recent;
-        let next = self.next_number();
+        let next_number = self.next_number();
         self.retained.retain_mut(|(number, value)| keep(*number, value));
-        let newer = (first..).zip(self.recent.drain(..));
-        self.retained
-            .extend(newer.filter_map(|(number, mut value)| keep(number, &mut value).then_some((number, value))));
-        self.first_recent = next;
+        for (number, mut value) in (self.first_recent..).zip(self.recent.drain(..)) {
+            if keep(number, &mut value) {
+                self.retained.push((number, value));
+            }
+        }
+        self.first_recent = next_number;
     }
 }
 
@@ -77,13 +84,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_retained_keeps_its_number() {
+    fn retained_values_keep_their_numbers() {
         let mut list = NumberedList::default();
         assert_eq!(['a', 'b', 'c', 'd'].map(|value| list.push(value)), [0, 1, 2, 3]);
         list.retain(|number, _| number % 2 == 1);
         assert_eq!(list.push('e'), 4);
         *list.get_mut(3).expect("it was retained") = 'D';
         let found: String = (0..6).map(|number| list.get(number).unwrap_or(&'-')).collect();
-        assert_eq!((&*found, list.values().collect::<String>()), ("-b-De-", "bDe".into()));
+        assert_eq!(found, "-b-De-");
+        assert_eq!(list.values().collect::<String>(), "bDe");
     }
 }

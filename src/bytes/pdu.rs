@@ -2,41 +2,42 @@
 
 use super::time::Timestamp;
 
-/// A connection of this capture.
+/// The number of a connection in this capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ConnectionId(pub u32);
 
-/// A PDU of this capture. The first pass numbers PDUs in the order in which it sees them.
+/// The number of a PDU in this capture. The first pass numbers PDUs in the order in which it sees them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PduId(pub u32);
 
-/// The frame and time at which a PDU was complete.
+/// A reference to a frame of the capture. For a PDU, this is the frame that completes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameRef {
-    /// Number of the frame that completes it.
+    /// The frame number, as in Wireshark's `frame.number`.
     pub frame: u32,
-    /// Time of that frame.
+    /// The capture time of the frame.
     pub time: Timestamp,
 }
 
-/// A PDU that shows something, with its frame and time. The PDU itself may be forgotten by the time that a rule names it.
+/// A reference to a PDU that includes its frame and time, because the PDU may have been dropped by the time that a rule
+/// cites it as evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PduRef {
     /// The PDU.
     pub(crate) pdu: PduId,
-    /// Its frame.
+    /// The number of the frame that completes the PDU.
     pub(crate) frame: u32,
-    /// Its time.
+    /// The capture time of that frame.
     pub(crate) time: Timestamp,
 }
 
 impl PduRef {
-    /// A PDU that was complete there and then.
+    /// Refers to a PDU that the given frame completes.
     pub(crate) const fn new(pdu: PduId, FrameRef { frame, time }: FrameRef) -> PduRef {
         PduRef { pdu, frame, time }
     }
 
-    /// Its frame and time.
+    /// The frame that completes the PDU.
     pub(crate) const fn frame_ref(self) -> FrameRef {
         FrameRef {
             frame: self.frame,

@@ -1,8 +1,8 @@
 //! Reads Kafka's primitive types from the bytes of one PDU.
 //!
-//! Offsets count from the first byte of the size prefix. There are two different ends: the end of the *frame*, which the size
-//! prefix declares, and the end of the *captured* bytes. Reading past the end of the frame is a [`Fault`] of the sender.
-//! Reading past the captured bytes only is [`StopReason::NotCaptured`], which is not the sender's fault.
+//! Offsets count from the first byte of the size prefix. There are two different ends: the end of the *frame*, which
+//! the size prefix declares, and the end of the *captured* bytes. Reading past the end of the frame is a [`Fault`] of
+//! the sender. Reading past the captured bytes only is [`StopReason::NotCaptured`], which is not the sender's fault.
 //!
 //! Source of the encodings: Kafka's `ByteUtils`, `ByteBufferAccessor` and the protocol guide.
 
@@ -13,9 +13,9 @@ use super::fault::{Fault, StopReason};
 pub(crate) struct Varint {
     /// The value, truncated to 32 bits as in Kafka.
     pub(crate) value: u32,
-    /// Its encoded length, 1 to 5 bytes.
+    /// The encoded length, 1 to 5 bytes.
     pub(crate) len: u8,
-    /// Unnecessary padding, or more than 32 bits.
+    /// A fault that Kafka tolerates: unnecessary padding, or more than 32 bits.
     pub(crate) fault: Option<Fault>,
 }
 
@@ -31,17 +31,20 @@ pub struct ByteReader<'a> {
 
 /// A decoder that owns a reader.
 pub(crate) trait HasReader<'a> {
-    /// Its reader.
+    /// The reader of this decoder.
     fn reader(&mut self) -> &mut ByteReader<'a>;
 
-    /// Lets `read` see only the next `size` bytes, as in [`ByteReader::limited`]. Then goes on where it has stopped.
+    /// Runs `read` with the reader [limited](ByteReader::limited) to the next `size` bytes. Afterwards, the limit is
+    /// lifted, and the position is where `read` left it.
     #[inline]
     fn with_limit<T>(&mut self, size: u32, read: impl FnOnce(&mut Self) -> T) -> T {
         let end = self.reader().end;
         *self.reader() = self.reader().limited(size);
         let result = read(self);
+
         let reader = self.reader();
-        (reader.end, reader.rest) = (end, reader.between(reader.pos, end));
+        reader.end = end;
+        reader.rest = reader.between(reader.pos, end);
         result
     }
 }
@@ -70,19 +73,19 @@ impl<'a> ByteReader<'a> {
         self.pos
     }
 
-    /// Bytes left in the frame (or in the [`part`](Reader::part)), captured or not.
+    /// The number of bytes left in the frame (or up to the [limit](ByteReader::limited)), captured or not.
     #[inline]
     pub fn remaining(&self) -> u32 {
         self.end - self.pos
     }
 
-    /// Bytes left that were captured.
+    /// The number of remaining bytes that were captured.
     #[inline]
     pub(crate) fn captured_remaining(&self) -> u32 {
         self.rest.len() as u32
     }
 
-    /// The captured bytes up to the end.
+    /// The remaining bytes that were captured.
     #[inline]
     pub(crate) fn rest(&self) -> &'a [u8] {
         self.rest
@@ -99,7 +102,7 @@ impl<'a> ByteReader<'a> {
         (self.pos, self.rest) = (pos, self.between(pos, self.end));
     }
 
-    /// A reader for the next `size` bytes, which cannot leave them. The caller must have checked that so many are left.
+    /// Returns a reader that is confined to the next `size` bytes. The caller must have checked that so many remain.
     #[inline]
     pub(crate) fn limited(&self, size: u32) -> ByteReader<'a> {
         debug_assert!(size <= self.remaining());
@@ -138,31 +141,30 @@ impl<'a> ByteReader<'a> {
     /// [`StopReason`] if fewer are left.
     #[inline(always)]
     pub fn bytes(&mut self, len: u64) -> Result<&'a [u8], StopReason> {
-        match usize::try_from(len)
+        let split = usize::try_from(len)
             .ok()
-            .and_then(|len| self.rest.split_at_checked(len))
-        {
-            Some((bytes, rest)) => {
-                self.rest = rest;
-                self.pos += len as u32;
-                Ok(bytes)
-            }
-            None => Err(self.shortage(len)),
-        }
+            .and_then(|len| self.rest.split_at_checked(len));
+        let Some((bytes, rest)) = split else {
+            return Err(self.shortage(len));
+        };
+        self.rest = rest;
+        self.pos += len as u32;
+        Ok(bytes)
     }
 
-    /// Skips the next byte if it equals `byte`.
+    /// Skips the next byte if it equals `byte`. Returns whether it did.
     #[inline(always)]
     pub(crate) fn skip_byte_if(&mut self, byte: u8) -> bool {
-        let is_it = self.rest.first() == Some(&byte);
-        if is_it {
+        let matches = self.rest.first() == Some(&byte);
+        if matches {
             self.rest = &self.rest[1..];
             self.pos += 1;
         }
-        is_it
+        matches
     }
 
-    /// Reads an unsigned varint (Kafka's `ByteUtils.readUnsignedVarint`) of one byte, the most common length.
+    /// Reads an unsigned varint (Kafka's `ByteUtils.readUnsignedVarint`) of one byte, the most common length. Returns
+    /// `None`, without moving, if the varint is longer or missing.
     #[inline(always)]
     pub(crate) fn short_varint(&mut self) -> Option<u32> {
         match self.rest {
@@ -175,8 +177,8 @@ impl<'a> ByteReader<'a> {
         }
     }
 
-    /// Reads bytes after a length of one byte: an unsigned varint of the length plus 1, as in compact strings. `None` if the
-    /// length is null or longer, or if bytes are missing.
+    /// Reads a compact string whose length prefix (an unsigned varint of the length plus 1) is one byte. Returns
+    /// `None`, without moving, if the string is null, the prefix is longer, or bytes are missing.
     #[inline(always)]
     pub(crate) fn short_compact_string(&mut self) -> Option<&'a [u8]> {
         let [length @ 1..0x80, rest @ ..] = self.rest else {
@@ -193,6 +195,7 @@ impl<'a> ByteReader<'a> {
     /// # Errors
     /// [`StopReason`] if it is incomplete or too long.
     pub(crate) fn varint(&mut self) -> Result<Varint, StopReason> {
+        // Fast path for two bytes without padding.
         if let [low @ 0x80..=0xff, high @ 1..0x80, rest @ ..] = self.rest {
             self.rest = rest;
             self.pos += 2;
@@ -202,24 +205,28 @@ impl<'a> ByteReader<'a> {
                 fault: None,
             });
         }
+
         let mut value = 0u64;
         for (len, byte) in (1..=5u8).zip(self.rest) {
             value |= u64::from(byte & 0x7f) << (7 * (len - 1));
             if *byte < 0x80 {
                 self.rest = &self.rest[usize::from(len)..];
                 self.pos += u32::from(len);
-                let oddity = match byte {
-                    0 if len > 1 => Some(Fault::PaddedVarint),
-                    _ if value > u64::from(u32::MAX) => Some(Fault::VarintOverflow),
-                    _ => None,
+                let fault = if *byte == 0 && len > 1 {
+                    Some(Fault::PaddedVarint)
+                } else if value > u64::from(u32::MAX) {
+                    Some(Fault::VarintOverflow)
+                } else {
+                    None
                 };
                 return Ok(Varint {
                     value: value as u32,
                     len,
-                    fault: oddity,
+                    fault,
                 });
             }
         }
+
         if self.rest.len() < 5 {
             return Err(self.shortage(self.rest.len() as u64 + 1));
         }
@@ -233,20 +240,20 @@ impl<'a> ByteReader<'a> {
     #[inline(always)]
     pub(crate) fn varlong(&mut self) -> Result<i64, StopReason> {
         match self.short_varint() {
-            Some(folded) => Ok(i64::from(zigzag_decode(folded))),
+            Some(zigzag) => Ok(i64::from(zigzag_decode(zigzag))),
             None => self.long_varlong(),
         }
     }
 
     fn long_varlong(&mut self) -> Result<i64, StopReason> {
-        let mut folded = 0u64;
+        let mut zigzag = 0u64;
         for (len, byte) in (1..=10u8).zip(self.rest) {
             // The tenth byte has room for one bit only. Kafka ignores the rest.
-            folded |= u64::from(byte & 0x7f) << (7 * (len - 1));
+            zigzag |= u64::from(byte & 0x7f) << (7 * (len - 1));
             if *byte < 0x80 {
                 self.rest = &self.rest[usize::from(len)..];
                 self.pos += u32::from(len);
-                return Ok((folded >> 1) as i64 ^ -((folded & 1) as i64));
+                return Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
             }
         }
         if self.rest.len() < 10 {
@@ -255,7 +262,7 @@ impl<'a> ByteReader<'a> {
         Err(StopReason::Fault(Fault::VarintTooLong))
     }
 
-    /// The reason why `needs` bytes cannot be read from here.
+    /// The reason why `needs` bytes cannot be read from here: the frame ends, or only the capture does.
     #[cold]
     pub(crate) fn shortage(&self, needs: u64) -> StopReason {
         if needs > u64::from(self.remaining()) {
@@ -271,8 +278,8 @@ impl<'a> ByteReader<'a> {
 
 /// Converts the value of a varint from zigzag encoding.
 #[inline(always)]
-pub(crate) fn zigzag_decode(folded: u32) -> i32 {
-    (folded >> 1) as i32 ^ -((folded & 1) as i32)
+pub(crate) fn zigzag_decode(zigzag: u32) -> i32 {
+    (zigzag >> 1) as i32 ^ -((zigzag & 1) as i32)
 }
 
 #[cfg(test)]
@@ -297,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn names_odd_varints_and_reads_them_as_kafka_does() {
+    fn reports_unusual_varints_and_reads_them_as_kafka_does() {
         assert_eq!(
             varint(&[0x81, 0x00]),
             Ok(Varint {
@@ -312,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn tells_the_end_of_the_frame_from_the_end_of_the_capture() {
+    fn distinguishes_the_end_of_the_frame_from_the_end_of_the_capture() {
         let mut cut_by_sender = ByteReader::new(&[1, 2], 2);
         assert_eq!(
             cut_by_sender.array::<4>(),
@@ -328,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_cannot_leave_its_part() {
+    fn a_limited_reader_cannot_read_past_its_limit() {
         let mut reader = ByteReader::new(&[1, 2, 3, 4], 4);
         assert_eq!(
             reader.with_limit(2, ByteReader::array::<4>),

@@ -1,4 +1,4 @@
-//! Values over time, in bounded memory: when a series gets too long, its intervals become twice as long.
+//! Time series in bounded memory: when a series gets too long, its intervals double in length.
 
 use std::collections::VecDeque;
 
@@ -6,31 +6,34 @@ use super::time::{TimeDelta, Timestamp};
 
 /// The maximum number of intervals in a series.
 pub(crate) const MAX_INTERVALS: usize = 256;
-/// The length of the shortest ones. Twice that, and so on, gives whole seconds.
+/// The length of the shortest interval. Repeated doubling gives whole seconds.
 pub(crate) const MIN_STEP: TimeDelta = TimeDelta::from_millis(125);
 
-/// What an interval holds.
+/// A value that can be aggregated over an interval.
 pub(crate) trait Mergeable: Copy {
-    /// What an interval holds in which there was this, and later that.
+    /// Combines this value with a later one from the same interval.
     fn merge(self, later: Self) -> Self;
 }
 
-/// Puts a value into an interval.
+/// Merges a value into an interval, which may still be empty.
 pub(crate) fn merge_into<T: Mergeable>(interval: &mut Option<T>, later: T) {
-    *interval = Some(interval.map_or(later, |known| known.merge(later)));
+    *interval = match *interval {
+        Some(earlier) => Some(earlier.merge(later)),
+        None => Some(later),
+    };
 }
 
-/// The states of something within an interval.
+/// The states that something went through within one interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StateSummary<S> {
-    /// The greatest one. However short it was, a picture shows it.
+    /// The greatest state. Charts show it, however briefly it lasted.
     pub(crate) max: S,
-    /// The last one.
+    /// The state at the end of the interval.
     pub(crate) last: S,
 }
 
 impl<S: Copy> StateSummary<S> {
-    /// One state.
+    /// The summary of a single state.
     pub(crate) const fn new(state: S) -> StateSummary<S> {
         StateSummary {
             max: state,
@@ -48,24 +51,29 @@ impl<S: Copy + Ord> Mergeable for StateSummary<S> {
     }
 }
 
-/// Intervals of equal length. They begin at multiples of that since 1970, so those of two grids never overlap in part.
+/// Consecutive intervals of equal length. They are aligned to multiples of that length since the Unix epoch, so the
+/// intervals of two grids never overlap partially.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TimeGrid {
     /// The length of an interval.
     pub(crate) step: TimeDelta,
-    /// The number of the first one since 1970.
+    /// The start of the first interval, in steps since the Unix epoch.
     first: i64,
-    /// How many there are.
+    /// The number of intervals.
     pub(crate) len: usize,
 }
 
 impl TimeGrid {
-    /// The finest grid with at most `most` intervals that covers two moments. Its step is `finest`, or twice that, and so on.
-    pub(crate) fn covering(one: Timestamp, other: Timestamp, finest: TimeDelta, most: usize) -> TimeGrid {
-        let mut step = finest;
+    /// Returns the finest grid with at most `max_len` intervals that covers both times, which may be in either order.
+    /// Its step is `min_step` times a power of two.
+    pub(crate) fn covering(one: Timestamp, other: Timestamp, min_step: TimeDelta, max_len: usize) -> TimeGrid {
+        let start = one.min(other);
+        let end = one.max(other);
+        let mut step = min_step;
         loop {
-            let [first, last] = [one.min(other), one.max(other)].map(|time| time.0.div_euclid(step.0));
-            if last - first < most as i64 {
+            let first = start.0.div_euclid(step.0);
+            let last = end.0.div_euclid(step.0);
+            if last - first < max_len as i64 {
                 return TimeGrid {
                     step,
                     first,
@@ -76,20 +84,20 @@ impl TimeGrid {
         }
     }
 
-    /// When an interval begins.
-    pub(crate) fn start_of(self, place: usize) -> Timestamp {
-        Timestamp((self.step * (self.first + place as i64)).0)
+    /// The start of the interval with this index.
+    pub(crate) fn start_of(self, index: usize) -> Timestamp {
+        let since_epoch = self.step * (self.first + index as i64);
+        Timestamp(since_epoch.0)
     }
 
-    /// The interval of a moment, if the grid covers it.
+    /// The index of the interval that contains `time`, or `None` if the grid does not cover it.
     fn index_of(self, time: Timestamp) -> Option<usize> {
-        usize::try_from(time.0.div_euclid(self.step.0) - self.first)
-            .ok()
-            .filter(|place| *place < self.len)
+        let index = usize::try_from(time.0.div_euclid(self.step.0) - self.first).ok()?;
+        if index < self.len { Some(index) } else { None }
     }
 }
 
-/// A value for each interval in which there was one.
+/// Values aggregated by interval. The series has at most [`MAX_INTERVALS`] intervals, some of which may be empty.
 #[derive(Clone, Debug)]
 pub(crate) struct TimeSeries<T> {
     grid: TimeGrid,
@@ -110,49 +118,52 @@ impl<T> Default for TimeSeries<T> {
 }
 
 impl<T: Mergeable> TimeSeries<T> {
-    /// Adds a value. Times may come in any order.
+    /// Merges a value into the interval that contains `time`. Times may come in any order.
     pub(crate) fn add(&mut self, time: Timestamp, value: T) {
-        let place = self.grid.index_of(time).unwrap_or_else(|| self.grow_to_cover(time));
-        merge_into(&mut self.values[place], value);
+        let index = match self.grid.index_of(time) {
+            Some(index) => index,
+            None => self.grow_to_cover(time),
+        };
+        merge_into(&mut self.values[index], value);
     }
 
-    /// Whether the interval of a moment has a value.
+    /// Whether the interval that contains `time` has a value.
     pub(crate) fn has_value_at(&self, time: Timestamp) -> bool {
         self.grid
             .index_of(time)
-            .is_some_and(|place| self.values[place].is_some())
+            .is_some_and(|index| self.values[index].is_some())
     }
 
-    /// Grows, and returns the interval of a moment.
+    /// Extends or coarsens the grid until it covers `time`. Returns the index of the interval that contains it.
     fn grow_to_cover(&mut self, time: Timestamp) -> usize {
-        let [first, last] = match self.grid.len {
-            0 => [time; 2],
-            len => [self.grid.start_of(0).min(time), self.grid.start_of(len - 1).max(time)],
-        };
+        let mut first = time;
+        let mut last = time;
+        if self.grid.len > 0 {
+            first = first.min(self.grid.start_of(0));
+            last = last.max(self.grid.start_of(self.grid.len - 1));
+        }
+
         let grid = TimeGrid::covering(first, last, self.grid.step, MAX_INTERVALS);
-        if (grid.step, grid.first) == (self.grid.step, self.grid.first) {
+        if grid.step == self.grid.step && grid.first == self.grid.first {
             self.values.resize(grid.len, None);
         } else {
             self.values = self.resample(grid).into();
         }
         self.grid = grid;
-        grid.index_of(time).expect("the grid was made for it")
+        grid.index_of(time).expect("the new grid covers the time")
     }
 
-    /// The values in the intervals of another grid. Those outside of it count for its first or last interval.
+    /// Aggregates the values by the intervals of another grid. Values outside it go into its first or last interval.
     pub(crate) fn resample(&self, grid: TimeGrid) -> Vec<Option<T>> {
-        let mut all = vec![None; grid.len];
-        for (place, value) in self
-            .values
-            .iter()
-            .enumerate()
-            .filter_map(|(place, value)| Some((place, (*value)?)))
-        {
-            let start = self.grid.start_of(place);
+        let mut resampled = vec![None; grid.len];
+        for (index, value) in self.values.iter().enumerate() {
+            let Some(value) = *value else { continue };
+            let start = self.grid.start_of(index);
             let nearest = if start < grid.start_of(0) { 0 } else { grid.len - 1 };
-            merge_into(&mut all[grid.index_of(start).unwrap_or(nearest)], value);
+            let new_index = grid.index_of(start).unwrap_or(nearest);
+            merge_into(&mut resampled[new_index], value);
         }
-        all
+        resampled
     }
 }
 
@@ -169,19 +180,19 @@ mod tests {
     #[test]
     fn a_long_series_gets_longer_intervals_and_loses_nothing() {
         let mut series = TimeSeries::default();
-        (0..1000).for_each(|second| series.add(Timestamp::from_secs(second), 1));
-        assert_eq!(
-            (series.grid.step, series.resample(series.grid)),
-            (TimeDelta::from_secs(4), vec![Some(4); 250])
-        );
+        for second in 0..1000 {
+            series.add(Timestamp::from_secs(second), 1);
+        }
+        assert_eq!(series.grid.step, TimeDelta::from_secs(4));
+        assert_eq!(series.resample(series.grid), vec![Some(4); 250]);
     }
 
     #[test]
     fn any_time_has_an_interval() {
         let mut series = TimeSeries::default();
-        [0, i64::MAX, -1, i64::MIN, i64::MIN + 1]
-            .into_iter()
-            .for_each(|time| series.add(Timestamp(time), 1));
+        for time in [0, i64::MAX, -1, i64::MIN, i64::MIN + 1] {
+            series.add(Timestamp(time), 1);
+        }
         assert!(series.values.len() <= MAX_INTERVALS);
         assert_eq!(
             series.resample(TimeGrid::covering(Timestamp(0), Timestamp(0), MIN_STEP, 2)),

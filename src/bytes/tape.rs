@@ -1,7 +1,8 @@
 //! The result of decoding one PDU: a flat list of small events. Strings and UUIDs are stored as ranges of the PDU.
 //!
-//! A tape is always balanced: every [`TapeEvent::Open`] has its [`TapeEvent::Close`], even after a fault. Offsets count from the first
-//! byte of the size prefix. A range covers exactly the bytes that encode the value, including length prefixes.
+//! A tape is always balanced: every [`TapeEvent::Open`] has its [`TapeEvent::Close`], even after a fault. Offsets count
+//! from the first byte of the size prefix. A range covers exactly the bytes that encode the value, including length
+//! prefixes.
 
 use crate::bytes::expert::Severity;
 use crate::bytes::fault::{Fault, StopReason};
@@ -11,7 +12,7 @@ use crate::bytes::fault::{Fault, StopReason};
 pub struct FieldId {
     /// Number of the message, see [`crate::schema::MessageSpec::id`].
     pub message: u16,
-    /// Index of the field in the message, depth first. The message itself is 0.
+    /// The ordinal of the field: its depth-first index in the message. The message itself is 0.
     pub ord: u16,
 }
 
@@ -34,7 +35,7 @@ pub enum FieldValue {
         /// Bytes of the length prefix, 0 to 5.
         prefix: u8,
     },
-    /// Text or bytes that are or may be secret. Only their number may be shown.
+    /// Text or bytes that are or may be secret. Only their length may be shown.
     Hidden {
         /// Bytes of the length prefix, 0 to 5.
         prefix: u8,
@@ -44,7 +45,8 @@ pub enum FieldValue {
 }
 
 impl FieldValue {
-    /// Bytes that were not decoded. If they may be secret, only their number may be shown.
+    /// The value for undecoded bytes: [`Hidden`](Self::Hidden) if they may be secret, and [`Bytes`](Self::Bytes)
+    /// otherwise.
     pub(crate) fn raw(prefix: u8, may_be_secret: bool) -> FieldValue {
         if may_be_secret {
             FieldValue::Hidden { prefix }
@@ -53,7 +55,7 @@ impl FieldValue {
         }
     }
 
-    /// The size of the length prefix before a text or bytes.
+    /// The size of the length prefix in bytes, or 0 if the value has none.
     pub fn prefix(self) -> u8 {
         match self {
             FieldValue::Text { prefix } | FieldValue::Bytes { prefix } | FieldValue::Hidden { prefix } => prefix,
@@ -71,12 +73,12 @@ pub enum TapeEvent {
         field: FieldId,
         /// Offset of its first byte, which is the start of the count.
         at: u32,
-        /// Its length in bytes, up to the end or to where decoding stopped.
+        /// The length of the node in bytes, up to its end or to where decoding stopped.
         len: u32,
         /// Length of the count in bytes; 0 for a struct.
         prefix: u8,
-        /// For an array or section: the number of elements that it declares. For a struct in an array: its index. For a message: the
-        /// number of values in it that refuse something, see [`StructView::has_error_or_throttle`].
+        /// For an array or section: the number of elements that it declares. For a struct in an array: its index. For a
+        /// message: the number of nonzero error codes and throttle times, see [`StructView::has_error_or_throttle`].
         count: u32,
         /// The number of events up to its end, including both ends.
         events: u32,
@@ -87,7 +89,7 @@ pub enum TapeEvent {
         field: FieldId,
         /// Offset of its first byte, including the length prefix.
         at: u32,
-        /// Its length in bytes.
+        /// The length in bytes, including the length prefix.
         len: u32,
         /// The value.
         value: FieldValue,
@@ -97,12 +99,12 @@ pub enum TapeEvent {
     Buffer {
         /// The number of the buffer, see [`Tape::buffer`].
         number: u32,
-        /// Its length in bytes.
+        /// The length of the buffer in bytes.
         len: u32,
     },
     /// End of the innermost open node.
     Close,
-    /// A fault. It is next to the value that it is about, or in its place.
+    /// A fault. It is next to the value that it is about, or replaces that value.
     Fault {
         /// The field with the fault.
         field: FieldId,
@@ -122,7 +124,7 @@ const _: () = assert!(size_of::<TapeEvent>() <= 32 && !std::mem::needs_drop::<Ta
 pub struct DecodeStop {
     /// Offset of the first byte of the value that could not be read.
     pub at: u32,
-    /// Why.
+    /// Why the value could not be read.
     pub reason: StopReason,
 }
 
@@ -134,7 +136,7 @@ pub struct Tape {
     body_start: usize,
     fault_count: usize,
     stop: Option<DecodeStop>,
-    /// Buffers with decompressed bytes. Those from index `filled` on are empty and can be reused.
+    /// Buffers with decompressed bytes. Those from index `buffers_in_use` on are empty and can be reused.
     buffers: Vec<Vec<u8>>,
     buffers_in_use: usize,
     /// The number of compressed parts that were read, see [`Tape::compressed_parts`].
@@ -148,16 +150,17 @@ pub const BASE_EVENT_LIMIT: usize = 400_000;
 /// No message may have more events than this. It is enough to list 300,000 partitions.
 pub const MAX_EVENT_LIMIT: usize = 8_000_000;
 
-/// Larger buffers are freed instead of kept for the next PDU.
+/// The capacity in bytes to which a buffer shrinks between PDUs.
 const MAX_BUFFER_CAPACITY_KEPT: usize = 1 << 20;
-/// The memory for more events than this is freed, too.
+/// The capacity to which the list of events shrinks between PDUs.
 const MAX_EVENT_CAPACITY_KEPT: usize = BASE_EVENT_LIMIT;
 /// The number of buffers that are kept for the next PDU.
 const MAX_BUFFERS_KEPT: usize = 16;
 
-/// The maximum number of notes per PDU. Nobody reads more, and each one needs several items in Wireshark's tree.
+/// The number of faults in a PDU after which those of severity Note or Chat are dropped. Nobody reads more, and each
+/// one needs several items in Wireshark's tree.
 const MAX_NOTES: usize = 1000;
-/// The same limit for warnings and errors.
+/// The number of faults in a PDU after which warnings and errors are dropped, too.
 const MAX_ERRORS: usize = 10_000;
 
 impl Default for Tape {
@@ -166,7 +169,7 @@ impl Default for Tape {
     }
 }
 
-/// Refers to an open event, so that it can be closed.
+/// A handle to a node that has been opened and must be passed to [`Tape::close`].
 #[derive(Debug)]
 pub(crate) struct OpenNode(usize);
 
@@ -185,7 +188,7 @@ impl Tape {
         }
     }
 
-    /// Removes all events but keeps the allocated memory, unless it is much.
+    /// Removes all events. Keeps the allocated memory, up to a limit.
     pub fn clear(&mut self) {
         self.events.clear();
         self.events.shrink_to(MAX_EVENT_CAPACITY_KEPT);
@@ -202,7 +205,7 @@ impl Tape {
         self.event_limit = BASE_EVENT_LIMIT;
     }
 
-    /// Returns an empty buffer for decompressed bytes. Pass it to [`keep`](Tape::keep) afterwards.
+    /// Returns an empty buffer for decompressed bytes. Pass it to [`store_buffer`](Tape::store_buffer) afterwards.
     pub(crate) fn take_spare_buffer(&mut self) -> Vec<u8> {
         self.buffers
             .get_mut(self.buffers_in_use)
@@ -213,7 +216,7 @@ impl Tape {
     /// Stores a buffer and returns its number.
     pub(crate) fn store_buffer(&mut self, buffer: Vec<u8>) -> u32 {
         match self.buffers.get_mut(self.buffers_in_use) {
-            Some(place) => *place = buffer,
+            Some(slot) => *slot = buffer,
             None => self.buffers.push(buffer),
         }
         self.buffers_in_use += 1;
@@ -225,22 +228,24 @@ impl Tape {
         self.buffers[..self.buffers_in_use].iter().map(Vec::len).sum()
     }
 
-    /// The number of gzip members, frames and blocks that were decompressed. It is limited, because even empty ones cost time.
+    /// The number of gzip members, frames and blocks that were decompressed. It is limited, because even empty ones
+    /// cost time.
     pub(crate) fn compressed_parts(&self) -> usize {
         self.compressed_parts
     }
 
-    /// Adds to [`parts_read`](Tape::parts_read).
+    /// Adds to [`compressed_parts`](Tape::compressed_parts).
     pub(crate) fn add_compressed_parts(&mut self, count: usize) {
         self.compressed_parts += count;
     }
 
-    /// The bytes of a buffer.
+    /// The bytes of a buffer; empty if there is no buffer with this number.
     pub fn buffer(&self, number: u32) -> &[u8] {
         self.buffers.get(number as usize).map_or(&[], Vec::as_slice)
     }
 
-    /// Takes a buffer out, so that it can be read while the tape is written to. Return it with [`put_back`](Tape::put_back).
+    /// Takes a buffer out, so that it can be read while the tape is written to. Hand it back with
+    /// [`return_buffer`](Tape::return_buffer).
     pub(crate) fn take_buffer(&mut self, number: u32) -> Vec<u8> {
         self.buffers
             .get_mut(number as usize)
@@ -248,14 +253,14 @@ impl Tape {
             .unwrap_or_default()
     }
 
-    /// Returns a buffer from [`take_buffer`](Tape::take_buffer).
+    /// Puts back a buffer from [`take_buffer`](Tape::take_buffer).
     pub(crate) fn return_buffer(&mut self, number: u32, buffer: Vec<u8>) {
-        if let Some(place) = self.buffers.get_mut(number as usize) {
-            *place = buffer;
+        if let Some(slot) = self.buffers.get_mut(number as usize) {
+            *slot = buffer;
         }
     }
 
-    /// Appends an [`TapeEvent::Buffer`].
+    /// Appends a [`TapeEvent::Buffer`].
     pub(crate) fn switch_to_buffer(&mut self, number: u32, len: u32) {
         self.events.push(TapeEvent::Buffer { number, len });
     }
@@ -275,13 +280,13 @@ impl Tape {
         self.events.get(self.body_start..).unwrap_or_default()
     }
 
-    /// The notes. Most messages have none.
+    /// Iterates over the [`TapeEvent::Fault`] events. Most messages have none, and then nothing is searched.
     pub fn faults(&self) -> impl Iterator<Item = &TapeEvent> {
         let events: &[TapeEvent] = if self.fault_count > 0 { &self.events } else { &[] };
         events.iter().filter(|event| matches!(event, TapeEvent::Fault { .. }))
     }
 
-    /// Where decoding stopped early, if it did.
+    /// Where and why decoding stopped early, or `None` if it reached the end of the message.
     pub fn stop(&self) -> Option<DecodeStop> {
         self.stop
     }
@@ -300,24 +305,25 @@ impl Tape {
         OpenNode(self.events.len() - 1)
     }
 
-    /// Appends the end of the node `mark`, at offset `end`.
+    /// Appends the end of `node`, at offset `end`.
     #[inline]
-    pub(crate) fn close(&mut self, mark: OpenNode, end: u32) {
+    pub(crate) fn close(&mut self, node: OpenNode, end: u32) {
         self.events.push(TapeEvent::Close);
-        let behind = self.events.len();
-        if let Some(TapeEvent::Open { at, len, events, .. }) = self.events.get_mut(mark.0) {
+        let total_events = self.events.len();
+        if let Some(TapeEvent::Open { at, len, events, .. }) = self.events.get_mut(node.0) {
             *len = end - *at;
-            *events = (behind - mark.0) as u32;
+            *events = (total_events - node.0) as u32;
         }
     }
 
-    /// The same for a message, with the number of values that refuse something.
-    pub(crate) fn close_message(&mut self, mark: OpenNode, end: u32, refusals: u32) {
-        let message = self.events.get_mut(mark.0).filter(|_| refusals > 0);
-        if let Some(TapeEvent::Open { count, .. }) = message {
-            *count = refusals;
+    /// Closes the node of a message, and stores in it the number of nonzero error codes and throttle times.
+    pub(crate) fn close_message(&mut self, node: OpenNode, end: u32, errors_and_throttles: u32) {
+        if errors_and_throttles > 0 {
+            if let Some(TapeEvent::Open { count, .. }) = self.events.get_mut(node.0) {
+                *count = errors_and_throttles;
+            }
         }
-        self.close(mark, end);
+        self.close(node, end);
     }
 
     /// Appends a node without content that takes `prefix` bytes.
@@ -340,26 +346,25 @@ impl Tape {
         self.events.push(TapeEvent::Leaf { field, at, len, value });
     }
 
-    /// Hides the text or bytes of the event at this position.
+    /// Marks the text or bytes of the event at `position` as secret. Other events are left alone.
     pub(crate) fn hide(&mut self, position: usize) {
-        if let Some(TapeEvent::Leaf {
-            value: value @ (FieldValue::Text { .. } | FieldValue::Bytes { .. }),
-            ..
-        }) = self.events.get_mut(position)
-        {
-            *value = FieldValue::Hidden { prefix: value.prefix() };
+        let Some(TapeEvent::Leaf { value, .. }) = self.events.get_mut(position) else {
+            return;
+        };
+        if let FieldValue::Text { prefix } | FieldValue::Bytes { prefix } = *value {
+            *value = FieldValue::Hidden { prefix };
         }
     }
 
-    /// Appends a fault. Their number is limited, with a higher limit for warnings and errors. The reason why decoding stopped
-    /// is always added.
+    /// Appends a fault. The number of faults is limited, with a higher limit for warnings and errors. The fault that
+    /// stopped decoding is always added.
     pub(crate) fn add_fault(&mut self, field: FieldId, at: u32, len: u32, fault: Fault) {
-        let most = if fault.expert_info().severity > Severity::Note {
+        let limit = if fault.expert_info().severity > Severity::Note {
             MAX_ERRORS
         } else {
             MAX_NOTES
         };
-        if self.fault_count < most || self.stop.is_some() {
+        if self.fault_count < limit || self.stop.is_some() {
             self.fault_count += 1;
             self.events.push(TapeEvent::Fault { field, at, len, fault });
         }
@@ -370,20 +375,21 @@ impl Tape {
         self.events.len()
     }
 
-    /// Makes room for as many events as bytes of the message were read. Kafka's own messages have fewer, however large the cluster
-    /// is. Only messages that are made to take much memory have more.
+    /// Allows one event for each byte of the message that has been read. Kafka's own messages have fewer, however large
+    /// the cluster is. Only messages crafted to exhaust memory have more.
     #[inline]
-    pub(crate) fn raise_event_limit(&mut self, read: u32) {
-        self.event_limit = self.event_limit.max((read as usize).min(MAX_EVENT_LIMIT));
+    pub(crate) fn raise_event_limit(&mut self, bytes_read: u32) {
+        let new_limit = (bytes_read as usize).min(MAX_EVENT_LIMIT);
+        self.event_limit = self.event_limit.max(new_limit);
     }
 
-    /// Whether the message may not have more events.
+    /// Whether the number of events has reached the limit.
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
         self.events.len() >= self.event_limit
     }
 
-    /// The fault of a message for which the tape has no room.
+    /// The fault to report when the tape [is full](Tape::is_full).
     pub(crate) fn limit_fault(&self) -> Fault {
         Fault::TooManyValues {
             limit: self.event_limit as u32,
@@ -413,7 +419,8 @@ impl Tape {
     }
 }
 
-/// Access to the values of a message, or of one element of an array, by field index (`ord`).
+/// Read access to the values of a message or struct on a tape. Fields are addressed by their ordinal
+/// ([`FieldId::ord`]).
 #[derive(Clone, Copy, Debug)]
 pub struct StructView<'a> {
     events: &'a [TapeEvent],
@@ -422,7 +429,7 @@ pub struct StructView<'a> {
     index: Option<&'a FieldIndex>,
 }
 
-/// An index of the fields of a message, so that a view does not have to search for them.
+/// The position of the first event of each direct field of a struct, so that a view does not have to search.
 #[derive(Debug)]
 pub(crate) struct FieldIndex([u32; FieldIndex::FIELDS]);
 
@@ -430,15 +437,15 @@ impl FieldIndex {
     /// The number of fields in the index. Fields with a higher `ord` are searched for.
     const FIELDS: usize = 64;
 
-    /// Builds the index.
+    /// Builds the index of a view.
     pub(crate) fn new(view: &StructView) -> FieldIndex {
-        let mut firsts = [u32::MAX; FieldIndex::FIELDS];
-        for (at, ord) in view.direct_fields() {
-            if let Some(first) = firsts.get_mut(usize::from(ord)) {
-                *first = (*first).min(at as u32);
+        let mut positions = [u32::MAX; FieldIndex::FIELDS];
+        for (position, ord) in view.direct_fields() {
+            if let Some(first) = positions.get_mut(usize::from(ord)) {
+                *first = (*first).min(position as u32);
             }
         }
-        FieldIndex(firsts)
+        FieldIndex(positions)
     }
 }
 
@@ -448,7 +455,7 @@ impl FieldIndex {
 struct DirectFields<'a> {
     events: &'a [TapeEvent],
     message: u16,
-    at: usize,
+    position: usize,
 }
 
 impl Iterator for DirectFields<'_> {
@@ -456,19 +463,19 @@ impl Iterator for DirectFields<'_> {
 
     fn next(&mut self) -> Option<(usize, u16)> {
         loop {
-            let at = self.at;
-            let (field, step) = match *self.events.get(at)? {
+            let position = self.position;
+            match *self.events.get(position)? {
                 // The struct itself.
-                TapeEvent::Open { .. } if at == 0 => (None, 1),
+                TapeEvent::Open { .. } if position == 0 => self.position += 1,
                 TapeEvent::Open { field, events, .. } if field.message == self.message && field.ord > 0 => {
-                    (Some(field), events as usize)
+                    self.position += events as usize;
+                    return Some((position, field.ord));
                 }
-                TapeEvent::Leaf { field, .. } if field.message == self.message => (Some(field), 1),
-                _ => (None, 1),
-            };
-            self.at += step;
-            if let Some(field) = field {
-                return Some((at, field.ord));
+                TapeEvent::Leaf { field, .. } if field.message == self.message => {
+                    self.position += 1;
+                    return Some((position, field.ord));
+                }
+                _ => self.position += 1,
             }
         }
     }
@@ -483,27 +490,30 @@ impl<'a> Iterator for ArrayElements<'a> {
 
     fn next(&mut self) -> Option<&'a [TapeEvent]> {
         loop {
-            let (element, rest) = self.0.split_at_checked(match *self.0.first()? {
+            let event_count = match *self.0.first()? {
                 TapeEvent::Open { events, .. } => events as usize,
                 _ => 1,
-            })?;
+            };
+            let (element, rest) = self.0.split_at_checked(event_count)?;
             self.0 = rest;
-            if !matches!(
+
+            let is_element = !matches!(
                 element,
                 [TapeEvent::Close | TapeEvent::Fault { .. } | TapeEvent::Buffer { .. }]
-            ) {
+            );
+            if is_element {
                 return Some(element);
             }
         }
     }
 }
 
-/// A value and its position.
+/// A value that a [`StructView`] has found, with its bytes and its position in the PDU.
 #[derive(Clone, Copy, Debug)]
 pub struct FoundValue<'a> {
     /// Offset of its first byte.
     pub(crate) at: u32,
-    /// Its bytes, including the length prefix.
+    /// The encoded bytes, including the length prefix.
     bytes: &'a [u8],
     /// The value.
     pub(crate) value: FieldValue,
@@ -520,88 +530,82 @@ impl<'a> StructView<'a> {
         }
     }
 
-    /// The same for a message that is nested in another one.
+    /// A view of a message that is nested in another one, or `None` if `events` does not contain it.
     pub(crate) fn nested(events: &'a [TapeEvent], pdu: &'a [u8], message: u16) -> Option<StructView<'a>> {
-        let id = FieldId { message, ord: 0 };
-        let at = events
+        let root = FieldId { message, ord: 0 };
+        let start = events
             .iter()
-            .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
+            .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == root))?;
         Some(StructView {
-            events: node_events(&events[at..]),
+            events: node_events(&events[start..]),
             pdu,
             message,
             index: None,
         })
     }
 
-    /// The same view with an index of its fields. Useful if many fields are read.
-    pub(crate) fn indexed(self, firsts: &'a FieldIndex) -> StructView<'a> {
+    /// Returns this view with an index of its fields, which pays off if many fields are read.
+    pub(crate) fn indexed(self, index: &'a FieldIndex) -> StructView<'a> {
         StructView {
-            index: Some(firsts),
+            index: Some(index),
             ..self
         }
     }
 
-    /// The events from the given field on, if it exists.
+    /// The events from the field `ord` on, or `None` if the field is absent.
     #[inline(always)]
     fn events_from(&self, ord: u16) -> Option<&'a [TapeEvent]> {
-        let at = match self.index.and_then(|firsts| firsts.0.get(usize::from(ord))) {
-            Some(first) => *first as usize,
+        let position = match self.index.and_then(|index| index.0.get(usize::from(ord))) {
+            Some(position) => *position as usize,
             None => self.search(ord)?,
         };
-        self.events.get(at..)
+        self.events.get(position..)
     }
 
-    /// A shortcut: the position of the field, if all fields before it in its struct exist and are plain values.
+    /// Finds a field without a search. That works if all fields before it in its struct are present and are leaves.
     #[inline]
     fn guess_position(&self, ord: u16) -> Option<usize> {
-        let Some(TapeEvent::Open {
-            field: FieldId { ord: first, .. },
-            ..
-        }) = self.events.first()
-        else {
+        let Some(TapeEvent::Open { field: parent, .. }) = self.events.first() else {
             return None;
         };
-        let at = usize::from(ord.checked_sub(*first)?);
-        let (TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. }) = *self.events.get(at)? else {
-            return None;
+        let position = usize::from(ord.checked_sub(parent.ord)?);
+        let wanted = FieldId {
+            message: self.message,
+            ord,
         };
-        (field
-            == FieldId {
-                message: self.message,
-                ord,
-            })
-        .then_some(at)
+        match *self.events.get(position)? {
+            TapeEvent::Open { field, .. } | TapeEvent::Leaf { field, .. } if field == wanted => Some(position),
+            _ => None,
+        }
     }
 
     #[inline(never)]
     fn search(&self, ord: u16) -> Option<usize> {
-        self.guess_position(ord)
-            .or_else(|| Some(self.direct_fields().find(|(_, of)| *of == ord)?.0))
+        if let Some(position) = self.guess_position(ord) {
+            return Some(position);
+        }
+        let (position, _) = self.direct_fields().find(|(_, field_ord)| *field_ord == ord)?;
+        Some(position)
     }
 
     fn direct_fields(&self) -> DirectFields<'a> {
         DirectFields {
             events: self.events,
             message: self.message,
-            at: 0,
+            position: 0,
         }
     }
 
-    /// Whether it is a message with an error code other than 0, or one that tells the client to pause. Most messages refuse nothing, so
-    /// nobody has to search for the reason.
+    /// Whether this is a message with a nonzero error code or throttle time, at any depth. The decoder counts these, so
+    /// that the many messages without one need not be searched.
     pub(crate) fn has_error_or_throttle(&self) -> bool {
-        matches!(
-            self.events.first(),
-            Some(TapeEvent::Open {
-                field: FieldId { ord: 0, .. },
-                count: 1..,
-                ..
-            })
-        )
+        match self.events.first() {
+            Some(TapeEvent::Open { field, count, .. }) => field.ord == 0 && *count > 0,
+            _ => false,
+        }
     }
 
-    /// Its events.
+    /// The events that the view covers.
     pub(crate) fn events(&self) -> &'a [TapeEvent] {
         self.events
     }
@@ -614,11 +618,13 @@ impl<'a> StructView<'a> {
     /// The direct values in wire order, each with its `ord`. Values in nested arrays and structs are not included.
     pub(crate) fn leaves(&self) -> impl Iterator<Item = (u16, FoundValue<'a>)> + use<'a> {
         let view = StructView { index: None, ..*self };
-        self.direct_fields()
-            .filter_map(move |(at, ord)| Some((ord, view.value_of(view.events.get(at)?)?)))
+        self.direct_fields().filter_map(move |(position, ord)| {
+            let value = view.value_of(view.events.get(position)?)?;
+            Some((ord, value))
+        })
     }
 
-    /// The value of a field.
+    /// The value of the field `ord`, or `None` if it is absent or not a leaf.
     #[inline(always)]
     pub(crate) fn find(&self, ord: u16) -> Option<FoundValue<'a>> {
         self.value_of(self.events_from(ord)?.first()?)
@@ -666,27 +672,32 @@ impl<'a> StructView<'a> {
         self.elements(ord).map(move |events| StructView { events, ..view })
     }
 
-    /// The struct `ord`; `None` if it is null or missing.
+    /// A view of the struct `ord`, or `None` if it is null or absent.
     pub(crate) fn nested_struct(&self, ord: u16) -> Option<StructView<'a>> {
         let events = node_events(self.events_from(ord)?);
-        matches!(events.first()?, TapeEvent::Open { .. }).then_some(StructView {
-            events,
-            index: None,
-            ..*self
-        })
+        match events.first()? {
+            TapeEvent::Open { .. } => Some(StructView {
+                events,
+                index: None,
+                ..*self
+            }),
+            _ => None,
+        }
     }
 
     /// The direct arrays in wire order: the `ord` and the declared number of elements.
     pub(crate) fn arrays(&self) -> impl Iterator<Item = (u16, u32)> + use<'a> {
         let events = self.events;
-        self.direct_fields().filter_map(move |(at, ord)| match events.get(at)? {
-            // A struct has no count before it.
-            TapeEvent::Open { count, prefix: 1.., .. } => Some((ord, *count)),
-            _ => None,
-        })
+        self.direct_fields()
+            .filter_map(move |(position, ord)| match events.get(position)? {
+                // A struct has no count before it.
+                TapeEvent::Open { count, prefix: 1.., .. } => Some((ord, *count)),
+                _ => None,
+            })
     }
 
-    /// The declared number of elements of the array `ord`, and the place of the count.
+    /// The declared number of elements of the array `ord` and the bytes of the array, or `None` if it is null or
+    /// absent.
     pub(crate) fn count(&self, ord: u16) -> Option<(u32, ByteRange)> {
         match *self.events_from(ord)?.first()? {
             TapeEvent::Open { at, len, count, .. } => Some((count, ByteRange { at, len })),
@@ -724,7 +735,7 @@ impl<'a> StructView<'a> {
         }
     }
 
-    /// An integer.
+    /// The integer in the field `ord`, or `None` if the field is absent or has another type.
     #[inline(always)]
     pub(crate) fn int(&self, ord: u16) -> Option<i64> {
         match self.events_from(ord)?.first()? {
@@ -736,7 +747,7 @@ impl<'a> StructView<'a> {
         }
     }
 
-    /// A boolean.
+    /// The boolean in the field `ord`, or `None` if the field is absent or has another type.
     pub(crate) fn boolean(&self, ord: u16) -> Option<bool> {
         match self.events_from(ord)?.first()? {
             TapeEvent::Leaf {
@@ -747,7 +758,8 @@ impl<'a> StructView<'a> {
         }
     }
 
-    /// The bytes of a string, without its length prefix.
+    /// The string in the field `ord` without its length prefix, or `None` if it is absent, null, hidden or of another
+    /// type.
     #[inline(always)]
     pub(crate) fn text(&self, ord: u16) -> Option<&'a [u8]> {
         match *self.events_from(ord)?.first()? {
@@ -761,7 +773,7 @@ impl<'a> StructView<'a> {
         }
     }
 
-    /// A UUID.
+    /// The UUID in the field `ord`, or `None` if the field is absent or has another type.
     pub(crate) fn uuid(&self, ord: u16) -> Option<[u8; 16]> {
         self.find(ord)?.uuid()
     }
@@ -776,7 +788,7 @@ impl<'a> FoundValue<'a> {
         }
     }
 
-    /// An integer.
+    /// The value as an integer, or `None` if it has another type.
     pub(crate) fn int(&self) -> Option<i64> {
         if let FieldValue::Int(value) = self.value {
             Some(value)
@@ -785,7 +797,7 @@ impl<'a> FoundValue<'a> {
         }
     }
 
-    /// The bytes of a string, without its length prefix.
+    /// The value as a string without its length prefix, or `None` if it is null, hidden or of another type.
     pub(crate) fn text(&self) -> Option<&'a [u8]> {
         match self.value {
             FieldValue::Text { prefix } => self.bytes.get(usize::from(prefix)..),
@@ -793,7 +805,7 @@ impl<'a> FoundValue<'a> {
         }
     }
 
-    /// The bytes after the length prefix; none if they are hidden.
+    /// The bytes after the length prefix; empty if they are hidden.
     pub(crate) fn payload(&self) -> &'a [u8] {
         if let FieldValue::Hidden { .. } = self.value {
             &[]
@@ -802,7 +814,8 @@ impl<'a> FoundValue<'a> {
         }
     }
 
-    /// The same, even if they are hidden. Only for code that knows which part of a secret may be shown.
+    /// The bytes after the length prefix, even if they are secret. Only for code that knows which part of a secret may
+    /// be shown.
     pub(crate) fn bytes_even_if_hidden(&self) -> &'a [u8] {
         self.bytes.get(usize::from(self.value.prefix())..).unwrap_or_default()
     }
@@ -812,11 +825,12 @@ impl<'a> FoundValue<'a> {
         self.bytes_even_if_hidden().len()
     }
 
-    /// A UUID.
+    /// The value as a UUID, or `None` if it has another type.
     pub(crate) fn uuid(&self) -> Option<[u8; 16]> {
-        matches!(self.value, FieldValue::Uuid)
-            .then(|| self.bytes.first_chunk().copied())
-            .flatten()
+        match self.value {
+            FieldValue::Uuid => self.bytes.first_chunk().copied(),
+            _ => None,
+        }
     }
 }
 
@@ -830,7 +844,7 @@ pub struct ByteRange {
 }
 
 impl ByteRange {
-    /// Stands for the whole PDU.
+    /// A special value that stands for the whole PDU.
     pub const WHOLE_PDU: ByteRange = ByteRange { at: 0, len: 0 };
 }
 
@@ -846,7 +860,7 @@ fn message_events(events: &[TapeEvent], message: u16) -> &[TapeEvent] {
     events
 }
 
-/// The bytes of a value without its length prefix; none if they were not all captured.
+/// The bytes of a value without its length prefix; empty if they were not all captured.
 #[inline]
 pub fn payload(pdu: &[u8], at: u32, len: u32, prefix: u8) -> &[u8] {
     pdu.get(at as usize + usize::from(prefix)..(at + len) as usize)
@@ -868,10 +882,10 @@ pub fn contains_hidden(events: &[TapeEvent]) -> bool {
 
 /// The events of the node at the start of `events`, including both ends.
 pub fn node_events(events: &[TapeEvent]) -> &[TapeEvent] {
-    let of_it = match events.first() {
+    let event_count = match events.first() {
         Some(TapeEvent::Open { events, .. }) => *events as usize,
         Some(_) => 1,
         None => 0,
     };
-    events.get(..of_it).unwrap_or(events)
+    events.get(..event_count).unwrap_or(events)
 }

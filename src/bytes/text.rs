@@ -1,9 +1,9 @@
-//! Text, numbers and UUIDs in readable form.
+//! Formats text from the wire, numbers and UUIDs for display.
 
 use std::fmt::{self, Display};
 use std::ops::Deref;
 
-/// Compares two names at compile time.
+/// Compares two byte strings in a const context, where `==` is not available.
 pub(crate) const fn bytes_equal(a: &[u8], b: &[u8]) -> bool {
     if a.len() != b.len() {
         return false;
@@ -18,12 +18,13 @@ pub(crate) const fn bytes_equal(a: &[u8], b: &[u8]) -> bool {
     true
 }
 
-/// Writes text from the wire for people. Control characters become their visible pictures (U+2400 and following), because a
-/// terminal would execute them. Invalid UTF-8, and characters that break a line or change its direction, become U+FFFD.
+/// Appends text from the wire in a form that is safe to display. Control characters become their visible pictures
+/// (U+2400 and following), because a terminal would execute them. Invalid UTF-8, and characters that break a line or
+/// change its direction, become U+FFFD.
 pub(crate) fn write_text(bytes: &[u8], out: &mut String) {
-    match std::str::from_utf8(bytes).ok().filter(|text| is_printable_ascii(text)) {
-        Some(text) => out.push_str(text),
-        None => write_escaped_text(bytes, out),
+    match std::str::from_utf8(bytes) {
+        Ok(text) if is_printable_ascii(text) => out.push_str(text),
+        _ => write_escaped_text(bytes, out),
     }
 }
 
@@ -33,21 +34,25 @@ pub(crate) fn is_safe_to_print(text: &str) -> bool {
 }
 
 fn is_printable_ascii(text: &str) -> bool {
-    // Without branches, many bytes are tested at once.
-    text.bytes().fold(true, |all, byte| all & (b' '..=b'~').contains(&byte))
+    // Unlike `all`, a fold has no branch, so the compiler tests many bytes at once.
+    text.bytes()
+        .fold(true, |printable, byte| printable & (b' '..=b'~').contains(&byte))
 }
 
-/// Whether bytes can be the name of a client. In a damaged request, it may reach into the bytes behind it, and these may be secret.
+/// Whether bytes can be a client id. In a damaged request, the client id may extend into the following bytes, which may
+/// be secret.
 pub(crate) fn is_plausible_name(bytes: &[u8]) -> bool {
     !bytes.iter().any(u8::is_ascii_control)
 }
 
-/// The start of a text, without cutting a character.
-pub(crate) fn truncate_utf8(text: &[u8], most: usize) -> &[u8] {
-    let end = (0..=most.min(text.len()))
-        .rev()
-        .find(|end| text.get(*end).is_none_or(|byte| byte & 0xc0 != 0x80));
-    &text[..end.unwrap_or(0)]
+/// Returns at most `max_len` bytes from the start of `text`, without cutting a UTF-8 character.
+pub(crate) fn truncate_utf8(text: &[u8], max_len: usize) -> &[u8] {
+    let is_continuation_byte = |byte: &u8| byte & 0xc0 == 0x80;
+    let mut end = max_len.min(text.len());
+    while end > 0 && text.get(end).is_some_and(is_continuation_byte) {
+        end -= 1;
+    }
+    &text[..end]
 }
 
 fn write_escaped_text(bytes: &[u8], out: &mut String) {
@@ -59,7 +64,7 @@ fn write_escaped_text(bytes: &[u8], out: &mut String) {
     }
 }
 
-/// Writes a number.
+/// Appends an integer in decimal, without the overhead of `write!`.
 pub(crate) fn write_number(number: impl itoa::Integer, out: &mut String) {
     out.push_str(itoa::Buffer::new().format(number));
 }
@@ -75,7 +80,8 @@ fn escape_char(c: char) -> char {
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{206f}' => {
             char::REPLACEMENT_CHARACTER
         }
-        // Invisible, so that two names would look the same. The joiners U+200C and U+200D stay: languages and emojis need them.
+        // Invisible, so that two names would look the same. The joiners U+200C and U+200D stay: languages and emojis
+        // need them.
         '\u{200b}' | '\u{2060}'..='\u{2064}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}' => {
             char::REPLACEMENT_CHARACTER
         }
@@ -83,8 +89,8 @@ fn escape_char(c: char) -> char {
     }
 }
 
-/// Kafka's text form of a UUID, as in logs and `meta.properties`: 22 characters of URL-safe base64 without padding (Kafka's
-/// `Uuid.toString`).
+/// Kafka's text form of a UUID, as in logs and `meta.properties`: 22 characters of URL-safe base64 without padding
+/// (Kafka's `Uuid.toString`).
 pub fn kafka_uuid(bytes: [u8; 16]) -> AsciiText<22> {
     let mut text = [0; 22];
     data_encoding::BASE64URL_NOPAD.encode_mut(&bytes, &mut text);

@@ -1,4 +1,4 @@
-//! Moments and spans of time. The times in a capture can be anything, so all arithmetic saturates.
+//! Timestamps and durations. The times in a capture can be anything, so all arithmetic saturates.
 
 use std::iter::Sum;
 use std::ops::{Add, Div, Mul, Sub};
@@ -8,24 +8,24 @@ use time::format_description::well_known::Rfc3339;
 const NANOS_PER_MILLI: i64 = 1_000_000;
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
-/// A moment, in nanoseconds since 1970 (UTC).
+/// A point in time, in nanoseconds since the Unix epoch (UTC).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(pub i64);
 
-/// The time from one moment to another, in nanoseconds. It is negative if a capture is out of order.
+/// The difference between two timestamps, in nanoseconds. It can be negative if a capture is out of order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimeDelta(pub i64);
 
 impl Timestamp {
-    /// Before everything.
+    /// The earliest representable time.
     pub(crate) const MIN: Timestamp = Timestamp(i64::MIN);
 
-    /// A moment as Kafka writes it: milliseconds since 1970.
+    /// Converts milliseconds since the Unix epoch, the unit of Kafka's timestamps.
     pub const fn from_millis(millis: i64) -> Timestamp {
         Timestamp(TimeDelta::from_millis(millis).0)
     }
 
-    /// A moment as certificates and tokens write it: seconds since 1970.
+    /// Converts seconds since the Unix epoch, the unit of certificates and tokens.
     pub const fn from_secs(secs: i64) -> Timestamp {
         Timestamp(TimeDelta::from_secs(secs).0)
     }
@@ -37,27 +37,27 @@ impl Timestamp {
 }
 
 impl TimeDelta {
-    /// No time.
+    /// A duration of zero.
     pub(crate) const ZERO: TimeDelta = TimeDelta(0);
-    /// Longer than everything.
+    /// The longest representable duration.
     pub(crate) const MAX: TimeDelta = TimeDelta(i64::MAX);
 
-    /// So many seconds.
+    /// A duration of `secs` seconds.
     pub const fn from_secs(secs: i64) -> TimeDelta {
         TimeDelta(secs.saturating_mul(NANOS_PER_SECOND))
     }
 
-    /// So many milliseconds.
+    /// A duration of `millis` milliseconds.
     pub const fn from_millis(millis: i64) -> TimeDelta {
         TimeDelta(millis.saturating_mul(NANOS_PER_MILLI))
     }
 
-    /// Its length in milliseconds, rounded.
+    /// The duration in milliseconds, rounded to the nearest.
     pub(crate) fn rounded_millis(self) -> i32 {
         (self.0 as f64 / NANOS_PER_MILLI as f64).round() as i32
     }
 
-    /// How many percent of another span it is, rounded. It is 0 if that is empty.
+    /// This duration as a rounded percentage of `whole`, or 0 if `whole` is not positive.
     pub(crate) fn percent_of(self, whole: TimeDelta) -> i64 {
         if whole > TimeDelta::ZERO {
             (self.0 as f64 * 100.0 / whole.0 as f64).round() as i64
@@ -66,7 +66,7 @@ impl TimeDelta {
         }
     }
 
-    /// Its length in seconds.
+    /// The duration in seconds.
     pub const fn as_secs_f64(self) -> f64 {
         self.0 as f64 / NANOS_PER_SECOND as f64
     }
@@ -123,20 +123,20 @@ impl Mul<i64> for TimeDelta {
 impl Div<i64> for TimeDelta {
     type Output = TimeDelta;
 
-    /// The mean of no spans is 0.
+    /// Division by zero gives zero, so that the mean of no durations is zero.
     fn div(self, other: i64) -> TimeDelta {
         TimeDelta(self.0.checked_div(other).unwrap_or(0))
     }
 }
 
 impl Sum for TimeDelta {
-    fn sum<I: Iterator<Item = TimeDelta>>(all: I) -> TimeDelta {
-        all.fold(TimeDelta::ZERO, Add::add)
+    fn sum<I: Iterator<Item = TimeDelta>>(deltas: I) -> TimeDelta {
+        deltas.fold(TimeDelta::ZERO, Add::add)
     }
 }
 
 impl serde::Serialize for Timestamp {
-    /// As in RFC 3339: `2026-12-25T12:04:10.5Z`.
+    /// Serializes in the format of RFC 3339: `2026-12-25T12:04:10.5Z`.
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let text = self.date_time().format(&Rfc3339);
         serializer.serialize_str(&text.map_err(serde::ser::Error::custom)?)
@@ -145,9 +145,10 @@ impl serde::Serialize for Timestamp {
 
 impl<'de> serde::Deserialize<'de> for Timestamp {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
-        let moment = time::OffsetDateTime::parse(&String::deserialize(deserializer)?, &Rfc3339);
-        let nanos = moment.map_err(serde::de::Error::custom)?.unix_timestamp_nanos();
-        nanos.try_into().map(Timestamp).map_err(serde::de::Error::custom)
+        let text = String::deserialize(deserializer)?;
+        let date_time = time::OffsetDateTime::parse(&text, &Rfc3339).map_err(serde::de::Error::custom)?;
+        let nanos = i64::try_from(date_time.unix_timestamp_nanos()).map_err(serde::de::Error::custom)?;
+        Ok(Timestamp(nanos))
     }
 }
 
@@ -156,34 +157,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn absurd_times_do_not_overflow() {
+    fn extreme_times_do_not_overflow() {
         let last = Timestamp::from_millis(i64::MAX);
-        assert_eq!(
-            (
-                last - Timestamp::MIN,
-                last + TimeDelta::from_secs(1),
-                TimeDelta::MAX * 2
-            ),
-            (TimeDelta::MAX, last, TimeDelta::MAX)
-        );
-        assert_eq!([Timestamp::MIN, last].map(|time| time.date_time().year()), [1677, 2262]);
+        assert_eq!(last - Timestamp::MIN, TimeDelta::MAX);
+        assert_eq!(last + TimeDelta::from_secs(1), last);
+        assert_eq!(TimeDelta::MAX * 2, TimeDelta::MAX);
+        assert_eq!(Timestamp::MIN.date_time().year(), 1677);
+        assert_eq!(last.date_time().year(), 2262);
     }
 
     #[test]
-    fn json_has_a_moment_as_in_rfc_3339() {
+    fn timestamps_serialize_as_rfc_3339() {
         let json = serde_json::to_string(&Timestamp::from_millis(1_798_200_250_500)).expect("it has a date");
         assert_eq!(json, r#""2026-12-25T12:04:10.5Z""#);
     }
 
     #[test]
-    fn each_moment_is_read_back_from_json() {
-        for moment in [
+    fn timestamps_round_trip_through_json() {
+        for timestamp in [
             Timestamp::MIN,
             Timestamp(-1),
             Timestamp(1_798_200_250_000_000_001),
             Timestamp(i64::MAX),
         ] {
-            assert_eq!(serde_json::from_value(serde_json::json!(moment)).ok(), Some(moment));
+            assert_eq!(
+                serde_json::from_value(serde_json::json!(timestamp)).ok(),
+                Some(timestamp)
+            );
         }
         assert!(serde_json::from_str::<Timestamp>(r#""2263-01-01T00:00:00Z""#).is_err());
     }
