@@ -880,6 +880,13 @@ pub fn contains_hidden(events: &[TapeEvent]) -> bool {
     })
 }
 
+/// Whether Kafka would accept the message with these events.
+pub(crate) fn is_sound(events: &[TapeEvent]) -> bool {
+    !events
+        .iter()
+        .any(|event| matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().severity == Severity::Error))
+}
+
 /// The events of the node at the start of `events`, including both ends.
 pub fn node_events(events: &[TapeEvent]) -> &[TapeEvent] {
     let event_count = match events.first() {

@@ -4,11 +4,15 @@
 //! value in a message determines the size of an allocation, and the schema limits the nesting. After a fault, the tape is
 //! balanced and contains everything before the fault.
 
+pub use super::context::{ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
+use super::nested::NestedMessage;
 use super::plan::{DecodeStep, Encoding, LengthEncoding, plan};
+use super::records::BatchDecoder;
 use super::{connect, secrets};
 use crate::bytes::fault::{BatchPart, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
-use crate::bytes::tape::{FieldId, FieldValue, Tape};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, is_sound};
+use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use crate::schema::{FieldContent, MessageSpec, header};
 
 /// The name and the reserved id of the topic with the metadata log (Kafka's `Topic.CLUSTER_METADATA_TOPIC_NAME` and
@@ -22,82 +26,6 @@ const CONSUMER: &[u8] = b"consumer";
 
 /// Kafka's maximum string length. Lengths had 16 bits before they became varints.
 const MAX_STRING: usize = 0x7fff;
-
-/// Decoding stopped early. The tape contains the position and the reason.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Stopped;
-
-/// What decoding needs to know about the conversation, and what it finds out about nested messages.
-#[derive(Clone, Copy, Debug)]
-pub struct DecodeContext {
-    /// For an Envelope response: API key and version of the request inside the Envelope request.
-    pub forwarded_api: Option<(i16, i16)>,
-    /// Returns which records are needed.
-    pub records_wanted: fn() -> RecordsWanted,
-    /// Whether the message is nested in another one. It can then not contain further nested messages.
-    pub is_nested: bool,
-    /// Whether the message is a record. Its batch determines how many events there may be.
-    pub is_record: bool,
-    /// For a response with a snapshot chunk: what is at the start of the chunk.
-    pub chunk: Option<ChunkStart>,
-    /// The nested message.
-    pub forwarded: Option<ForwardedMessage>,
-    /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
-    pub may_contain_secrets: bool,
-}
-
-impl Default for DecodeContext {
-    fn default() -> DecodeContext {
-        DecodeContext {
-            forwarded_api: None,
-            records_wanted: || RecordsWanted::Nothing,
-            is_nested: false,
-            is_record: false,
-            chunk: None,
-            forwarded: None,
-            may_contain_secrets: false,
-        }
-    }
-}
-
-/// What is at the start of a snapshot chunk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ChunkStart {
-    /// The start of a batch.
-    Batch,
-    /// The end of a batch. The complete batch is in a buffer of the tape.
-    End {
-        /// The number of the buffer.
-        buffer: u32,
-        /// The number of bytes of the chunk that belong to the batch.
-        taken: u32,
-    },
-    /// Bytes that are not decoded, with the reason.
-    Part(BatchPart),
-}
-
-/// The records that are needed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum RecordsWanted {
-    /// None.
-    #[default]
-    Nothing,
-    /// Those of the metadata log that rules use. Of the others, only the type.
-    Metadata,
-    /// Also all records with faults.
-    Faults,
-    /// All.
-    All,
-}
-
-/// A message inside an Envelope.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ForwardedMessage {
-    /// API key and version.
-    pub api: (i16, i16),
-    /// The message itself.
-    pub(crate) message: &'static MessageSpec,
-}
 
 /// Decodes `message` in `version` from the position of `reader`, without a context.
 ///
@@ -150,19 +78,19 @@ pub fn decode_with_context(
     done
 }
 
-pub(super) struct MessageDecoder<'w, 'a> {
+struct MessageDecoder<'w, 'a> {
     message: u16,
     /// A local copy, which is faster. The caller's reader is updated at the end.
-    pub(super) reader: ByteReader<'a>,
-    pub(super) tape: &'w mut Tape,
-    pub(super) context: &'w mut DecodeContext,
+    reader: ByteReader<'a>,
+    tape: &'w mut Tape,
+    context: &'w mut DecodeContext,
     /// The number of values that refuse something.
     errors_and_throttles: u32,
     /// False if the message names another protocol type than `consumer`. SyncGroup names none before v5, and the response to JoinGroup none
     /// before v7. Most clients other than Java's use these versions.
-    pub(super) may_be_consumer: bool,
+    may_be_consumer: bool,
     /// Whether the following batches belong to the metadata log.
-    pub(super) is_metadata_log: bool,
+    is_metadata_log: bool,
 }
 
 impl<'a> HasReader<'a> for MessageDecoder<'_, 'a> {
@@ -173,7 +101,7 @@ impl<'a> HasReader<'a> for MessageDecoder<'_, 'a> {
 
 impl MessageDecoder<'_, '_> {
     /// Whether this is the message being decoded.
-    pub(super) fn is_of(&self, message: &MessageSpec) -> bool {
+    fn is_of(&self, message: &MessageSpec) -> bool {
         self.message == message.id
     }
 
@@ -664,6 +592,103 @@ impl MessageDecoder<'_, '_> {
             );
         }
         Err(Stopped)
+    }
+}
+
+impl MessageDecoder<'_, '_> {
+    /// Decodes the content of the next `len` bytes. Returns false, and reads nothing, if it does not match.
+    fn holds(&mut self, step: &DecodeStep, at: u32, prefix: u8, len: u32) -> bool {
+        if len == 0 || u64::from(len) > u64::from(self.reader.captured_remaining()) {
+            return false;
+        }
+        let before = self.tape.len();
+        let mut inside = self.reader.limited(len);
+        let mark = self.tape.open(step.id, at, prefix, 0);
+        let fits = self.inside(step.content(), &mut inside)
+            && inside.remaining() == 0
+            && is_sound(&self.tape.events()[before..]);
+        if fits {
+            self.tape.close(mark, inside.pos());
+            // Cannot fail, because all bytes were captured.
+            let _ = self.reader.bytes(u64::from(len));
+        } else {
+            self.tape.rewind(before);
+        }
+        fits
+    }
+
+    fn inside(&mut self, holds: FieldContent, reader: &mut ByteReader) -> bool {
+        let inside = NestedMessage {
+            secret: self.context.may_contain_secrets,
+            reader,
+            tape: self.tape,
+            decode_message: decode_with_context,
+        };
+        match holds {
+            FieldContent::Request | FieldContent::Response if self.context.is_nested => false,
+            FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
+                false
+            }
+            FieldContent::Versioned(message) => inside.versioned(message),
+            FieldContent::OfConsumer(message) => self.may_be_consumer && inside.of_consumer(message),
+            FieldContent::Request => {
+                self.context.forwarded = inside.request();
+                self.context.forwarded.is_some()
+            }
+            FieldContent::Response => {
+                self.context.forwarded = self.context.forwarded_api.and_then(|api| inside.response(api));
+                self.context.forwarded.is_some()
+            }
+        }
+    }
+}
+
+impl MessageDecoder<'_, '_> {
+    /// Decodes the batches in the next `len` bytes. Returns false, and reads nothing, if nobody needs the records or if they
+    /// were not captured completely.
+    fn batches(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> bool {
+        if len == 0 || len > self.reader.captured_remaining() {
+            return false;
+        }
+        let wanted = (self.context.records_wanted)();
+        match wanted {
+            RecordsWanted::Nothing => return false,
+            RecordsWanted::Metadata if !self.is_metadata_log => return false,
+            RecordsWanted::Metadata | RecordsWanted::Faults | RecordsWanted::All => {}
+        }
+        let inside = self.reader.limited(len);
+        let start = self.tape.len();
+        let mark = self.tape.open(id, at, prefix, 0);
+        // Without information about the chunk, assume that the start of the first batch is missing.
+        let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
+        let chunk = is_snapshot.then(|| {
+            self.context
+                .chunk
+                .take()
+                .unwrap_or(ChunkStart::Part(BatchPart::Unknown))
+        });
+        let mut batches = BatchDecoder {
+            reader: inside,
+            tape: self.tape,
+            decode_message: decode_with_context,
+            wanted,
+            of_metadata: self.is_metadata_log,
+            unpacked: None,
+            is_chunk: chunk.is_some(),
+        };
+        match chunk {
+            Some(chunk) => batches.chunk(chunk),
+            None => batches.all(),
+        }
+        let end = batches.reader.pos();
+        self.tape.close(mark, end);
+        // Otherwise, nobody sees keys and values, or they are hidden anyway.
+        if wanted == RecordsWanted::All && !self.is_metadata_log {
+            connect::hide_secrets(self.tape, start, self.reader.captured());
+        }
+        // Cannot fail, because all bytes were captured.
+        let _ = self.reader.bytes(u64::from(len));
+        true
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub mod compression;
 mod connect;
+mod context;
 pub mod crc;
 pub(crate) mod echoed_secrets;
 pub mod message;

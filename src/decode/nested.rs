@@ -3,84 +3,29 @@
 //!
 //! A nested message is only shown if it matches the bytes completely. Otherwise, the bytes stay undecoded.
 
-use super::message::{DecodeContext, ForwardedMessage, MessageDecoder, decode_with_context};
-use super::plan::DecodeStep;
-use crate::bytes::expert::Severity;
+use super::context::{DecodeContext, DecodeMessageFn, ForwardedMessage};
 use crate::bytes::reader::ByteReader;
-use crate::bytes::tape::{Tape, TapeEvent};
+use crate::bytes::tape::Tape;
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
-use crate::schema::{self, FieldContent, MessageSpec, header};
-
-impl MessageDecoder<'_, '_> {
-    /// Decodes the content of the next `len` bytes. Returns false, and reads nothing, if it does not match.
-    pub(super) fn holds(&mut self, step: &DecodeStep, at: u32, prefix: u8, len: u32) -> bool {
-        if len == 0 || u64::from(len) > u64::from(self.reader.captured_remaining()) {
-            return false;
-        }
-        let before = self.tape.len();
-        let mut inside = self.reader.limited(len);
-        let mark = self.tape.open(step.id, at, prefix, 0);
-        let fits = self.inside(step.content(), &mut inside)
-            && inside.remaining() == 0
-            && is_sound(&self.tape.events()[before..]);
-        if fits {
-            self.tape.close(mark, inside.pos());
-            // Cannot fail, because all bytes were captured.
-            let _ = self.reader.bytes(u64::from(len));
-        } else {
-            self.tape.rewind(before);
-        }
-        fits
-    }
-
-    fn inside(&mut self, holds: FieldContent, reader: &mut ByteReader) -> bool {
-        let inside = NestedMessage {
-            secret: self.context.may_contain_secrets,
-            reader,
-            tape: self.tape,
-        };
-        match holds {
-            FieldContent::Request | FieldContent::Response if self.context.is_nested => false,
-            FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
-                false
-            }
-            FieldContent::Versioned(message) => inside.versioned(message),
-            FieldContent::OfConsumer(message) => self.may_be_consumer && inside.of_consumer(message),
-            FieldContent::Request => {
-                self.context.forwarded = inside.request();
-                self.context.forwarded.is_some()
-            }
-            FieldContent::Response => {
-                self.context.forwarded = self.context.forwarded_api.and_then(|api| inside.response(api));
-                self.context.forwarded.is_some()
-            }
-        }
-    }
-}
-
-/// Whether Kafka would accept the message with these events.
-pub(super) fn is_sound(events: &[TapeEvent]) -> bool {
-    !events
-        .iter()
-        .any(|event| matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().severity == Severity::Error))
-}
+use crate::schema::{self, MessageSpec, header};
 
 /// The bytes of a nested message.
-struct NestedMessage<'i, 'a> {
-    reader: &'i mut ByteReader<'a>,
-    tape: &'i mut Tape,
+pub(super) struct NestedMessage<'i, 'a> {
+    pub(super) reader: &'i mut ByteReader<'a>,
+    pub(super) tape: &'i mut Tape,
+    pub(super) decode_message: DecodeMessageFn,
     /// Whether bytes that cannot be decoded may be secret.
-    secret: bool,
+    pub(super) secret: bool,
 }
 
 impl NestedMessage<'_, '_> {
     /// Decodes a structure after its version.
-    fn versioned(mut self, message: &'static MessageSpec) -> bool {
+    pub(super) fn versioned(mut self, message: &'static MessageSpec) -> bool {
         self.version(message).is_some_and(|version| self.read(message, version))
     }
 
     /// The same for a consumer. kafka-go says version 1 and writes version 0. That works, because brokers only read version 0.
-    fn of_consumer(mut self, message: &'static MessageSpec) -> bool {
+    pub(super) fn of_consumer(mut self, message: &'static MessageSpec) -> bool {
         let Some(version) = self.version(message) else {
             return false;
         };
@@ -102,7 +47,7 @@ impl NestedMessage<'_, '_> {
     }
 
     /// Decodes a request with its header.
-    fn request(mut self) -> Option<ForwardedMessage> {
+    pub(super) fn request(mut self) -> Option<ForwardedMessage> {
         let mut peek = *self.reader;
         let [k0, k1, v0, v1] = peek.array().ok()?;
         let key = i16::from_be_bytes([k0, k1]);
@@ -117,7 +62,7 @@ impl NestedMessage<'_, '_> {
     }
 
     /// Decodes the response to a request of this API and version, with its header.
-    fn response(mut self, api: (i16, i16)) -> Option<ForwardedMessage> {
+    pub(super) fn response(mut self, api: (i16, i16)) -> Option<ForwardedMessage> {
         let (key, version) = api;
         let message = schema::api(key)?.response;
         let known =
@@ -132,6 +77,6 @@ impl NestedMessage<'_, '_> {
             may_contain_secrets: self.secret,
             ..DecodeContext::default()
         };
-        decode_with_context(&mut context, message, version, self.reader, self.tape).is_ok()
+        (self.decode_message)(&mut context, message, version, self.reader, self.tape).is_ok()
     }
 }

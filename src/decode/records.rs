@@ -11,17 +11,16 @@
 use std::collections::BTreeSet;
 
 use super::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
-use super::message::{ChunkStart, DecodeContext, MessageDecoder, RecordsWanted, decode_with_context};
-use super::nested::is_sound;
-use super::{connect, crc};
+use super::context::{ChunkStart, DecodeContext, DecodeMessageFn, RecordsWanted};
+use super::crc;
 use crate::bytes::fault::{BatchPart, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
-use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, is_sound};
 use crate::schema::messages::{
     BATCHES, BROKER_REGISTRATION_CHANGE_RECORD, CONTROL_RECORDS, END_TXN_MARKER, FEATURE_LEVEL_RECORD,
-    FENCE_BROKER_RECORD, FETCH_SNAPSHOT_RESPONSE, KRAFT_VERSION_RECORD, LEADER_CHANGE_MESSAGE, MESSAGE_SETS,
-    METADATA_RECORDS, REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, SNAPSHOT_FOOTER_RECORD, SNAPSHOT_HEADER_RECORD,
-    TOPIC_RECORD, UNFENCE_BROKER_RECORD, UNREGISTER_BROKER_RECORD, VERSIONED, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
+    FENCE_BROKER_RECORD, KRAFT_VERSION_RECORD, LEADER_CHANGE_MESSAGE, MESSAGE_SETS, METADATA_RECORDS,
+    REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, SNAPSHOT_FOOTER_RECORD, SNAPSHOT_HEADER_RECORD, TOPIC_RECORD,
+    UNFENCE_BROKER_RECORD, UNREGISTER_BROKER_RECORD, VERSIONED, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
 };
 use crate::schema::{self, MessageSpec};
 
@@ -171,54 +170,6 @@ const CODEC_BITS: i64 = 7;
 const BAD: i64 = 0;
 const GOOD: i64 = 1;
 const UNVERIFIED: i64 = 2;
-
-impl MessageDecoder<'_, '_> {
-    /// Decodes the batches in the next `len` bytes. Returns false, and reads nothing, if nobody needs the records or if they
-    /// were not captured completely.
-    pub(super) fn batches(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> bool {
-        if len == 0 || len > self.reader.captured_remaining() {
-            return false;
-        }
-        let wanted = (self.context.records_wanted)();
-        match wanted {
-            RecordsWanted::Nothing => return false,
-            RecordsWanted::Metadata if !self.is_metadata_log => return false,
-            RecordsWanted::Metadata | RecordsWanted::Faults | RecordsWanted::All => {}
-        }
-        let inside = self.reader.limited(len);
-        let start = self.tape.len();
-        let mark = self.tape.open(id, at, prefix, 0);
-        // Without information about the chunk, assume that the start of the first batch is missing.
-        let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
-        let chunk = is_snapshot.then(|| {
-            self.context
-                .chunk
-                .take()
-                .unwrap_or(ChunkStart::Part(BatchPart::Unknown))
-        });
-        let mut batches = BatchDecoder {
-            reader: inside,
-            tape: self.tape,
-            wanted,
-            of_metadata: self.is_metadata_log,
-            unpacked: None,
-            is_chunk: chunk.is_some(),
-        };
-        match chunk {
-            Some(chunk) => batches.chunk(chunk),
-            None => batches.all(),
-        }
-        let end = batches.reader.pos();
-        self.tape.close(mark, end);
-        // Otherwise, nobody sees keys and values, or they are hidden anyway.
-        if wanted == RecordsWanted::All && !self.is_metadata_log {
-            connect::hide_secrets(self.tape, start, self.reader.captured());
-        }
-        // Cannot fail, because all bytes were captured.
-        let _ = self.reader.bytes(u64::from(len));
-        true
-    }
-}
 
 /// The size of the batch at the start of `bytes`, including its offset and length; `None` if it is impossible.
 pub(crate) fn batch_size(bytes: &[u8]) -> Option<usize> {
@@ -421,15 +372,16 @@ struct BatchInfo {
     attributes: i64,
 }
 
-struct BatchDecoder<'b, 'a> {
-    reader: ByteReader<'a>,
-    tape: &'b mut Tape,
-    wanted: RecordsWanted,
-    of_metadata: bool,
+pub(super) struct BatchDecoder<'b, 'a> {
+    pub(super) reader: ByteReader<'a>,
+    pub(super) tape: &'b mut Tape,
+    pub(super) decode_message: DecodeMessageFn,
+    pub(super) wanted: RecordsWanted,
+    pub(super) of_metadata: bool,
     /// For decompressed records: the position of their batch in the message.
-    unpacked: Option<u32>,
+    pub(super) unpacked: Option<u32>,
     /// Whether this is a chunk of a snapshot, whose last batch may continue in the next chunk.
-    is_chunk: bool,
+    pub(super) is_chunk: bool,
 }
 
 impl<'a> HasReader<'a> for BatchDecoder<'_, 'a> {
@@ -440,7 +392,7 @@ impl<'a> HasReader<'a> for BatchDecoder<'_, 'a> {
 
 impl BatchDecoder<'_, '_> {
     /// Decodes a chunk of a snapshot, which can start and end anywhere.
-    fn chunk(&mut self, chunk: ChunkStart) {
+    pub(super) fn chunk(&mut self, chunk: ChunkStart) {
         match chunk {
             ChunkStart::Batch => self.all(),
             ChunkStart::End { buffer, taken } => {
@@ -476,6 +428,7 @@ impl BatchDecoder<'_, '_> {
         let mut inside = BatchDecoder {
             reader,
             tape: self.tape,
+            decode_message: self.decode_message,
             wanted,
             of_metadata,
             unpacked: None,
@@ -502,7 +455,7 @@ impl BatchDecoder<'_, '_> {
         self.tape.close(mark, self.reader.pos());
     }
 
-    fn all(&mut self) {
+    pub(super) fn all(&mut self) {
         self.each(0);
     }
 
@@ -692,6 +645,7 @@ impl BatchDecoder<'_, '_> {
         let mut inside = BatchDecoder {
             reader,
             tape: self.tape,
+            decode_message: self.decode_message,
             wanted,
             of_metadata,
             unpacked,
@@ -1046,7 +1000,14 @@ impl BatchDecoder<'_, '_> {
         let fits = |version: &i16| {
             let mut reader = self.reader;
             let done = message.versions.contains(*version)
-                && read(message, *version, &mut reader, self.tape, self.of_metadata);
+                && read(
+                    self.decode_message,
+                    message,
+                    *version,
+                    &mut reader,
+                    self.tape,
+                    self.of_metadata,
+                );
             let fits = done && reader.remaining() == 0 && is_sound(&self.tape.events()[events..]);
             self.tape.rewind(events);
             fits
@@ -1060,7 +1021,14 @@ impl BatchDecoder<'_, '_> {
     fn fields(&mut self, message: &'static MessageSpec, version: i16) {
         // A fault in a record does not stop decoding of the message around it.
         let stop = self.tape.stop();
-        read(message, version, &mut self.reader, self.tape, self.of_metadata);
+        read(
+            self.decode_message,
+            message,
+            version,
+            &mut self.reader,
+            self.tape,
+            self.of_metadata,
+        );
         self.tape.set_stop(stop);
     }
 
@@ -1257,14 +1225,21 @@ fn unsigned(reader: &mut ByteReader) -> Result<u32, StopReason> {
 }
 
 /// Decodes a message without nested messages. If decoding stops, the tape knows where.
-fn read(message: &'static MessageSpec, version: i16, reader: &mut ByteReader, tape: &mut Tape, secret: bool) -> bool {
+fn read(
+    decode_message: DecodeMessageFn,
+    message: &'static MessageSpec,
+    version: i16,
+    reader: &mut ByteReader,
+    tape: &mut Tape,
+    secret: bool,
+) -> bool {
     let mut context = DecodeContext {
         is_nested: true,
         is_record: true,
         may_contain_secrets: secret,
         ..DecodeContext::default()
     };
-    decode_with_context(&mut context, message, version, reader, tape).is_ok()
+    decode_message(&mut context, message, version, reader, tape).is_ok()
 }
 
 /// The type of the metadata record at the start of `reader`, with its position and length. Moves `reader` to the next record.
