@@ -1,31 +1,31 @@
 //! Decompresses record batches, and the compressed messages of magic 0 and 1.
 //!
-//! [`decompress`] clears the output buffer and fills it. Even if it fails, the buffer contains the output so far: every byte
-//! with gzip, whole blocks with the other codecs.
+//! [`decompress`] clears the output buffer and fills it. Even if it fails, the buffer contains the output so far: every
+//! byte with gzip, whole blocks with the other codecs.
 //!
-//! The input is not trusted. Declared sizes do not determine how much memory is allocated, and the output never exceeds the
-//! [`DecompressLimits`]. The number of compressed parts is also limited, because even empty ones take time.
+//! The input is not trusted. Declared sizes do not determine how much memory is allocated, and the output never exceeds
+//! the [`DecompressLimits`]. The number of compressed parts is also limited, because even empty ones take time.
 
 use std::hash::Hasher;
 use std::io::{ErrorKind, Read};
 
 use twox_hash::XxHash32;
 
-/// A codec. The attributes of a batch contain its number.
+/// A compression codec. The attributes of a batch contain its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Codec {
-    /// 1
+    /// Codec 1.
     Gzip,
-    /// 2: one raw block, or several blocks in the framing of the Java library
+    /// Codec 2: one raw block, or several blocks in the framing of snappy-java (xerial).
     Snappy,
-    /// 3: the frame format
+    /// Codec 3, in the LZ4 frame format.
     Lz4,
-    /// 4
+    /// Codec 4.
     Zstd,
 }
 
 impl Codec {
-    /// Its name in `compression.type`.
+    /// The name of the codec in Kafka's config `compression.type`.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Codec::Gzip => "gzip",
@@ -52,33 +52,33 @@ impl Codec {
 pub struct DecompressLimits {
     /// The maximum size of the output in bytes.
     pub size: usize,
-    /// The maximum number of output bytes per input byte. It does not apply to the first `free` bytes.
+    /// The maximum number of output bytes per input byte. It does not apply to the first `ratio_exempt` bytes.
     pub ratio: usize,
     /// This much output is allowed with any ratio.
     pub ratio_exempt: usize,
-    /// The number of gzip members and zstd frames and blocks that may still be read. Each takes microseconds, even if it is
-    /// empty.
+    /// The number of gzip members and zstd frames and blocks that may still be read. Each takes microseconds, even if
+    /// it is empty.
     pub parts: usize,
 }
 
 impl DecompressLimits {
-    /// The default of `free`, because small batches of equal records compress very well.
+    /// The default of `ratio_exempt`. It is generous, because small batches of equal records compress very well.
     pub const DEFAULT_RATIO_EXEMPT: usize = 1 << 20;
 
-    /// The limit for a batch that nobody may ever look at. Its cost is proportional to its size, so that the cost of a connection
-    /// is proportional to the bytes on it, whatever they contain.
-    pub(crate) fn proportional_to(input: usize) -> DecompressLimits {
+    /// The limits for a batch of `input_len` bytes that may never be displayed. The work is proportional to its size,
+    /// so that the cost of a connection is proportional to the bytes on it, whatever they contain.
+    pub(crate) fn proportional_to(input_len: usize) -> DecompressLimits {
         DecompressLimits {
             size: 16 << 20,
             ratio: 8,
             ratio_exempt: 1 << 10,
-            parts: 2 + input / 1024,
+            parts: 2 + input_len / 1024,
         }
     }
 
-    /// The maximum output for `input` bytes, and the limit that it results from.
-    fn max_output(&self, input: usize) -> (usize, LimitKind) {
-        let by_ratio = input.saturating_mul(self.ratio).max(self.ratio_exempt);
+    /// The maximum output for `input_len` bytes, and the limit that determines it.
+    fn max_output(&self, input_len: usize) -> (usize, LimitKind) {
+        let by_ratio = input_len.saturating_mul(self.ratio).max(self.ratio_exempt);
         if by_ratio < self.size {
             (by_ratio, LimitKind::Ratio)
         } else {
@@ -88,8 +88,8 @@ impl DecompressLimits {
 }
 
 impl Default for DecompressLimits {
-    /// Size: 16 MiB, 16 times the default maximum of a batch in Kafka. Ratio: 256, more than lz4 can reach (255). Parts:
-    /// 32,768. Kafka writes one member or frame per batch, and a zstd block per 128 KiB.
+    /// Size: 16 MiB, 16 times the default maximum of a batch in Kafka. Ratio: 256, more than lz4 can reach (255).
+    /// Parts: 32,768. Kafka writes one member or frame per batch, and a zstd block per 128 KiB.
     fn default() -> Self {
         DecompressLimits {
             size: 16 << 20,
@@ -129,72 +129,81 @@ pub enum DecompressOutcome {
 /// The maximum window of a zstd frame. RFC 8878 recommends that all decoders support this size.
 pub const MAX_ZSTD_WINDOW: u64 = 8 << 20;
 
-/// Decompresses `input` into `out`. Set `legacy_lz4` for messages of magic 0 or 1: old clients computed the checksum of the lz4
-/// header over the wrong bytes (KAFKA-3160), so it is not checked.
+/// Decompresses `input` into `out`, and subtracts the parts that were read from `limits`.
+///
+/// Set `legacy_lz4` for messages of magic 0 or 1: old clients computed the checksum of the lz4 header over the wrong
+/// bytes (KAFKA-3160), so it is not checked.
 pub fn decompress(
     codec: Codec,
     input: &[u8],
     legacy_lz4: bool,
-    limit: &mut DecompressLimits,
+    limits: &mut DecompressLimits,
     out: &mut Vec<u8>,
 ) -> DecompressOutcome {
     out.clear();
-    let mut sink = BoundedOutput {
-        out,
-        limit: limit.max_output(input.len()),
-        parts: &mut limit.parts,
+    let (max_len, limit_kind) = limits.max_output(input.len());
+    let mut output = BoundedOutput {
+        bytes: out,
+        max_len,
+        limit_kind,
+        parts_left: &mut limits.parts,
     };
-    let ended = match codec {
-        Codec::Gzip => gzip(input, &mut sink),
-        Codec::Snappy => snappy(input, &mut sink),
-        Codec::Lz4 => lz4(input, legacy_lz4, &mut sink),
-        Codec::Zstd => zstd(input, &mut sink),
+    let result = match codec {
+        Codec::Gzip => decompress_gzip(input, &mut output),
+        Codec::Snappy => decompress_snappy(input, &mut output),
+        Codec::Lz4 => decompress_lz4(input, legacy_lz4, &mut output),
+        Codec::Zstd => decompress_zstd(input, &mut output),
     };
-    ended.err().unwrap_or(DecompressOutcome::Complete)
+    match result {
+        Ok(()) => DecompressOutcome::Complete,
+        Err(outcome) => outcome,
+    }
 }
 
-/// The output, with its limits.
+/// The output buffer, with its limits.
 struct BoundedOutput<'a> {
-    out: &'a mut Vec<u8>,
-    limit: (usize, LimitKind),
-    parts: &'a mut usize,
+    bytes: &'a mut Vec<u8>,
+    max_len: usize,
+    /// The limit that `max_len` results from.
+    limit_kind: LimitKind,
+    parts_left: &'a mut usize,
 }
 
 impl BoundedOutput<'_> {
     fn remaining(&self) -> usize {
-        self.limit.0 - self.out.len()
+        self.max_len - self.bytes.len()
     }
 
     fn limit_reached(&self) -> DecompressOutcome {
-        DecompressOutcome::LimitReached(self.limit.1)
+        DecompressOutcome::LimitReached(self.limit_kind)
     }
 
     /// Subtracts from the number of parts that may still be read.
     fn spend_parts(&mut self, count: usize) -> Result<(), DecompressOutcome> {
-        *self.parts = self
-            .parts
-            .checked_sub(count)
-            .ok_or(DecompressOutcome::LimitReached(LimitKind::Parts))?;
+        if count > *self.parts_left {
+            return Err(DecompressOutcome::LimitReached(LimitKind::Parts));
+        }
+        *self.parts_left -= count;
         Ok(())
     }
 
+    /// Appends as many bytes as fit.
     fn push(&mut self, bytes: &[u8]) -> Result<(), DecompressOutcome> {
-        let fits = bytes.len().min(self.remaining());
-        self.out.extend_from_slice(&bytes[..fits]);
-        if fits < bytes.len() {
-            Err(self.limit_reached())
-        } else {
-            Ok(())
+        let len = bytes.len().min(self.remaining());
+        self.bytes.extend_from_slice(&bytes[..len]);
+        if len < bytes.len() {
+            return Err(self.limit_reached());
         }
+        Ok(())
     }
 
-    /// Reads `from` to its end. The inner result is an error of `from`.
-    fn drain(&mut self, from: &mut impl Read) -> Result<Result<(), std::io::Error>, DecompressOutcome> {
-        let mut piece = [0; 8192];
+    /// Appends all output of `decoder`. The outer error is a limit; the inner one is an error of the decoder.
+    fn copy_from(&mut self, decoder: &mut impl Read) -> Result<std::io::Result<()>, DecompressOutcome> {
+        let mut chunk = [0; 8192];
         loop {
-            match from.read(&mut piece) {
+            match decoder.read(&mut chunk) {
                 Ok(0) => return Ok(Ok(())),
-                Ok(read) => self.push(&piece[..read])?,
+                Ok(len) => self.push(&chunk[..len])?,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Ok(Err(error)),
             }
@@ -202,17 +211,16 @@ impl BoundedOutput<'_> {
     }
 }
 
-fn gzip(input: &[u8], sink: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+fn decompress_gzip(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
     let mut rest = input;
     loop {
-        sink.spend_parts(1)?;
-        let drained = sink.drain(&mut flate2::bufread::GzDecoder::new(&mut rest))?;
-        drained.map_err(|error| match error.kind() {
-            ErrorKind::UnexpectedEof => DecompressOutcome::Truncated,
-            _ => DecompressOutcome::Corrupt(input.len() - rest.len()),
-        })?;
-        if rest.is_empty() {
-            return Ok(());
+        output.spend_parts(1)?;
+        let member = output.copy_from(&mut flate2::bufread::GzDecoder::new(&mut rest))?;
+        match member {
+            Ok(()) if rest.is_empty() => return Ok(()),
+            Ok(()) => {}
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Err(DecompressOutcome::Truncated),
+            Err(_) => return Err(DecompressOutcome::Corrupt(input.len() - rest.len())),
         }
     }
 }
@@ -226,52 +234,60 @@ fn four_bytes(input: &[u8], at: usize) -> Result<[u8; 4], DecompressOutcome> {
         .ok_or(DecompressOutcome::Truncated)
 }
 
-/// The magic number of the Java library's snappy framing. Two 4-byte versions follow it in the header.
-const XERIAL: &[u8] = b"\x82SNAPPY\0";
-const XERIAL_HEADER: usize = 16;
+/// The little-endian number at offset `at`.
+fn u32_le(input: &[u8], at: usize) -> Result<u32, DecompressOutcome> {
+    four_bytes(input, at).map(u32::from_le_bytes)
+}
 
-fn snappy(input: &[u8], sink: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
-    if XERIAL.starts_with(input) {
+/// The magic number of the Java library's snappy framing. Two 4-byte versions follow it in the header.
+const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
+const XERIAL_HEADER_LEN: usize = 16;
+
+fn decompress_snappy(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+    if XERIAL_MAGIC.starts_with(input) {
         return Err(DecompressOutcome::Truncated);
     }
-    if !input.starts_with(XERIAL) {
-        return snappy_block(input, 0, sink);
+    if !input.starts_with(XERIAL_MAGIC) {
+        return decompress_snappy_block(input, 0, output);
     }
-    let mut at = XERIAL_HEADER;
-    if input.len() < at {
+    if input.len() < XERIAL_HEADER_LEN {
         return Err(DecompressOutcome::Truncated);
     }
+
+    let mut at = XERIAL_HEADER_LEN;
     while at < input.len() {
         let length = u32::from_be_bytes(four_bytes(input, at)?) as usize;
         let block = input[at + 4..].get(..length).ok_or(DecompressOutcome::Truncated)?;
-        snappy_block(block, at, sink)?;
+        decompress_snappy_block(block, at, output)?;
         at += 4 + length;
     }
     Ok(())
 }
 
-/// Decompresses a block. `at` is its offset in the input. Three input bytes give at most 64 output bytes, so a larger declared
-/// length is wrong.
-fn snappy_block(block: &[u8], at: usize, sink: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+/// Decompresses a raw snappy block. `at` is its offset in the input.
+fn decompress_snappy_block(block: &[u8], at: usize, output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+    /// Three input bytes give at most 64 output bytes, so a larger declared length is wrong.
+    const MAX_RATIO: usize = 22;
+
     if block.is_empty() {
         return Err(DecompressOutcome::Truncated);
     }
     let length = snap::raw::decompress_len(block).map_err(|_| DecompressOutcome::Corrupt(at))?;
-    if length > block.len().saturating_mul(22) {
+    if length > block.len().saturating_mul(MAX_RATIO) {
         return Err(DecompressOutcome::Corrupt(at));
     }
-    if length > sink.remaining() {
-        return Err(sink.limit_reached());
+    if length > output.remaining() {
+        return Err(output.limit_reached());
     }
-    let before = sink.out.len();
-    sink.out.resize(before + length, 0);
-    snap::raw::Decoder::new()
-        .decompress(block, &mut sink.out[before..])
-        .map(drop)
-        .map_err(|_| {
-            sink.out.truncate(before);
-            DecompressOutcome::Corrupt(at)
-        })
+
+    let start = output.bytes.len();
+    output.bytes.resize(start + length, 0);
+    let result = snap::raw::Decoder::new().decompress(block, &mut output.bytes[start..]);
+    if result.is_err() {
+        output.bytes.truncate(start);
+        return Err(DecompressOutcome::Corrupt(at));
+    }
+    Ok(())
 }
 
 fn xxh32(bytes: &[u8]) -> u32 {
@@ -282,154 +298,240 @@ fn xxh32(bytes: &[u8]) -> u32 {
 
 /// The parts of an lz4 frame header that are needed to decompress the blocks.
 struct Lz4Header {
-    linked: bool,
-    block_checksums: bool,
-    content_checksum: bool,
-    largest: usize,
-    length: usize,
+    /// Whether a block may refer to the output of earlier blocks.
+    are_blocks_linked: bool,
+    has_block_checksums: bool,
+    has_content_checksum: bool,
+    max_block_size: usize,
+    /// The size of the header itself.
+    len: usize,
 }
 
-fn lz4_header(input: &[u8], legacy: bool) -> Result<Lz4Header, DecompressOutcome> {
-    if four_bytes(input, 0)? != 0x184D_2204_u32.to_le_bytes() {
+fn parse_lz4_header(input: &[u8], is_legacy: bool) -> Result<Lz4Header, DecompressOutcome> {
+    const MAGIC: u32 = 0x184D_2204;
+    // The bits of the FLG byte.
+    const DICTIONARY_ID: u8 = 1 << 0;
+    const CONTENT_CHECKSUM: u8 = 1 << 2;
+    const CONTENT_SIZE: u8 = 1 << 3;
+    const BLOCK_CHECKSUMS: u8 = 1 << 4;
+    const INDEPENDENT_BLOCKS: u8 = 1 << 5;
+
+    if u32_le(input, 0)? != MAGIC {
         return Err(DecompressOutcome::Corrupt(0));
     }
-    let (&flags, &sizes) = input.get(4).zip(input.get(5)).ok_or(DecompressOutcome::Truncated)?;
-    if flags >> 6 != 1 || flags & 1 != 0 || sizes >> 4 < 4 {
+    let Some(&[flags, block_descriptor]) = input.get(4..6) else {
+        return Err(DecompressOutcome::Truncated);
+    };
+    let version = flags >> 6;
+    let size_code = block_descriptor >> 4;
+    if version != 1 || flags & DICTIONARY_ID != 0 || size_code < 4 {
         return Err(DecompressOutcome::Corrupt(4));
     }
-    let end = if flags & 8 != 0 { 14 } else { 6 };
-    let &checksum = input.get(end).ok_or(DecompressOutcome::Truncated)?;
-    if !legacy && checksum != (xxh32(&input[4..end]) >> 8) as u8 {
-        return Err(DecompressOutcome::Corrupt(end));
+
+    let checksum_at = if flags & CONTENT_SIZE != 0 { 14 } else { 6 };
+    let &checksum = input.get(checksum_at).ok_or(DecompressOutcome::Truncated)?;
+    if !is_legacy && checksum != (xxh32(&input[4..checksum_at]) >> 8) as u8 {
+        return Err(DecompressOutcome::Corrupt(checksum_at));
     }
+
     Ok(Lz4Header {
-        linked: flags & 32 == 0,
-        block_checksums: flags & 16 != 0,
-        content_checksum: flags & 4 != 0,
-        largest: 1 << (8 + 2 * (sizes >> 4 & 7)),
-        length: end + 1,
+        are_blocks_linked: flags & INDEPENDENT_BLOCKS == 0,
+        has_block_checksums: flags & BLOCK_CHECKSUMS != 0,
+        has_content_checksum: flags & CONTENT_CHECKSUM != 0,
+        max_block_size: 1 << (8 + 2 * (size_code & 7)),
+        len: checksum_at + 1,
     })
 }
 
-fn lz4(input: &[u8], legacy: bool, sink: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
-    let header = lz4_header(input, legacy)?;
-    let mut at = header.length;
+fn decompress_lz4(input: &[u8], is_legacy: bool, output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+    const END_MARK: u32 = 0;
+    const UNCOMPRESSED_BIT: u32 = 1 << 31;
+
+    let header = parse_lz4_header(input, is_legacy)?;
+    let mut at = header.len;
     loop {
-        let word = u32::from_le_bytes(four_bytes(input, at)?);
-        if word == 0 {
+        let block_header = u32_le(input, at)?;
+        if block_header == END_MARK {
             break;
         }
-        let length = (word & 0x7FFF_FFFF) as usize;
-        if length > header.largest {
+        let length = (block_header & !UNCOMPRESSED_BIT) as usize;
+        if length > header.max_block_size {
             return Err(DecompressOutcome::Corrupt(at));
         }
         let block = input[at + 4..].get(..length).ok_or(DecompressOutcome::Truncated)?;
-        let end = at + 4 + length;
-        if header.block_checksums && u32::from_le_bytes(four_bytes(input, end)?) != xxh32(block) {
-            return Err(DecompressOutcome::Corrupt(end));
+
+        let mut end = at + 4 + length;
+        if header.has_block_checksums {
+            if u32_le(input, end)? != xxh32(block) {
+                return Err(DecompressOutcome::Corrupt(end));
+            }
+            end += 4;
         }
-        if word >> 31 == 1 {
-            sink.push(block)?
+
+        if block_header & UNCOMPRESSED_BIT != 0 {
+            output.push(block)?;
         } else {
-            lz4_block(block, at, &header, sink)?
+            decompress_lz4_block(block, at, &header, output)?;
         }
-        at = end + if header.block_checksums { 4 } else { 0 };
+        at = end;
     }
-    if header.content_checksum && u32::from_le_bytes(four_bytes(input, at + 4)?) != xxh32(sink.out) {
+
+    if header.has_content_checksum && u32_le(input, at + 4)? != xxh32(output.bytes) {
         return Err(DecompressOutcome::Corrupt(at + 4));
     }
     Ok(())
 }
 
-/// Decompresses a block. `at` is its offset in the input. One input byte gives at most 255 output bytes.
-fn lz4_block(block: &[u8], at: usize, header: &Lz4Header, sink: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
-    let before = sink.out.len();
-    let room = header
-        .largest
-        .min(block.len().saturating_mul(255))
-        .min(sink.remaining());
-    let cut = room == sink.remaining() && room < header.largest;
-    sink.out.resize(before + room, 0);
-    let (past, into) = sink.out.split_at_mut(before);
-    let past = if header.linked {
-        &past[before.saturating_sub(64 << 10)..]
+/// Decompresses an lz4 block. `at` is its offset in the input.
+fn decompress_lz4_block(
+    block: &[u8],
+    at: usize,
+    header: &Lz4Header,
+    output: &mut BoundedOutput,
+) -> Result<(), DecompressOutcome> {
+    /// One input byte gives at most this many output bytes.
+    const MAX_RATIO: usize = 255;
+    /// How far back a block may refer.
+    const WINDOW: usize = 64 << 10;
+
+    let start = output.bytes.len();
+    let capacity = header
+        .max_block_size
+        .min(block.len().saturating_mul(MAX_RATIO))
+        .min(output.remaining());
+    let is_capped_by_limit = capacity == output.remaining() && capacity < header.max_block_size;
+
+    output.bytes.resize(start + capacity, 0);
+    let (earlier, target) = output.bytes.split_at_mut(start);
+    let dictionary = if header.are_blocks_linked {
+        &earlier[start.saturating_sub(WINDOW)..]
     } else {
         &[]
     };
-    let result = lz4_flex::block::decompress_into_with_dict(block, into, past);
-    sink.out.truncate(before + *result.as_ref().unwrap_or(&0));
-    match result {
-        Ok(_) => Ok(()),
-        Err(lz4_flex::block::DecompressError::OutputTooSmall { .. }) if cut => Err(sink.limit_reached()),
-        Err(_) => Err(DecompressOutcome::Corrupt(at)),
+    match lz4_flex::block::decompress_into_with_dict(block, target, dictionary) {
+        Ok(len) => {
+            output.bytes.truncate(start + len);
+            Ok(())
+        }
+        Err(error) => {
+            output.bytes.truncate(start);
+            let is_too_large = matches!(error, lz4_flex::block::DecompressError::OutputTooSmall { .. });
+            if is_too_large && is_capped_by_limit {
+                return Err(output.limit_reached());
+            }
+            Err(DecompressOutcome::Corrupt(at))
+        }
+    }
+}
+
+/// The `Frame_Header_Descriptor` of a zstd frame, which gives the sizes of the other header fields (RFC 8878).
+#[derive(Clone, Copy)]
+struct ZstdDescriptor(u8);
+
+impl ZstdDescriptor {
+    /// The offset of the descriptor in its frame, after the magic number.
+    const AT: usize = 4;
+
+    /// Whether the frame has no window descriptor. Its window is then the whole content.
+    fn is_single_segment(self) -> bool {
+        self.0 & (1 << 5) != 0
+    }
+
+    /// The offset of the content size, which is the last field of the header.
+    fn content_size_at(self) -> usize {
+        let window_descriptor_len = if self.is_single_segment() { 0 } else { 1 };
+        let dictionary_id_len = [0, 1, 2, 4][usize::from(self.0 & 3)];
+        Self::AT + 1 + window_descriptor_len + dictionary_id_len
+    }
+
+    fn content_size_len(self) -> usize {
+        match self.0 >> 6 {
+            0 if !self.is_single_segment() => 0,
+            flag => 1 << flag,
+        }
     }
 }
 
 /// The window size in the header of a zstd frame; `None` if the header is incomplete.
-fn zstd_window(frame: &[u8]) -> Option<u64> {
-    let &descriptor = frame.get(4)?;
-    if descriptor & 32 == 0 {
-        let &byte = frame.get(5)?;
-        let base = 1_u64 << (10 + (byte >> 3));
-        return Some(base + base / 8 * u64::from(byte & 7));
+fn zstd_window_size(frame: &[u8]) -> Option<u64> {
+    let descriptor = ZstdDescriptor(*frame.get(ZstdDescriptor::AT)?);
+    if !descriptor.is_single_segment() {
+        let &window_descriptor = frame.get(ZstdDescriptor::AT + 1)?;
+        let exponent = window_descriptor >> 3;
+        let mantissa = window_descriptor & 7;
+        let base = 1_u64 << (10 + exponent);
+        return Some(base + base / 8 * u64::from(mantissa));
     }
-    let dictionary = [0, 1, 2, 4][usize::from(descriptor & 3)];
-    let width = 1 << (descriptor >> 6);
-    let size = frame.get(5 + dictionary..)?.get(..width)?;
-    let number = size.iter().rev().fold(0_u64, |sum, &byte| sum << 8 | u64::from(byte));
-    Some(if width == 2 { number + 256 } else { number })
+
+    let len = descriptor.content_size_len();
+    let field = frame.get(descriptor.content_size_at()..)?.get(..len)?;
+    let mut bytes = [0; 8];
+    bytes[..len].copy_from_slice(field);
+    let content_size = u64::from_le_bytes(bytes);
+    // A field of two bytes counts from 256.
+    Some(if len == 2 { content_size + 256 } else { content_size })
 }
 
-/// The number of blocks in a zstd frame, as far as it is complete.
-fn zstd_blocks(frame: &[u8]) -> usize {
-    let Some(&descriptor) = frame.get(4) else { return 0 };
-    let is_single = descriptor & 32 != 0;
-    let size = [usize::from(is_single), 2, 4, 8][usize::from(descriptor >> 6)];
-    let mut at = 5 + usize::from(!is_single) + [0, 1, 2, 4][usize::from(descriptor & 3)] + size;
-    for count in 0.. {
-        let Some(&[a, b, c]) = frame.get(at..).and_then(|rest| rest.first_chunk()) else {
-            return count;
-        };
-        let header = u32::from_le_bytes([a, b, c, 0]);
-        // A block with a single repeated byte contains only that byte.
-        let held = if header >> 1 & 3 == 1 { 1 } else { header >> 3 };
-        at += 3 + held as usize;
-        if header & 1 == 1 {
-            return count + 1;
+/// The number of blocks in a zstd frame, as far as their headers are present.
+fn count_zstd_blocks(frame: &[u8]) -> usize {
+    /// The type of a block that repeats one byte, and contains only that byte.
+    const RLE_BLOCK: u32 = 1;
+
+    let Some(&descriptor) = frame.get(ZstdDescriptor::AT) else {
+        return 0;
+    };
+    let descriptor = ZstdDescriptor(descriptor);
+    let mut at = descriptor.content_size_at() + descriptor.content_size_len();
+    let mut count = 0;
+    while let Some(&[low, middle, high]) = frame.get(at..).and_then(|rest| rest.first_chunk()) {
+        count += 1;
+        let header = u32::from_le_bytes([low, middle, high, 0]);
+        let is_last = header & 1 == 1;
+        if is_last {
+            break;
         }
+        let block_type = (header >> 1) & 3;
+        let content_len = if block_type == RLE_BLOCK { 1 } else { header >> 3 };
+        at += 3 + content_len as usize;
     }
-    0
+    count
 }
 
-fn zstd(input: &[u8], sink: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+fn decompress_zstd(input: &[u8], output: &mut BoundedOutput) -> Result<(), DecompressOutcome> {
+    const MAGIC: u32 = 0xFD2F_B528;
+    /// The magic number of a skippable frame. Its lowest four bits can have any value.
+    const SKIPPABLE_MAGIC: u32 = 0x184D_2A50;
+
     if input.is_empty() {
         return Err(DecompressOutcome::Truncated);
     }
     let mut rest = input;
     while !rest.is_empty() {
         let at = input.len() - rest.len();
-        let magic = u32::from_le_bytes(four_bytes(rest, 0)?);
-        if magic & 0xFFFF_FFF0 == 0x184D_2A50 {
-            let length = u32::from_le_bytes(four_bytes(rest, 4)?) as usize;
+        let magic = u32_le(rest, 0)?;
+        if magic & !0xF == SKIPPABLE_MAGIC {
+            let length = u32_le(rest, 4)? as usize;
             rest = rest[8..].get(length..).ok_or(DecompressOutcome::Truncated)?;
             continue;
         }
-        if magic != 0xFD2F_B528 {
+        if magic != MAGIC {
             return Err(DecompressOutcome::Corrupt(at));
         }
-        if zstd_window(rest).ok_or(DecompressOutcome::Truncated)? > MAX_ZSTD_WINDOW {
+        let window_size = zstd_window_size(rest).ok_or(DecompressOutcome::Truncated)?;
+        if window_size > MAX_ZSTD_WINDOW {
             return Err(DecompressOutcome::LimitReached(LimitKind::Window));
         }
-        sink.spend_parts(1 + zstd_blocks(rest))?;
-        let wrong = |rest: &[u8]| match rest.len() {
-            0 => DecompressOutcome::Truncated,
-            left => DecompressOutcome::Corrupt(input.len() - left),
-        };
+        output.spend_parts(1 + count_zstd_blocks(rest))?;
+
         let mut decoder =
             ruzstd::decoding::StreamingDecoder::new(&mut rest).map_err(|_| DecompressOutcome::Corrupt(at))?;
-        let drained = sink.drain(&mut decoder)?;
+        let frame = output.copy_from(&mut decoder)?;
         drop(decoder);
-        drained.map_err(|_| wrong(rest))?;
+        match frame {
+            Ok(()) => {}
+            Err(_) if rest.is_empty() => return Err(DecompressOutcome::Truncated),
+            Err(_) => return Err(DecompressOutcome::Corrupt(input.len() - rest.len())),
+        }
     }
     Ok(())
 }
@@ -440,10 +542,10 @@ mod tests {
 
     use super::*;
 
-    const ALL: [Codec; 4] = [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
+    const CODECS: [Codec; 4] = [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
 
     fn xerial(plain: &[u8]) -> Vec<u8> {
-        let mut framed = [XERIAL, &[0, 0, 0, 1, 0, 0, 0, 1]].concat();
+        let mut framed = [XERIAL_MAGIC, &[0, 0, 0, 1, 0, 0, 0, 1]].concat();
         for block in plain.chunks(32 << 10) {
             let block = snap::raw::Encoder::new().compress_vec(block).unwrap();
             framed.extend((block.len() as u32).to_be_bytes());
@@ -465,7 +567,7 @@ mod tests {
         frame
     }
 
-    fn packed(codec: Codec, plain: &[u8]) -> Vec<u8> {
+    fn compress(codec: Codec, plain: &[u8]) -> Vec<u8> {
         match codec {
             Codec::Gzip => {
                 let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
@@ -485,17 +587,17 @@ mod tests {
     }
 
     #[test]
-    fn each_codec_gives_back_what_went_in() {
+    fn each_codec_round_trips() {
         let mut out = Vec::new();
-        for codec in ALL {
-            let ended = decompress(
+        for codec in CODECS {
+            let outcome = decompress(
                 codec,
-                &packed(codec, &text()),
+                &compress(codec, &text()),
                 false,
                 &mut DecompressLimits::default(),
                 &mut out,
             );
-            assert_eq!((ended, &out), (DecompressOutcome::Complete, &text()), "{codec:?}");
+            assert_eq!((outcome, &out), (DecompressOutcome::Complete, &text()), "{codec:?}");
         }
         let raw = snap::raw::Encoder::new().compress_vec(&text()).unwrap();
         assert_eq!(
@@ -506,7 +608,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_checksum_over_the_magic_too_is_taken_from_old_clients_only() {
+    fn the_broken_lz4_header_checksum_is_accepted_only_in_legacy_messages() {
         let old = lz4_frame(&text(), &[4, 0x22, 0x4D, 0x18]);
         let mut out = Vec::new();
         assert_eq!(
@@ -521,26 +623,32 @@ mod tests {
     }
 
     #[test]
-    fn every_prefix_and_every_flipped_byte_ends_within_the_bound() {
+    fn truncated_and_damaged_input_stays_within_the_limit() {
         let plain = text();
         let mut out = Vec::new();
-        for codec in ALL {
-            let whole = packed(codec, &plain);
-            for end in 0..whole.len() {
-                let ended = decompress(codec, &whole[..end], false, &mut DecompressLimits::default(), &mut out);
+        for codec in CODECS {
+            let compressed = compress(codec, &plain);
+            for end in 0..compressed.len() {
+                let outcome = decompress(
+                    codec,
+                    &compressed[..end],
+                    false,
+                    &mut DecompressLimits::default(),
+                    &mut out,
+                );
                 assert!(plain.starts_with(&out), "{codec:?} {end}");
-                let between_blocks = codec == Codec::Snappy && end == XERIAL_HEADER;
+                let between_blocks = codec == Codec::Snappy && end == XERIAL_HEADER_LEN;
                 assert_eq!(
-                    ended == DecompressOutcome::Truncated,
+                    outcome == DecompressOutcome::Truncated,
                     !between_blocks,
-                    "{codec:?} {end} {ended:?}"
+                    "{codec:?} {end} {outcome:?}"
                 );
             }
-            for at in 0..whole.len() {
+            for at in 0..compressed.len() {
                 for flip in [1, 0x80, 0xFF] {
-                    let mut wrong = whole.clone();
-                    wrong[at] ^= flip;
-                    decompress(codec, &wrong, at % 2 == 0, &mut DecompressLimits::default(), &mut out);
+                    let mut damaged = compressed.clone();
+                    damaged[at] ^= flip;
+                    decompress(codec, &damaged, at % 2 == 0, &mut DecompressLimits::default(), &mut out);
                     assert!(out.len() <= DecompressLimits::DEFAULT_RATIO_EXEMPT);
                 }
             }
@@ -548,11 +656,11 @@ mod tests {
     }
 
     #[test]
-    fn a_bomb_stops_at_the_bound() {
+    fn a_decompression_bomb_stops_at_the_limit() {
         let zeros = vec![0; 10 << 20];
-        for codec in ALL {
-            let bomb = packed(codec, &zeros);
-            let mut ended = DecompressOutcome::Complete;
+        for codec in CODECS {
+            let bomb = compress(codec, &zeros);
+            let mut outcome = DecompressOutcome::Complete;
             let mut length = 0;
             let mut limit = DecompressLimits {
                 size: 1 << 20,
@@ -560,10 +668,10 @@ mod tests {
             };
             let cost = allocation_counter::measure(|| {
                 let mut out = Vec::new();
-                ended = decompress(codec, &bomb, false, &mut limit, &mut out);
+                outcome = decompress(codec, &bomb, false, &mut limit, &mut out);
                 length = out.len();
             });
-            assert_eq!(ended, DecompressOutcome::LimitReached(LimitKind::Size), "{codec:?}");
+            assert_eq!(outcome, DecompressOutcome::LimitReached(LimitKind::Size), "{codec:?}");
             assert!(length <= 1 << 20, "{codec:?}: {length}");
             assert!(cost.bytes_max < 4 << 20, "{codec:?}: {}", cost.bytes_max);
         }

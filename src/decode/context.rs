@@ -7,27 +7,27 @@ use crate::schema::MessageSpec;
 
 /// The signature of [`decode_with_context`](super::message::decode_with_context). Messages contain records and nested
 /// messages, and those contain messages again. The message decoder passes itself down, so that imports go one way.
-pub(super) type DecodeMessageFn =
+pub(crate) type DecodeMessageFn =
     fn(&mut DecodeContext, &'static MessageSpec, i16, &mut ByteReader, &mut Tape) -> Result<(), Stopped>;
 
 /// Decoding stopped early. The tape contains the position and the reason.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Stopped;
 
-/// What decoding needs to know about the conversation, and what it finds out about nested messages.
+/// The inputs that decoding takes from the conversation, and the forwarded message that it finds in an Envelope.
 #[derive(Clone, Copy, Debug)]
 pub struct DecodeContext {
     /// For an Envelope response: API key and version of the request inside the Envelope request.
     pub forwarded_api: Option<(i16, i16)>,
-    /// Returns which records are needed.
+    /// Returns which records are needed. Finding that out takes time, so it is only called for messages with records.
     pub records_wanted: fn() -> RecordsWanted,
-    /// Whether the message is nested in another one. It can then not contain further nested messages.
+    /// Whether the message is nested in another one. If so, an Envelope inside it is not decoded.
     pub is_nested: bool,
     /// Whether the message is a record. Its batch determines how many events there may be.
     pub is_record: bool,
     /// For a response with a snapshot chunk: what is at the start of the chunk.
     pub chunk: Option<ChunkStart>,
-    /// The nested message.
+    /// Output: the request or response inside an Envelope, if it could be decoded.
     pub forwarded: Option<ForwardedMessage>,
     /// Whether bytes that cannot be decoded may be secret. Always the case in a message with secret fields.
     pub may_contain_secrets: bool,
@@ -47,7 +47,7 @@ impl Default for DecodeContext {
     }
 }
 
-/// What is at the start of a snapshot chunk.
+/// How a snapshot chunk (FetchSnapshot) starts, relative to the batches of the snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChunkStart {
     /// The start of a batch.
@@ -63,25 +63,25 @@ pub enum ChunkStart {
     Part(BatchPart),
 }
 
-/// The records that are needed.
+/// Which records to put on the tape. Each variant includes the ones before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RecordsWanted {
-    /// None.
+    /// No records: `records` fields stay plain bytes.
     #[default]
     Nothing,
-    /// Those of the metadata log that rules use. Of the others, only the type.
+    /// The records of the metadata log that rules read, and only the type of its other records.
     Metadata,
-    /// Also all records with faults.
+    /// Also the records of any topic that have faults.
     Faults,
-    /// All.
+    /// All records.
     All,
 }
 
-/// A message inside an Envelope.
+/// A request or response inside an Envelope (KIP-590).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForwardedMessage {
     /// API key and version.
     pub api: (i16, i16),
-    /// The message itself.
+    /// The schema of the message.
     pub(crate) message: &'static MessageSpec,
 }

@@ -1,8 +1,8 @@
-//! Decodes a message according to the plan of its version. This one function works for all messages.
+//! Decodes a message according to the plan of its version. One decoder serves all messages.
 //!
-//! The input is not trusted. Every loop consumes bytes, a count is compared with the number of bytes left before it is used, no
-//! value in a message determines the size of an allocation, and the schema limits the nesting. After a fault, the tape is
-//! balanced and contains everything before the fault.
+//! The input is not trusted. Every loop consumes bytes, a count is compared with the number of bytes left before it is
+//! used, no value in a message determines the size of an allocation, and the schema limits the nesting. After a fault,
+//! the tape is balanced and contains everything before the fault.
 
 pub use super::context::{ChunkStart, DecodeContext, ForwardedMessage, RecordsWanted, Stopped};
 use super::nested::NestedMessage;
@@ -15,17 +15,16 @@ use crate::bytes::tape::{FieldId, FieldValue, Tape, is_sound};
 use crate::schema::messages::FETCH_SNAPSHOT_RESPONSE;
 use crate::schema::{FieldContent, MessageSpec, header};
 
-/// The name and the reserved id of the topic with the metadata log (Kafka's `Topic.CLUSTER_METADATA_TOPIC_NAME` and
-/// `Uuid.METADATA_TOPIC_ID`).
+/// The name of the topic with the metadata log (Kafka's `Topic.CLUSTER_METADATA_TOPIC_NAME`).
 pub const METADATA_TOPIC: &[u8] = b"__cluster_metadata";
-/// See [`METADATA_TOPIC`].
+/// The reserved id of the topic with the metadata log (Kafka's `Uuid.METADATA_TOPIC_ID`).
 pub const METADATA_TOPIC_ID: [u8; 16] = 1u128.to_be_bytes();
 
 /// The protocol type of consumer groups (Kafka's `ConsumerProtocol.PROTOCOL_TYPE`).
-const CONSUMER: &[u8] = b"consumer";
+const CONSUMER_PROTOCOL_TYPE: &[u8] = b"consumer";
 
 /// Kafka's maximum string length. Lengths had 16 bits before they became varints.
-const MAX_STRING: usize = 0x7fff;
+const MAX_STRING_LENGTH: usize = 0x7fff;
 
 /// Decodes `message` in `version` from the position of `reader`, without a context.
 ///
@@ -43,8 +42,8 @@ pub fn decode(
 /// Decodes `message` in `version` from the position of `reader`.
 ///
 /// # Errors
-/// [`Stopped`] if bytes are missing, or if a fault makes it impossible to find the next value. [`Tape::stop`] returns the
-/// position. Unless only the capture ends there, the tape also contains a note with the fault.
+/// [`Stopped`] if bytes are missing, or if a fault makes it impossible to find the next value. [`Tape::stop`] returns
+/// the position. Unless only the capture ends there, the tape also contains the fault.
 pub fn decode_with_context(
     context: &mut DecodeContext,
     message: &'static MessageSpec,
@@ -52,9 +51,9 @@ pub fn decode_with_context(
     reader: &mut ByteReader,
     tape: &mut Tape,
 ) -> Result<(), Stopped> {
-    let start = tape.len();
+    let first_event = tape.len();
     context.may_contain_secrets |= message.secret;
-    let mut walk = MessageDecoder {
+    let mut decoder = MessageDecoder {
         message: message.id,
         reader: *reader,
         tape,
@@ -63,31 +62,46 @@ pub fn decode_with_context(
         may_be_consumer: true,
         is_metadata_log: false,
     };
-    let mark = walk.tape.open(message.field_id(0), walk.reader.pos(), 0, 0);
-    let done = walk.structure(plan(message, version));
-    let refusals = walk.errors_and_throttles;
-    *reader = walk.reader;
-    tape.close_message(mark, reader.pos(), refusals);
+    let node = decoder.tape.open(message.field_id(0), decoder.reader.pos(), 0, 0);
+    let result = decoder.decode_struct(plan(message, version));
+    let errors_and_throttles = decoder.errors_and_throttles;
+    *reader = decoder.reader;
+    tape.close_message(node, reader.pos(), errors_and_throttles);
+
     if context.may_contain_secrets {
-        // Nobody knows where a header should end.
-        let is_damaged = done.is_err() || reader.remaining() > 0 || header::is_framing(message.id);
-        if is_damaged || message.configs {
-            secrets::hide(tape, start, (message, version), reader.captured(), is_damaged);
+        if message.configs {
+            secrets::hide_sensitive_configs(tape, first_event, version, reader.captured());
+        }
+        // A header has no length of its own, so there is no way to tell whether it is intact.
+        let may_be_damaged = result.is_err() || reader.remaining() > 0 || header::is_framing(message.id);
+        if may_be_damaged {
+            secrets::hide_overlong_strings(tape, first_event, message, reader.captured());
         }
     }
-    done
+    result
 }
 
+/// The length of a string or bytes, or the count of an array.
+#[derive(Clone, Copy)]
+struct DeclaredLength {
+    /// `None` for null.
+    value: Option<u32>,
+    /// The number of bytes that encode the length.
+    prefix: u8,
+}
+
+/// The state while one message is decoded.
 struct MessageDecoder<'w, 'a> {
+    /// The id of the message.
     message: u16,
     /// A local copy, which is faster. The caller's reader is updated at the end.
     reader: ByteReader<'a>,
     tape: &'w mut Tape,
     context: &'w mut DecodeContext,
-    /// The number of values that refuse something.
+    /// The number of nonzero error codes and throttle times so far.
     errors_and_throttles: u32,
-    /// False if the message names another protocol type than `consumer`. SyncGroup names none before v5, and the response to JoinGroup none
-    /// before v7. Most clients other than Java's use these versions.
+    /// False if the message has a protocol type other than `consumer`. SyncGroup has none before v5, and the JoinGroup
+    /// response none before v7. Most clients other than Java's use these versions.
     may_be_consumer: bool,
     /// Whether the following batches belong to the metadata log.
     is_metadata_log: bool,
@@ -100,48 +114,43 @@ impl<'a> HasReader<'a> for MessageDecoder<'_, 'a> {
 }
 
 impl MessageDecoder<'_, '_> {
-    /// Whether this is the message being decoded.
-    fn is_of(&self, message: &MessageSpec) -> bool {
-        self.message == message.id
-    }
-
     /// Decodes the fields of a struct.
-    fn structure(&mut self, steps: &[DecodeStep]) -> Result<(), Stopped> {
-        self.structure_inlined(steps)
+    fn decode_struct(&mut self, steps: &[DecodeStep]) -> Result<(), Stopped> {
+        self.decode_struct_inlined(steps)
     }
 
-    /// The same, without the cost of a call. Only for the loop over the elements of an array.
+    /// Decodes the fields of a struct without the cost of a call. Only for the loop over the elements of an array.
     #[inline(always)]
-    fn structure_inlined(&mut self, steps: &[DecodeStep]) -> Result<(), Stopped> {
+    fn decode_struct_inlined(&mut self, steps: &[DecodeStep]) -> Result<(), Stopped> {
         for step in steps {
-            self.value(step)?;
+            self.decode_value(step)?;
         }
         Ok(())
     }
 
     #[inline(always)]
-    fn value(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
+    fn decode_value(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let id = step.id;
         match step.encoding {
-            Encoding::Int8 => self.number(id, |[byte]: [u8; 1]| i64::from(byte as i8)),
-            Encoding::Int16 => self.number(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
-            Encoding::ErrorCode => self.error_or_throttle(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
-            Encoding::ThrottleTime => self.error_or_throttle(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
-            Encoding::Uint16 => self.number(id, |bytes| i64::from(u16::from_be_bytes(bytes))),
-            Encoding::Int32 => self.number(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
-            Encoding::Uint32 => self.number(id, |bytes| i64::from(u32::from_be_bytes(bytes))),
-            Encoding::Int64 => self.number(id, i64::from_be_bytes),
-            Encoding::Uvarint => self.varint_leaf(id).map(|_| ()),
-            Encoding::Varint => self.zigzag(id),
-            Encoding::Varlong => self.zigzag_long(id),
-            Encoding::Bool => self.boolean(id),
-            Encoding::Uuid => self.uuid(step),
+            Encoding::Int8 => self.decode_int(id, |[byte]: [u8; 1]| i64::from(byte as i8)),
+            Encoding::Int16 => self.decode_int(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
+            Encoding::ErrorCode => self.decode_error_or_throttle(id, |bytes| i64::from(i16::from_be_bytes(bytes))),
+            Encoding::ThrottleTime => self.decode_error_or_throttle(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
+            Encoding::Uint16 => self.decode_int(id, |bytes| i64::from(u16::from_be_bytes(bytes))),
+            Encoding::Int32 => self.decode_int(id, |bytes| i64::from(i32::from_be_bytes(bytes))),
+            Encoding::Uint32 => self.decode_int(id, |bytes| i64::from(u32::from_be_bytes(bytes))),
+            Encoding::Int64 => self.decode_int(id, i64::from_be_bytes),
+            Encoding::Uvarint => self.decode_unsigned_varint(id).map(drop),
+            Encoding::Varint => self.decode_varint(id),
+            Encoding::Varlong => self.decode_varlong(id),
+            Encoding::Bool => self.decode_bool(id),
+            Encoding::Uuid => self.decode_uuid(step),
             Encoding::String(LengthEncoding::Compact) => match self.reader.short_compact_string() {
-                Some(text) => self.text(step, text, 1),
-                None => self.string(step, LengthEncoding::Compact),
+                Some(text) => self.add_text(step, text, 1),
+                None => self.decode_string(step, LengthEncoding::Compact),
             },
-            Encoding::String(length) => self.string(step, length),
-            Encoding::Rest => self.rest(id),
+            Encoding::String(length) => self.decode_string(step, length),
+            Encoding::Rest => self.add_rest(id),
             // Empty values are frequent in Fetch responses.
             Encoding::Bytes(LengthEncoding::Compact) | Encoding::Records(LengthEncoding::Compact)
                 if self.reader.skip_byte_if(1) =>
@@ -150,72 +159,77 @@ impl MessageDecoder<'_, '_> {
                     .leaf(id, self.reader.pos() - 1, 1, FieldValue::Bytes { prefix: 1 });
                 Ok(())
             }
-            Encoding::Bytes(length) | Encoding::Records(length) | Encoding::Secret(length) => self.bytes(step, length),
+            Encoding::Bytes(length) | Encoding::Records(length) | Encoding::Secret(length) => {
+                self.decode_bytes(step, length)
+            }
             Encoding::Array(LengthEncoding::Compact) if self.reader.skip_byte_if(1) => {
                 self.tape.empty_node(id, self.reader.pos() - 1, 1);
                 Ok(())
             }
-            Encoding::Array(length) => self.array(step, length),
-            Encoding::NullableStruct => self.nullable(step),
+            Encoding::Array(length) => self.decode_array(step, length),
+            Encoding::NullableStruct => self.decode_nullable_struct(step),
             Encoding::Struct => {
-                let mark = self.tape.open(id, self.reader.pos(), 0, 0);
-                let done = self.structure(&step.children);
-                self.tape.close(mark, self.reader.pos());
-                done
+                let node = self.tape.open(id, self.reader.pos(), 0, 0);
+                let result = self.decode_struct(&step.children);
+                self.tape.close(node, self.reader.pos());
+                result
             }
-            Encoding::Tags => self.tagged_section(step),
+            Encoding::Tags => self.decode_tagged_section(step),
         }
     }
 
     /// Decodes a tagged field section. It is usually empty.
     #[inline(always)]
-    fn tagged_section(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
+    fn decode_tagged_section(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        match self.reader.skip_byte_if(0) {
-            true => {
-                self.tape.empty_node(header::TAGGED_FIELDS, at, 1);
-                Ok(())
-            }
-            false => self.tagged_fields(&step.children),
+        if self.reader.skip_byte_if(0) {
+            self.tape.empty_node(header::TAGGED_FIELDS, at, 1);
+            return Ok(());
         }
+        self.decode_nonempty_tagged_section(&step.children)
     }
 
     #[inline(always)]
-    fn number<const N: usize>(&mut self, id: FieldId, read: impl Fn([u8; N]) -> i64) -> Result<(), Stopped> {
+    fn decode_int<const N: usize>(&mut self, id: FieldId, from_bytes: impl Fn([u8; N]) -> i64) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let value = read(self.take(id)?);
+        let value = from_bytes(self.read_array(id)?);
         self.tape.leaf(id, at, N as u32, FieldValue::Int(value));
         Ok(())
     }
 
-    /// Decodes a number that refuses something if it is not 0.
+    /// Decodes an error code or a throttle time, and counts it if it is not 0.
     #[inline(always)]
-    fn error_or_throttle<const N: usize>(&mut self, id: FieldId, read: impl Fn([u8; N]) -> i64) -> Result<(), Stopped> {
+    fn decode_error_or_throttle<const N: usize>(
+        &mut self,
+        id: FieldId,
+        from_bytes: impl Fn([u8; N]) -> i64,
+    ) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let value = read(self.take(id)?);
-        self.errors_and_throttles += u32::from(value != 0);
+        let value = from_bytes(self.read_array(id)?);
+        if value != 0 {
+            self.errors_and_throttles += 1;
+        }
         self.tape.leaf(id, at, N as u32, FieldValue::Int(value));
         Ok(())
     }
 
     #[inline(always)]
-    fn uuid(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
+    fn decode_uuid(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        match self.reader.bytes(16) {
-            Ok(uuid) => {
-                self.tape.leaf(step.id, at, 16, FieldValue::Uuid);
-                if step.has_content {
-                    self.record_context(step, uuid);
-                }
-                Ok(())
-            }
-            Err(halt) => self.stop(step.id, halt),
+        let uuid = match self.reader.bytes(16) {
+            Ok(uuid) => uuid,
+            Err(reason) => return self.stop(step.id, reason),
+        };
+        self.tape.leaf(step.id, at, 16, FieldValue::Uuid);
+        if step.has_content {
+            self.record_context(step, uuid);
         }
+        Ok(())
     }
 
-    fn boolean(&mut self, id: FieldId) -> Result<(), Stopped> {
+    fn decode_bool(&mut self, id: FieldId) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let [byte] = self.take(id)?;
+        let [byte] = self.read_array(id)?;
         self.tape.leaf(id, at, 1, FieldValue::Bool(byte));
         if byte > 1 {
             self.tape.add_fault(id, at, 1, Fault::OddBool { byte });
@@ -224,44 +238,126 @@ impl MessageDecoder<'_, '_> {
     }
 
     /// Decodes a nullable struct. It starts with an extra byte, which is negative for null (Kafka's generated `read`).
-    fn nullable(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
+    fn decode_nullable_struct(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let [present] = self.take(step.id)?;
+        let [present] = self.read_array(step.id)?;
         if (present as i8) < 0 {
-            return self.null(step, at, 1);
+            return self.add_null(step, at, 1);
         }
-        let mark = self.tape.open(step.id, at, 1, 0);
-        let done = self.structure(&step.children);
-        self.tape.close(mark, self.reader.pos());
-        done
+        let node = self.tape.open(step.id, at, 1, 0);
+        let result = self.decode_struct(&step.children);
+        self.tape.close(node, self.reader.pos());
+        result
     }
 
-    /// Decodes bytes after their length. As a part of [`MessageDecoder::value`], it would make all other values slower.
+    /// Decodes length-prefixed bytes. Inlined into [`Self::decode_value`], this would slow down all other values.
     #[inline(never)]
-    fn bytes(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
-        let id = step.id;
+    fn decode_bytes(&mut self, step: &DecodeStep, encoding: LengthEncoding) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let (len, prefix) = match self.length(step, length)? {
-            (Some(len), prefix) => (len, prefix),
-            (None, prefix) => return self.null(step, at, prefix),
+        let DeclaredLength { value, prefix } = self.read_length(step, encoding)?;
+        let Some(len) = value else {
+            return self.add_null(step, at, prefix);
         };
-        if matches!(step.encoding, Encoding::Records(_)) && self.batches(id, at, prefix, len) {
-            return Ok(());
-        }
-        if step.has_content && self.holds(step, at, prefix, len) {
-            return Ok(());
-        }
-        match self.reader.bytes(u64::from(len)) {
-            Ok(_) => {
-                self.tape.leaf(
-                    id,
-                    at,
-                    u32::from(prefix) + len,
-                    FieldValue::raw(prefix, self.may_be_secret(step)),
-                );
-                Ok(())
+
+        // The content is only decoded if all of it was captured.
+        if len > 0 && len <= self.reader.captured_remaining() {
+            if matches!(step.encoding, Encoding::Records(_)) && self.try_decode_batches(step.id, at, prefix, len) {
+                return Ok(());
             }
-            Err(_) => self.stop_at_truncated_value(id, at, prefix, len),
+            if step.has_content && self.try_decode_nested(step, at, prefix, len) {
+                return Ok(());
+            }
+        }
+
+        if self.reader.bytes(u64::from(len)).is_err() {
+            return self.stop_at_truncated_value(step.id, at, prefix, len);
+        }
+        let value = FieldValue::raw(prefix, self.may_be_secret(step));
+        self.tape.leaf(step.id, at, u32::from(prefix) + len, value);
+        Ok(())
+    }
+
+    /// Decodes the next `len` bytes as record batches. Returns false, and reads nothing, if the records are not needed.
+    fn try_decode_batches(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> bool {
+        let wanted = (self.context.records_wanted)();
+        match wanted {
+            RecordsWanted::Nothing => return false,
+            RecordsWanted::Metadata if !self.is_metadata_log => return false,
+            RecordsWanted::Metadata | RecordsWanted::Faults | RecordsWanted::All => {}
+        }
+
+        let first_event = self.tape.len();
+        let node = self.tape.open(id, at, prefix, 0);
+        let content = self.reader.limited(len);
+        let mut batches = BatchDecoder::new(content, self.tape, wanted, self.is_metadata_log, decode_with_context);
+        if self.message == FETCH_SNAPSHOT_RESPONSE.id {
+            // Without information about the chunk, assume that the start of the first batch is missing.
+            let start = self
+                .context
+                .chunk
+                .take()
+                .unwrap_or(ChunkStart::Part(BatchPart::Unknown));
+            batches.decode_snapshot_chunk(start);
+        } else {
+            batches.decode_batches();
+        }
+        let end = batches.pos();
+        self.tape.close(node, end);
+
+        // In the other cases, keys and values are not displayed, or are hidden anyway.
+        if wanted == RecordsWanted::All && !self.is_metadata_log {
+            connect::hide_secrets(self.tape, first_event, self.reader.captured());
+        }
+        // Cannot fail, because all bytes were captured.
+        let _ = self.reader.bytes(u64::from(len));
+        true
+    }
+
+    /// Decodes the next `len` bytes as a nested message. Returns false, and reads nothing, unless they match exactly.
+    fn try_decode_nested(&mut self, step: &DecodeStep, at: u32, prefix: u8, len: u32) -> bool {
+        let first_event = self.tape.len();
+        let mut content = self.reader.limited(len);
+        let node = self.tape.open(step.id, at, prefix, 0);
+
+        let is_decoded = self.decode_nested(step.content(), &mut content);
+        let matches = is_decoded && content.remaining() == 0 && is_sound(&self.tape.events()[first_event..]);
+        if !matches {
+            self.tape.rewind(first_event);
+            return false;
+        }
+
+        self.tape.close(node, content.pos());
+        // Cannot fail, because all bytes were captured.
+        let _ = self.reader.bytes(u64::from(len));
+        true
+    }
+
+    /// Decodes the kind of nested message that the schema expects in a field. Returns whether that succeeded.
+    fn decode_nested(&mut self, content: FieldContent, reader: &mut ByteReader) -> bool {
+        let nested = NestedMessage {
+            reader,
+            tape: self.tape,
+            decode_message: decode_with_context,
+            may_contain_secrets: self.context.may_contain_secrets,
+        };
+        match content {
+            FieldContent::Request | FieldContent::Response if self.context.is_nested => false,
+            FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
+                false
+            }
+            FieldContent::Versioned(message) => nested.decode_versioned(message),
+            FieldContent::OfConsumer(message) => self.may_be_consumer && nested.decode_consumer_protocol(message),
+            FieldContent::Request => {
+                self.context.forwarded = nested.decode_request();
+                self.context.forwarded.is_some()
+            }
+            FieldContent::Response => {
+                self.context.forwarded = match self.context.forwarded_api {
+                    Some((key, version)) => nested.decode_response(key, version),
+                    None => None,
+                };
+                self.context.forwarded.is_some()
+            }
         }
     }
 
@@ -274,36 +370,36 @@ impl MessageDecoder<'_, '_> {
         }
     }
 
-    /// The value does not fit as a whole, so decoding stops at its start.
+    /// Stops decoding at the start of a length-prefixed value whose content is incomplete.
     #[cold]
     fn stop_at_truncated_value(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> Result<(), Stopped> {
         self.reader.rewind(at);
-        let halt = self.reader.shortage(u64::from(prefix) + u64::from(len));
-        self.stop(id, halt)
+        let reason = self.reader.shortage(u64::from(prefix) + u64::from(len));
+        self.stop(id, reason)
     }
 
-    fn string(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
+    fn decode_string(&mut self, step: &DecodeStep, encoding: LengthEncoding) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let (len, prefix) = match self.length(step, length)? {
-            (Some(len), prefix) => (len, prefix),
-            (None, prefix) => return self.null(step, at, prefix),
+        let DeclaredLength { value, prefix } = self.read_length(step, encoding)?;
+        let Some(len) = value else {
+            return self.add_null(step, at, prefix);
         };
         match self.reader.bytes(u64::from(len)) {
-            Ok(text) => self.text(step, text, prefix),
+            Ok(text) => self.add_text(step, text, prefix),
             Err(_) => self.stop_at_truncated_value(step.id, at, prefix, len),
         }
     }
 
     /// Adds a string that was read together with its length.
     #[inline(always)]
-    fn text(&mut self, step: &DecodeStep, text: &[u8], prefix: u8) -> Result<(), Stopped> {
+    fn add_text(&mut self, step: &DecodeStep, text: &[u8], prefix: u8) -> Result<(), Stopped> {
         let len = u32::from(prefix) + text.len() as u32;
         let at = self.reader.pos() - len;
         self.tape.leaf(step.id, at, len, FieldValue::Text { prefix });
         if step.has_content {
             self.record_context(step, text);
         }
-        if text.len() > MAX_STRING || !is_ascii(text) {
+        if text.len() > MAX_STRING_LENGTH || !is_ascii(text) {
             self.add_text_faults(step.id, at, prefix, text);
         }
         Ok(())
@@ -313,19 +409,19 @@ impl MessageDecoder<'_, '_> {
     #[inline(never)]
     fn record_context(&mut self, step: &DecodeStep, value: &[u8]) {
         match step.content() {
-            FieldContent::ProtocolType => self.may_be_consumer = value == CONSUMER,
+            FieldContent::ProtocolType => self.may_be_consumer = value == CONSUMER_PROTOCOL_TYPE,
             FieldContent::TopicName => self.is_metadata_log = value == METADATA_TOPIC,
             FieldContent::TopicId => self.is_metadata_log = value == METADATA_TOPIC_ID,
             _ => {}
         }
     }
 
-    /// Adds notes for a string that is too long or not valid UTF-8.
+    /// Adds faults for a string that is too long or not valid UTF-8.
     #[cold]
     fn add_text_faults(&mut self, id: FieldId, at: u32, prefix: u8, text: &[u8]) {
         let prefix = u32::from(prefix);
         let len = text.len() as u32;
-        if text.len() > MAX_STRING {
+        if text.len() > MAX_STRING_LENGTH {
             self.tape.add_fault(id, at, prefix, Fault::StringTooLong { len });
         }
         if std::str::from_utf8(text).is_err() {
@@ -333,139 +429,148 @@ impl MessageDecoder<'_, '_> {
         }
     }
 
+    /// Adds all remaining bytes undecoded.
     #[inline(never)]
-    fn rest(&mut self, id: FieldId) -> Result<(), Stopped> {
+    fn add_rest(&mut self, id: FieldId) -> Result<(), Stopped> {
         let at = self.reader.pos();
         let len = self.reader.remaining();
-        match self.reader.bytes(u64::from(len)) {
-            Ok(_) => self
-                .tape
-                .leaf(id, at, len, FieldValue::raw(0, self.context.may_contain_secrets)),
-            Err(halt) => return self.stop(id, halt),
+        if let Err(reason) = self.reader.bytes(u64::from(len)) {
+            return self.stop(id, reason);
         }
+        self.tape
+            .leaf(id, at, len, FieldValue::raw(0, self.context.may_contain_secrets));
         Ok(())
     }
 
-    fn array(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(), Stopped> {
-        let id = step.id;
+    fn decode_array(&mut self, step: &DecodeStep, encoding: LengthEncoding) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let (count, prefix) = match self.length(step, length)? {
-            (Some(count), prefix) => (count, prefix),
-            (None, prefix) => return self.null(step, at, prefix),
+        let DeclaredLength { value, prefix } = self.read_length(step, encoding)?;
+        let Some(count) = value else {
+            return self.add_null(step, at, prefix);
         };
-        let mark = self.tape.open(id, at, prefix, count);
+        let node = self.tape.open(step.id, at, prefix, count);
+
         // Like Kafka, reject a count that is larger than the number of bytes left.
         let left = self.reader.remaining();
-        let fits = count <= left;
-        let done = if fits {
-            self.elements(&step.children, count)
-        } else {
-            Ok(())
-        };
-        self.tape.close(mark, self.reader.pos());
-        if fits {
-            done
-        } else {
-            self.stop(
-                id,
-                StopReason::Fault(Fault::CountTooLarge {
-                    count: u64::from(count),
-                    left,
-                }),
-            )
+        if count > left {
+            self.tape.close(node, self.reader.pos());
+            let fault = Fault::CountTooLarge {
+                count: u64::from(count),
+                left,
+            };
+            return self.stop(step.id, StopReason::Fault(fault));
         }
+
+        let result = self.decode_elements(&step.children, count);
+        self.tape.close(node, self.reader.pos());
+        result
     }
 
-    fn elements(&mut self, inside: &[DecodeStep], count: u32) -> Result<(), Stopped> {
-        let [element] = inside else { return Ok(()) };
+    /// Decodes the elements of an array. `children` is the single step that describes an element.
+    fn decode_elements(&mut self, children: &[DecodeStep], count: u32) -> Result<(), Stopped> {
+        let [element] = children else { return Ok(()) };
+        // One loop serves structs and plain values, so that the decoder of values is inlined only once.
         let is_struct = element.encoding == Encoding::Struct;
-        let steps = if is_struct { &*element.children } else { inside };
+        let steps = if is_struct { &*element.children } else { children };
         for index in 0..count {
             self.check_event_limit(element.id)?;
-            let mark = is_struct.then(|| self.tape.open(element.id, self.reader.pos(), 0, index));
-            let done = self.structure_inlined(steps);
-            if let Some(mark) = mark {
-                self.tape.close(mark, self.reader.pos());
+            let mut node = None;
+            if is_struct {
+                node = Some(self.tape.open(element.id, self.reader.pos(), 0, index));
             }
-            done?;
+            let result = self.decode_struct_inlined(steps);
+            if let Some(node) = node {
+                self.tape.close(node, self.reader.pos());
+            }
+            result?;
         }
         Ok(())
     }
 
     /// Decodes a tagged field section (KIP-482): a count, then tag, size and value of each field.
-    fn tagged_fields(&mut self, known: &[DecodeStep]) -> Result<(), Stopped> {
+    fn decode_nonempty_tagged_section(&mut self, known: &[DecodeStep]) -> Result<(), Stopped> {
         let id = header::TAGGED_FIELDS;
         let at = self.reader.pos();
-        let count = self.varint(id)?;
-        let mark = self.tape.open(id, at, (self.reader.pos() - at) as u8, count);
-        let done = self.each_tagged_field(known, count);
-        self.tape.close(mark, self.reader.pos());
-        done
+        let count = self.read_unsigned_varint(id)?;
+        let node = self.tape.open(id, at, (self.reader.pos() - at) as u8, count);
+        let result = self.decode_tagged_fields(known, count);
+        self.tape.close(node, self.reader.pos());
+        result
     }
 
-    fn each_tagged_field(&mut self, all_known: &[DecodeStep], count: u32) -> Result<(), Stopped> {
-        let mut before = None;
+    fn decode_tagged_fields(&mut self, known_fields: &[DecodeStep], count: u32) -> Result<(), Stopped> {
+        let mut previous_tag = None;
         for index in 0..count {
             self.check_event_limit(header::TAGGED_FIELD)?;
             let at = self.reader.pos();
-            let tag = self.varint(header::TAG)?;
-            let known = all_known.iter().find(|step| step.tag == Some(tag));
-            let mark = known
-                .is_none()
-                .then(|| self.tape.open(header::TAGGED_FIELD, at, 0, index));
+            let tag = self.read_unsigned_varint(header::TAG)?;
             let len = self.reader.pos() - at;
+
+            // Only an unknown field gets a node for its tag, size and data.
+            let known = known_fields.iter().find(|step| step.tag == Some(tag));
+            let node = match known {
+                Some(_) => None,
+                None => Some(self.tape.open(header::TAGGED_FIELD, at, 0, index)),
+            };
             self.tape.leaf(header::TAG, at, len, FieldValue::Int(i64::from(tag)));
-            if let Some(before) = before.replace(tag).filter(|before| tag <= *before) {
-                self.tape
-                    .add_fault(header::TAG, at, len, Fault::TagOrder { tag, before });
+            if let Some(before) = previous_tag {
+                if tag <= before {
+                    self.tape
+                        .add_fault(header::TAG, at, len, Fault::TagOrder { tag, before });
+                }
             }
-            let done = self.tagged_value(known);
-            if let Some(mark) = mark {
-                self.tape.close(mark, self.reader.pos());
+            previous_tag = Some(tag);
+
+            let result = self.decode_tagged_value(known);
+            if let Some(node) = node {
+                self.tape.close(node, self.reader.pos());
             }
-            done?;
+            result?;
         }
         Ok(())
     }
 
     /// Decodes size and value of a tagged field.
-    fn tagged_value(&mut self, known: Option<&DecodeStep>) -> Result<(), Stopped> {
-        let size = self.varint_leaf(header::TAG_SIZE)?;
+    fn decode_tagged_value(&mut self, known: Option<&DecodeStep>) -> Result<(), Stopped> {
+        let size = self.decode_unsigned_varint(header::TAG_SIZE)?;
         if size > self.reader.remaining() {
-            let halt = self.reader.shortage(u64::from(size));
-            return self.stop(header::TAG_DATA, halt);
+            let reason = self.reader.shortage(u64::from(size));
+            return self.stop(header::TAG_DATA, reason);
         }
-        self.with_limit(size, |part| match known {
-            Some(step) => part.known_tagged_field(step),
-            None => part.rest(header::TAG_DATA),
+        self.with_limit(size, |decoder| match known {
+            Some(step) => decoder.decode_known_tagged_field(step),
+            None => decoder.add_rest(header::TAG_DATA),
         })
     }
 
-    fn known_tagged_field(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
-        self.structure(std::slice::from_ref(step))?;
+    fn decode_known_tagged_field(&mut self, step: &DecodeStep) -> Result<(), Stopped> {
+        self.decode_struct(std::slice::from_ref(step))?;
         let left = self.reader.remaining();
         if left > 0 {
             self.tape
                 .add_fault(step.id, self.reader.pos(), left, Fault::TagSize { left });
-            self.rest(header::UNDECODED)?;
+            self.add_rest(header::UNDECODED)?;
         }
         Ok(())
     }
 
-    /// Reads the length of a string or bytes, or the count of an array. Returns `None` for null, and the size of the encoding.
+    /// Reads the length of a string or bytes, or the count of an array.
     #[inline(always)]
-    fn length(&mut self, step: &DecodeStep, length: LengthEncoding) -> Result<(Option<u32>, u8), Stopped> {
-        match length {
+    fn read_length(&mut self, step: &DecodeStep, encoding: LengthEncoding) -> Result<DeclaredLength, Stopped> {
+        match encoding {
             LengthEncoding::Compact => match self.reader.short_varint() {
-                Some(value) => Ok((value.checked_sub(1), 1)),
-                None => self.long_length(step),
+                Some(encoded) => Ok(DeclaredLength {
+                    value: encoded.checked_sub(1),
+                    prefix: 1,
+                }),
+                None => self.read_long_compact_length(step),
             },
             LengthEncoding::Int16 => {
-                let length = i16::from_be_bytes(self.take(step.id)?);
+                let length = i16::from_be_bytes(self.read_array(step.id)?);
                 Ok(self.signed_length(step.id, i32::from(length), 2))
             }
             LengthEncoding::Int32 => {
-                let length = i32::from_be_bytes(self.take(step.id)?);
+                let length = i32::from_be_bytes(self.read_array(step.id)?);
                 Ok(self.signed_length(step.id, length, 4))
             }
         }
@@ -473,33 +578,40 @@ impl MessageDecoder<'_, '_> {
 
     /// Reads a compact length of more than one byte.
     #[inline(never)]
-    fn long_length(&mut self, step: &DecodeStep) -> Result<(Option<u32>, u8), Stopped> {
+    fn read_long_compact_length(&mut self, step: &DecodeStep) -> Result<DeclaredLength, Stopped> {
         let at = self.reader.pos();
-        let value = self.long_varint(step.id)?;
+        let encoded = self.read_long_varint(step.id)?;
         let prefix = (self.reader.pos() - at) as u8;
+
         // Kafka calculates with signed 32-bit numbers, and every negative length is null.
-        let length = value.wrapping_sub(1) as i32;
+        let length = encoded.wrapping_sub(1) as i32;
         if length < -1 && step.nullable {
             self.tape
                 .add_fault(step.id, at, u32::from(prefix), Fault::NegativeLength { length });
-            return Ok((None, prefix));
+            return Ok(DeclaredLength { value: None, prefix });
         }
-        Ok((value.checked_sub(1), prefix))
+        Ok(DeclaredLength {
+            value: encoded.checked_sub(1),
+            prefix,
+        })
     }
 
-    /// Every negative length is null in Kafka.
-    fn signed_length(&mut self, id: FieldId, length: i32, prefix: u8) -> (Option<u32>, u8) {
+    /// Interprets an int16 or int32 length that has just been read. Kafka takes every negative length for null.
+    fn signed_length(&mut self, id: FieldId, length: i32, prefix: u8) -> DeclaredLength {
         if length < -1 {
             let len = u32::from(prefix);
             self.tape
                 .add_fault(id, self.reader.pos() - len, len, Fault::NegativeLength { length });
         }
-        (u32::try_from(length).ok(), prefix)
+        DeclaredLength {
+            value: u32::try_from(length).ok(),
+            prefix,
+        }
     }
 
     /// Adds a null value. Kafka rejects the message if null is not allowed, but decoding can continue after it.
     #[inline(never)]
-    fn null(&mut self, step: &DecodeStep, at: u32, prefix: u8) -> Result<(), Stopped> {
+    fn add_null(&mut self, step: &DecodeStep, at: u32, prefix: u8) -> Result<(), Stopped> {
         self.tape.leaf(step.id, at, u32::from(prefix), FieldValue::Null);
         if !step.nullable {
             self.tape
@@ -509,63 +621,66 @@ impl MessageDecoder<'_, '_> {
     }
 
     /// Decodes a signed varint in zigzag encoding.
-    fn zigzag(&mut self, id: FieldId) -> Result<(), Stopped> {
+    fn decode_varint(&mut self, id: FieldId) -> Result<(), Stopped> {
         let at = self.reader.pos();
-        let value = zigzag_decode(self.varint(id)?);
+        let value = zigzag_decode(self.read_unsigned_varint(id)?);
         self.tape
             .leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
         Ok(())
     }
 
-    fn zigzag_long(&mut self, id: FieldId) -> Result<(), Stopped> {
+    fn decode_varlong(&mut self, id: FieldId) -> Result<(), Stopped> {
         let at = self.reader.pos();
         match self.reader.varlong() {
             Ok(value) => {
                 self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value));
                 Ok(())
             }
-            Err(halt) => self.stop(id, halt),
+            Err(reason) => self.stop(id, reason),
         }
     }
 
-    fn varint_leaf(&mut self, id: FieldId) -> Result<u32, Stopped> {
+    /// Decodes an unsigned varint, and returns it.
+    fn decode_unsigned_varint(&mut self, id: FieldId) -> Result<u32, Stopped> {
         let at = self.reader.pos();
-        let value = self.varint(id)?;
+        let value = self.read_unsigned_varint(id)?;
         self.tape
             .leaf(id, at, self.reader.pos() - at, FieldValue::Int(i64::from(value)));
         Ok(value)
     }
 
+    /// Reads an unsigned varint without adding it to the tape.
     #[inline(always)]
-    fn varint(&mut self, id: FieldId) -> Result<u32, Stopped> {
+    fn read_unsigned_varint(&mut self, id: FieldId) -> Result<u32, Stopped> {
         match self.reader.short_varint() {
             Some(value) => Ok(value),
-            None => self.long_varint(id),
+            None => self.read_long_varint(id),
         }
     }
 
     #[inline(never)]
-    fn long_varint(&mut self, id: FieldId) -> Result<u32, Stopped> {
+    fn read_long_varint(&mut self, id: FieldId) -> Result<u32, Stopped> {
         match self.reader.varint() {
             Ok(varint) => {
-                if let Some(oddity) = varint.fault {
+                if let Some(fault) = varint.fault {
                     let len = u32::from(varint.len);
-                    self.tape.add_fault(id, self.reader.pos() - len, len, oddity);
+                    self.tape.add_fault(id, self.reader.pos() - len, len, fault);
                 }
                 Ok(varint.value)
             }
-            Err(halt) => self.stop(id, halt),
+            Err(reason) => self.stop(id, reason),
         }
     }
 
     #[inline(always)]
-    fn take<const N: usize>(&mut self, id: FieldId) -> Result<[u8; N], Stopped> {
+    fn read_array<const N: usize>(&mut self, id: FieldId) -> Result<[u8; N], Stopped> {
         match self.reader.array() {
             Ok(bytes) => Ok(bytes),
-            Err(halt) => self.stop(id, halt),
+            Err(reason) => self.stop(id, reason),
         }
     }
 
+    /// Stops decoding if the tape is full. Within a record, the batch decoder raises the limit instead.
     fn check_event_limit(&mut self, id: FieldId) -> Result<(), Stopped> {
         if self.tape.is_full() && !self.context.is_record {
             self.tape.raise_event_limit(self.reader.pos());
@@ -576,13 +691,13 @@ impl MessageDecoder<'_, '_> {
         Ok(())
     }
 
-    /// Stops decoding at the current value. A fault gets a note that covers all remaining bytes. These are shown undecoded, so
-    /// that the surrounding nodes contain them.
+    /// Stops decoding at the current value. A fault covers all remaining bytes. These are added undecoded, so that the
+    /// surrounding nodes contain them.
     #[cold]
-    fn stop<T>(&mut self, id: FieldId, why: StopReason) -> Result<T, Stopped> {
+    fn stop<T>(&mut self, id: FieldId, reason: StopReason) -> Result<T, Stopped> {
         let at = self.reader.pos();
-        self.tape.record_stop(at, why);
-        if let StopReason::Fault(fault) = why {
+        self.tape.record_stop(at, reason);
+        if let StopReason::Fault(fault) = reason {
             self.tape.add_fault(id, at, self.reader.remaining(), fault);
             add_undecoded(
                 &mut self.reader,
@@ -595,139 +710,37 @@ impl MessageDecoder<'_, '_> {
     }
 }
 
-impl MessageDecoder<'_, '_> {
-    /// Decodes the content of the next `len` bytes. Returns false, and reads nothing, if it does not match.
-    fn holds(&mut self, step: &DecodeStep, at: u32, prefix: u8, len: u32) -> bool {
-        if len == 0 || u64::from(len) > u64::from(self.reader.captured_remaining()) {
-            return false;
-        }
-        let before = self.tape.len();
-        let mut inside = self.reader.limited(len);
-        let mark = self.tape.open(step.id, at, prefix, 0);
-        let fits = self.inside(step.content(), &mut inside)
-            && inside.remaining() == 0
-            && is_sound(&self.tape.events()[before..]);
-        if fits {
-            self.tape.close(mark, inside.pos());
-            // Cannot fail, because all bytes were captured.
-            let _ = self.reader.bytes(u64::from(len));
-        } else {
-            self.tape.rewind(before);
-        }
-        fits
-    }
-
-    fn inside(&mut self, holds: FieldContent, reader: &mut ByteReader) -> bool {
-        let inside = NestedMessage {
-            secret: self.context.may_contain_secrets,
-            reader,
-            tape: self.tape,
-            decode_message: decode_with_context,
-        };
-        match holds {
-            FieldContent::Request | FieldContent::Response if self.context.is_nested => false,
-            FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
-                false
-            }
-            FieldContent::Versioned(message) => inside.versioned(message),
-            FieldContent::OfConsumer(message) => self.may_be_consumer && inside.of_consumer(message),
-            FieldContent::Request => {
-                self.context.forwarded = inside.request();
-                self.context.forwarded.is_some()
-            }
-            FieldContent::Response => {
-                self.context.forwarded = self.context.forwarded_api.and_then(|api| inside.response(api));
-                self.context.forwarded.is_some()
-            }
-        }
-    }
-}
-
-impl MessageDecoder<'_, '_> {
-    /// Decodes the batches in the next `len` bytes. Returns false, and reads nothing, if nobody needs the records or if they
-    /// were not captured completely.
-    fn batches(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> bool {
-        if len == 0 || len > self.reader.captured_remaining() {
-            return false;
-        }
-        let wanted = (self.context.records_wanted)();
-        match wanted {
-            RecordsWanted::Nothing => return false,
-            RecordsWanted::Metadata if !self.is_metadata_log => return false,
-            RecordsWanted::Metadata | RecordsWanted::Faults | RecordsWanted::All => {}
-        }
-        let inside = self.reader.limited(len);
-        let start = self.tape.len();
-        let mark = self.tape.open(id, at, prefix, 0);
-        // Without information about the chunk, assume that the start of the first batch is missing.
-        let is_snapshot = self.is_of(&FETCH_SNAPSHOT_RESPONSE);
-        let chunk = is_snapshot.then(|| {
-            self.context
-                .chunk
-                .take()
-                .unwrap_or(ChunkStart::Part(BatchPart::Unknown))
-        });
-        let mut batches = BatchDecoder {
-            reader: inside,
-            tape: self.tape,
-            decode_message: decode_with_context,
-            wanted,
-            of_metadata: self.is_metadata_log,
-            unpacked: None,
-            is_chunk: chunk.is_some(),
-        };
-        match chunk {
-            Some(chunk) => batches.chunk(chunk),
-            None => batches.all(),
-        }
-        let end = batches.reader.pos();
-        self.tape.close(mark, end);
-        // Otherwise, nobody sees keys and values, or they are hidden anyway.
-        if wanted == RecordsWanted::All && !self.is_metadata_log {
-            connect::hide_secrets(self.tape, start, self.reader.captured());
-        }
-        // Cannot fail, because all bytes were captured.
-        let _ = self.reader.bytes(u64::from(len));
-        true
-    }
-}
-
-/// The same as `text.is_ascii()`, but faster for short strings.
+/// Equivalent to `text.is_ascii()`, but faster for short strings.
 #[inline(always)]
 fn is_ascii(text: &[u8]) -> bool {
-    const HIGHEST_BITS: u64 = 0x8080_8080_8080_8080;
-    let is_plain = |eight: &[u8; 8]| u64::from_ne_bytes(*eight) & HIGHEST_BITS == 0;
-    match text.last_chunk() {
-        Some(last) => {
-            text.chunks_exact(8)
-                .all(|eight| eight.first_chunk().is_some_and(is_plain))
-                && is_plain(last)
-        }
-        None => text.iter().fold(0, |all, byte| all | byte) < 0x80,
-    }
+    const HIGH_BITS: u64 = 0x8080_8080_8080_8080;
+    let is_ascii_word = |word: &[u8; 8]| u64::from_ne_bytes(*word) & HIGH_BITS == 0;
+    let Some(last_word) = text.last_chunk() else {
+        return text.iter().fold(0, |bits, byte| bits | byte) < 0x80;
+    };
+    // The last word may overlap the others. It covers the bytes that `chunks_exact` leaves over.
+    let mut words = text.chunks_exact(8);
+    words.all(|word| word.first_chunk().is_some_and(is_ascii_word)) && is_ascii_word(last_word)
 }
 
-/// Shows the remaining captured bytes undecoded, or only their number if they may be secret. They may be records, so they are searched
-/// for secrets if somebody looks at records.
+/// Adds the remaining captured bytes undecoded, or hidden if they may be secret. The bytes may be records, so they are
+/// searched for Kafka Connect secrets if records are displayed.
 pub(crate) fn add_undecoded(
     reader: &mut ByteReader,
     tape: &mut Tape,
     may_be_secret: bool,
-    records: fn() -> RecordsWanted,
+    records_wanted: fn() -> RecordsWanted,
 ) {
     let at = reader.pos();
-    let captured = reader.captured_remaining();
-    let rest = reader.rest();
-    if captured > 0 && reader.bytes(u64::from(captured)).is_ok() {
-        let may_be_secret = may_be_secret || records() == RecordsWanted::All && connect::may_contain_secret(rest);
-        tape.leaf(header::UNDECODED, at, captured, FieldValue::raw(0, may_be_secret));
+    let len = reader.captured_remaining();
+    let bytes = reader.rest();
+    if len > 0 && reader.bytes(u64::from(len)).is_ok() {
+        let is_hidden = may_be_secret || (records_wanted() == RecordsWanted::All && connect::may_contain_secret(bytes));
+        tape.leaf(header::UNDECODED, at, len, FieldValue::raw(0, is_hidden));
     }
-    if reader.remaining() > 0 {
-        tape.record_stop(
-            reader.pos(),
-            StopReason::NotCaptured {
-                needs: reader.remaining(),
-            },
-        );
+
+    let needs = reader.remaining();
+    if needs > 0 {
+        tape.record_stop(reader.pos(), StopReason::NotCaptured { needs });
     }
 }

@@ -1,4 +1,4 @@
-//! Decodes bytes according to the schema. The result is a tape of events.
+//! Decodes the bytes of a PDU according to the schema. The result is a [tape](crate::bytes::tape) of events.
 
 pub mod compression;
 mod connect;

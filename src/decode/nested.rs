@@ -1,5 +1,5 @@
-//! Decodes messages that are nested in the bytes of other messages: requests and responses in an Envelope, the principal of the
-//! sender, and the data that consumers exchange when they join a group.
+//! Decodes messages that are nested in the bytes of other messages: requests and responses in an Envelope, the
+//! principal of the sender, and the subscriptions and assignments that consumers exchange when they join a group.
 //!
 //! A nested message is only shown if it matches the bytes completely. Otherwise, the bytes stay undecoded.
 
@@ -9,74 +9,94 @@ use crate::bytes::tape::Tape;
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER, VERSIONED};
 use crate::schema::{self, MessageSpec, header};
 
-/// The bytes of a nested message.
-pub(super) struct NestedMessage<'i, 'a> {
-    pub(super) reader: &'i mut ByteReader<'a>,
-    pub(super) tape: &'i mut Tape,
+/// Decodes one nested message. After a failure, the caller must rewind the tape.
+pub(super) struct NestedMessage<'d, 'a> {
+    /// A reader that is limited to the nested message.
+    pub(super) reader: &'d mut ByteReader<'a>,
+    pub(super) tape: &'d mut Tape,
     pub(super) decode_message: DecodeMessageFn,
     /// Whether bytes that cannot be decoded may be secret.
-    pub(super) secret: bool,
+    pub(super) may_contain_secrets: bool,
 }
 
 impl NestedMessage<'_, '_> {
-    /// Decodes a structure after its version.
-    pub(super) fn versioned(mut self, message: &'static MessageSpec) -> bool {
-        self.version(message).is_some_and(|version| self.read(message, version))
+    /// Decodes an int16 version and a structure of that version. Returns whether that succeeded.
+    pub(super) fn decode_versioned(mut self, message: &'static MessageSpec) -> bool {
+        let Some(version) = self.decode_version(message) else {
+            return false;
+        };
+        self.decode(message, version).is_some()
     }
 
-    /// The same for a consumer. kafka-go says version 1 and writes version 0. That works, because brokers only read version 0.
-    pub(super) fn of_consumer(mut self, message: &'static MessageSpec) -> bool {
-        let Some(version) = self.version(message) else {
+    /// Decodes the versioned subscription or assignment of a consumer. Returns whether that succeeded.
+    pub(super) fn decode_consumer_protocol(mut self, message: &'static MessageSpec) -> bool {
+        let Some(version) = self.decode_version(message) else {
             return false;
         };
         let start = *self.reader;
-        let events = self.tape.len();
-        self.read(message, version) || {
-            *self.reader = start;
-            self.tape.rewind(events);
-            self.read(message, message.versions.first)
+        let first_event = self.tape.len();
+        if self.decode(message, version).is_some() {
+            return true;
         }
+
+        // kafka-go declares version 1 and writes version 0. That works, because brokers only read version 0.
+        *self.reader = start;
+        self.tape.rewind(first_event);
+        self.decode(message, message.versions.first).is_some()
     }
 
-    /// Decodes the version before a structure, if it is a known one.
-    fn version(&mut self, message: &MessageSpec) -> Option<i16> {
+    /// Decodes the version before a structure. Returns `None` if it is missing or unknown.
+    fn decode_version(&mut self, message: &MessageSpec) -> Option<i16> {
         let mut peek = *self.reader;
-        let version = peek.array().map(i16::from_be_bytes).ok()?;
+        let version = i16::from_be_bytes(peek.array().ok()?);
         // Newer versions start like the newest known one (Kafka's `ConsumerProtocol`), but they may end differently.
-        (message.versions.contains(version) && self.read(&VERSIONED, 0)).then_some(version)
+        if !message.versions.contains(version) {
+            return None;
+        }
+        self.decode(&VERSIONED, 0)?;
+        Some(version)
     }
 
-    /// Decodes a request with its header.
-    pub(super) fn request(mut self) -> Option<ForwardedMessage> {
+    /// Decodes a request with its header. Returns `None` if its API or version is unknown, or decoding stops early.
+    pub(super) fn decode_request(mut self) -> Option<ForwardedMessage> {
         let mut peek = *self.reader;
-        let [k0, k1, v0, v1] = peek.array().ok()?;
-        let key = i16::from_be_bytes([k0, k1]);
-        let version = i16::from_be_bytes([v0, v1]);
+        let key = i16::from_be_bytes(peek.array().ok()?);
+        let version = i16::from_be_bytes(peek.array().ok()?);
         let message = schema::api(key)?.request;
-        let known =
-            message.versions.contains(version) && self.read(&REQUEST_HEADER, header::request_version(key, version));
-        (known && self.read(message, version)).then_some(ForwardedMessage {
+        if !message.versions.contains(version) {
+            return None;
+        }
+
+        self.decode(&REQUEST_HEADER, header::request_version(key, version))?;
+        self.decode(message, version)?;
+        Some(ForwardedMessage {
             api: (key, version),
             message,
         })
     }
 
-    /// Decodes the response to a request of this API and version, with its header.
-    pub(super) fn response(mut self, api: (i16, i16)) -> Option<ForwardedMessage> {
-        let (key, version) = api;
+    /// Decodes a response with its header. Returns `None` if its API or version is unknown, or decoding stops early.
+    pub(super) fn decode_response(mut self, key: i16, version: i16) -> Option<ForwardedMessage> {
         let message = schema::api(key)?.response;
-        let known =
-            message.versions.contains(version) && self.read(&RESPONSE_HEADER, header::response_version(key, version));
-        (known && self.read(message, version)).then_some(ForwardedMessage { api, message })
+        if !message.versions.contains(version) {
+            return None;
+        }
+
+        self.decode(&RESPONSE_HEADER, header::response_version(key, version))?;
+        self.decode(message, version)?;
+        Some(ForwardedMessage {
+            api: (key, version),
+            message,
+        })
     }
 
-    /// Decodes a message without further nested messages.
-    fn read(&mut self, message: &'static MessageSpec, version: i16) -> bool {
+    /// Decodes a message, but not an Envelope inside it. Returns `None` if decoding stops early.
+    fn decode(&mut self, message: &'static MessageSpec, version: i16) -> Option<()> {
         let mut context = DecodeContext {
             is_nested: true,
-            may_contain_secrets: self.secret,
+            may_contain_secrets: self.may_contain_secrets,
             ..DecodeContext::default()
         };
-        (self.decode_message)(&mut context, message, version, self.reader, self.tape).is_ok()
+        (self.decode_message)(&mut context, message, version, self.reader, self.tape).ok()
     }
 }

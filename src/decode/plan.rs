@@ -1,7 +1,8 @@
 //! The fields of a message in one version, ready for decoding.
 //!
-//! The schema lists the fields of all versions. A plan has only those of one version, with their encoding in that version. So the
-//! decoder does not have to check the versions of each field. The plans of a message are made when it is first decoded.
+//! The schema lists the fields of all versions. A plan has only those of one version, with their encoding in that
+//! version. So the decoder does not have to check the versions of each field. The plans of a message are made when it
+//! is first decoded.
 
 use std::sync::OnceLock;
 
@@ -18,7 +19,8 @@ pub(super) struct DecodeStep {
     pub(super) encoding: Encoding,
     /// Whether null is allowed.
     pub(super) nullable: bool,
-    /// Whether [`DecodeStep::content`] is more than `Nothing`.
+    /// Whether [`DecodeStep::content`] is anything but `Nothing`. Cached, because the decoder checks it for every
+    /// string.
     pub(super) has_content: bool,
     /// The tag, if it is a tagged field.
     pub(super) tag: Option<u32>,
@@ -36,7 +38,7 @@ pub(super) enum Encoding {
     ErrorCode,
     Uint16,
     Int32,
-    /// An int32 with the time for which a client must pause.
+    /// An int32 that is the throttle time of a response.
     ThrottleTime,
     Uint32,
     Int64,
@@ -74,21 +76,26 @@ impl DecodeStep {
     }
 }
 
-/// The fields of a message in a version. There are none if the version is unknown.
+/// Returns the steps that decode a message in this version. There are none if the version is unknown.
 #[inline]
 pub(super) fn plan(message: &'static MessageSpec, version: i16) -> &'static [DecodeStep] {
-    /// By message id and version. The first one is that of the oldest version.
+    /// The plans by message id, and then by version, starting with the oldest.
     static PLANS: [OnceLock<Vec<Box<[DecodeStep]>>>; MESSAGES.len()] = [const { OnceLock::new() }; MESSAGES.len()];
+
+    let plans = PLANS[usize::from(message.id)].get_or_init(|| plan_all_versions(message));
+    let Ok(index) = usize::try_from(i32::from(version) - i32::from(message.versions.first)) else {
+        return &[];
+    };
+    plans.get(index).map_or(&[], |steps| steps)
+}
+
+fn plan_all_versions(message: &'static MessageSpec) -> Vec<Box<[DecodeStep]>> {
     let Versions { first, last } = message.versions;
-    let plans = PLANS[usize::from(message.id)].get_or_init(|| {
-        // The structures around messages are the same in all versions.
-        let last = if message.versions == Versions::ALL { first } else { last };
-        (first..=last)
-            .map(|version| Planner::new(message, version).structure(message.root.children(), 0))
-            .collect()
-    });
-    let place = usize::try_from(i32::from(version) - i32::from(first)).ok();
-    place.and_then(|place| plans.get(place)).map_or(&[], |steps| steps)
+    // The framing structures are the same in all versions.
+    let last = if message.versions == Versions::ALL { first } else { last };
+    (first..=last)
+        .map(|version| Planner::new(message, version).plan_struct(message.root.children(), 0))
+        .collect()
 }
 
 /// Makes the plan of one version.
@@ -96,6 +103,7 @@ struct Planner {
     message: u16,
     version: i16,
     flexible: bool,
+    /// The ordinal of the top-level field `ThrottleTimeMs`.
     throttle_time: Option<u16>,
 }
 
@@ -109,55 +117,52 @@ impl Planner {
         }
     }
 
-    /// The fields of the struct with this ordinal. The tagged field section is the last one.
-    fn structure(&self, fields: &'static [FieldSpec], ord: u16) -> Box<[DecodeStep]> {
-        let mut next = ord + 1;
+    /// Plans the fields of the struct with the ordinal `ord`. The tagged field section comes last.
+    fn plan_struct(&self, fields: &'static [FieldSpec], ord: u16) -> Box<[DecodeStep]> {
         let mut steps = Vec::new();
         let mut tagged = Vec::new();
+        let mut field_ord = ord + 1;
         for field in fields {
             if field.versions.contains(self.version) {
                 let section = if field.tag.is_some() { &mut tagged } else { &mut steps };
-                section.push(self.step(field, next));
+                section.push(self.plan_field(field, field_ord));
             }
-            next += field.span;
+            field_ord += field.span;
         }
+
         if self.flexible {
-            let id = FieldId {
-                message: self.message,
-                ord,
-            };
-            let inside = tagged.into();
             steps.push(DecodeStep {
-                id,
+                id: FieldId {
+                    message: self.message,
+                    ord,
+                },
                 encoding: Encoding::Tags,
                 nullable: false,
                 has_content: false,
                 tag: None,
-                children: inside,
+                children: tagged.into(),
             });
         }
         steps.into()
     }
 
-    fn step(&self, field: &'static FieldSpec, ord: u16) -> DecodeStep {
+    fn plan_field(&self, field: &'static FieldSpec, ord: u16) -> DecodeStep {
         let nullable = field.nullable.contains(self.version);
-        let inside = match field.kind {
-            FieldType::Struct(fields) => self.structure(fields, ord),
-            FieldType::Array(element) => [self.step(element, ord + 1)].into(),
+        let children = match field.kind {
+            FieldType::Struct(fields) => self.plan_struct(fields, ord),
+            FieldType::Array(element) => [self.plan_field(element, ord + 1)].into(),
             _ => Box::default(),
         };
-        let id = FieldId {
-            message: self.message,
-            ord,
-        };
-        let read = self.encoding(field, ord, nullable);
         DecodeStep {
-            id,
-            encoding: read,
+            id: FieldId {
+                message: self.message,
+                ord,
+            },
+            encoding: self.encoding(field, ord, nullable),
             nullable,
             has_content: field.content != FieldContent::Nothing,
             tag: field.tag,
-            children: inside,
+            children,
         }
     }
 

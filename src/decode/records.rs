@@ -1,132 +1,1322 @@
-//! Decodes record batches (magic 2) and message sets (magic 0 and 1) in fields of type `records`, and the metadata records and
-//! control records inside them.
+//! Decodes record batches (magic 2) and message sets (magic 0 and 1) in fields of type `records`, and the metadata
+//! records and control records inside them.
 //!
-//! Each batch starts with its length. A fault in one batch therefore does not affect the next one. The last batch may be
+//! Each batch starts with its length, so a fault in one batch does not affect the next one. The last batch may be
 //! incomplete, because brokers fill a response up to a number of bytes; this is not a fault. Compressed records are
 //! decompressed into a buffer of the tape, whose size is limited.
 //!
-//! Sources: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `LegacyRecord`, `AbstractLegacyRecordBatch`, `ControlRecordUtils`,
-//! `MetadataRecordSerde` (`AbstractApiMessageSerde`).
+//! Sources: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `LegacyRecord`, `AbstractLegacyRecordBatch`,
+//! `ControlRecordUtils`, `MetadataRecordSerde` (`AbstractApiMessageSerde`).
 
-use std::collections::BTreeSet;
-
-use super::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
-use super::context::{ChunkStart, DecodeContext, DecodeMessageFn, RecordsWanted};
-use super::crc;
+pub(crate) use self::fields::{
+    COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET, RECORD_HEADER_VALUE, RECORD_KEY,
+    RECORD_VALUE, SET_KEY, WRITTEN,
+};
+pub use self::fields::{RECORD_BATCH, SET_VALUE};
 use crate::bytes::fault::{BatchPart, Fault, StopReason};
 use crate::bytes::reader::{ByteReader, HasReader, zigzag_decode};
-use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, is_sound};
+use crate::bytes::tape::{ByteRange, FieldId, FieldValue, Tape, TapeEvent, is_sound};
+use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+use crate::decode::context::{ChunkStart, DecodeContext, DecodeMessageFn, RecordsWanted};
+use crate::decode::crc;
 use crate::schema::messages::{
-    BATCHES, BROKER_REGISTRATION_CHANGE_RECORD, CONTROL_RECORDS, END_TXN_MARKER, FEATURE_LEVEL_RECORD,
-    FENCE_BROKER_RECORD, KRAFT_VERSION_RECORD, LEADER_CHANGE_MESSAGE, MESSAGE_SETS, METADATA_RECORDS,
-    REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, SNAPSHOT_FOOTER_RECORD, SNAPSHOT_HEADER_RECORD, TOPIC_RECORD,
-    UNFENCE_BROKER_RECORD, UNREGISTER_BROKER_RECORD, VERSIONED, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
+    BROKER_REGISTRATION_CHANGE_RECORD, END_TXN_MARKER, FEATURE_LEVEL_RECORD, FENCE_BROKER_RECORD, KRAFT_VERSION_RECORD,
+    LEADER_CHANGE_MESSAGE, REGISTER_BROKER_RECORD, REMOVE_TOPIC_RECORD, SNAPSHOT_FOOTER_RECORD, SNAPSHOT_HEADER_RECORD,
+    TOPIC_RECORD, UNFENCE_BROKER_RECORD, UNREGISTER_BROKER_RECORD, VOTERS_RECORD, ZK_MIGRATION_STATE_RECORD,
 };
 use crate::schema::{self, MessageSpec};
+use std::collections::BTreeSet;
 
-/// Defines constants for fields, which are checked at compile time.
-macro_rules! fields {
-    ($message:ident: $($name:ident = $path:literal),* $(,)?) => {
-        $(const $name: FieldId = $message.id_of($path);)*
+mod fields {
+    use crate::bytes::tape::FieldId;
+    use crate::schema::messages::{BATCHES, CONTROL_RECORDS, MESSAGE_SETS, METADATA_RECORDS, VERSIONED};
+
+    /// A record batch (magic 2).
+    pub const RECORD_BATCH: FieldId = BATCHES.id_of("RecordBatch");
+    pub(super) const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
+    pub(super) const BATCH_LENGTH: FieldId = BATCHES.id_of("RecordBatch.BatchLength");
+    /// The epoch of the leader that wrote the batch.
+    pub(crate) const LEADER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.PartitionLeaderEpoch");
+    pub(super) const MAGIC: FieldId = BATCHES.id_of("RecordBatch.Magic");
+    pub(super) const CRC: FieldId = BATCHES.id_of("RecordBatch.Crc");
+    pub(super) const CRC_STATUS: FieldId = BATCHES.id_of("RecordBatch.CrcStatus");
+    pub(super) const ATTRIBUTES: FieldId = BATCHES.id_of("RecordBatch.Attributes");
+    pub(super) const COMPRESSION: FieldId = BATCHES.id_of("RecordBatch.Compression");
+    pub(super) const TIMESTAMP_TYPE: FieldId = BATCHES.id_of("RecordBatch.TimestampType");
+    pub(super) const IS_TRANSACTIONAL: FieldId = BATCHES.id_of("RecordBatch.IsTransactional");
+    pub(super) const IS_CONTROL: FieldId = BATCHES.id_of("RecordBatch.IsControlBatch");
+    pub(super) const HAS_DELETE_HORIZON: FieldId = BATCHES.id_of("RecordBatch.HasDeleteHorizon");
+    pub(super) const LAST_OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.LastOffsetDelta");
+    pub(super) const BASE_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.BaseTimestamp");
+    pub(super) const MAX_TIMESTAMP: FieldId = BATCHES.id_of("RecordBatch.MaxTimestamp");
+    pub(super) const PRODUCER_ID: FieldId = BATCHES.id_of("RecordBatch.ProducerId");
+    pub(super) const PRODUCER_EPOCH: FieldId = BATCHES.id_of("RecordBatch.ProducerEpoch");
+    pub(super) const BASE_SEQUENCE: FieldId = BATCHES.id_of("RecordBatch.BaseSequence");
+    pub(super) const RECORDS: FieldId = BATCHES.id_of("RecordBatch.Records");
+    /// Records that could not be decompressed.
+    pub(crate) const COMPRESSED_RECORDS: FieldId = BATCHES.id_of("RecordBatch.Compressed");
+    /// Bytes of a batch or record that are not decoded.
+    pub(super) const REST: FieldId = BATCHES.id_of("RecordBatch.Rest");
+
+    /// A record in a batch.
+    pub(super) const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
+    pub(super) const RECORD_LENGTH: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Length");
+    pub(super) const RECORD_ATTRIBUTES: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Attributes");
+    pub(super) const TIMESTAMP_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.TimestampDelta");
+    pub(super) const OFFSET_DELTA: FieldId = BATCHES.id_of("RecordBatch.Records.Record.OffsetDelta");
+    /// The timestamp delta and the offset delta of a record. On the tape, the absolute value follows each of them.
+    pub(crate) const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
+    /// The absolute offset of a record.
+    pub(crate) const OFFSET: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Offset");
+    /// The absolute timestamp of a record, in milliseconds since the Unix epoch.
+    pub(crate) const WRITTEN: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Timestamp");
+    /// The key of a record.
+    pub(crate) const RECORD_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Key");
+    /// The value of a record.
+    pub(crate) const RECORD_VALUE: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Value");
+    pub(super) const RECORD_HEADERS: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers");
+    pub(super) const RECORD_HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
+    pub(super) const RECORD_HEADER_KEY: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Key");
+    /// The value of a record header.
+    pub(crate) const RECORD_HEADER_VALUE: FieldId =
+        BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader.Value");
+
+    /// An entry of a message set (magic 0 or 1).
+    pub(super) const SET_ENTRY: FieldId = MESSAGE_SETS.id_of("RecordSet");
+    pub(super) const SET_OFFSET: FieldId = MESSAGE_SETS.id_of("RecordSet.Offset");
+    pub(super) const SET_SIZE: FieldId = MESSAGE_SETS.id_of("RecordSet.MessageSize");
+    pub(super) const SET_CRC: FieldId = MESSAGE_SETS.id_of("RecordSet.Crc");
+    pub(super) const SET_CRC_STATUS: FieldId = MESSAGE_SETS.id_of("RecordSet.CrcStatus");
+    pub(super) const SET_MAGIC: FieldId = MESSAGE_SETS.id_of("RecordSet.Magic");
+    pub(super) const SET_ATTRIBUTES: FieldId = MESSAGE_SETS.id_of("RecordSet.Attributes");
+    pub(super) const SET_COMPRESSION: FieldId = MESSAGE_SETS.id_of("RecordSet.Compression");
+    pub(super) const SET_TIMESTAMP: FieldId = MESSAGE_SETS.id_of("RecordSet.Timestamp");
+    /// The key of a message of magic 0 or 1.
+    pub(crate) const SET_KEY: FieldId = MESSAGE_SETS.id_of("RecordSet.Key");
+    /// The value of a message of magic 0 or 1.
+    pub const SET_VALUE: FieldId = MESSAGE_SETS.id_of("RecordSet.Value");
+    pub(super) const SET_REST: FieldId = MESSAGE_SETS.id_of("RecordSet.Rest");
+
+    /// A metadata record, which is the value of a record in the metadata log.
+    pub(crate) const METADATA_RECORD: FieldId = METADATA_RECORDS.id_of("MetadataRecord");
+    pub(super) const METADATA_FRAME_VERSION: FieldId = METADATA_RECORDS.id_of("MetadataRecord.FrameVersion");
+    pub(super) const METADATA_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
+    pub(super) const METADATA_VERSION: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Version");
+
+    /// The key of a control record, which consists of a version and a type.
+    pub(crate) const CONTROL_RECORD: FieldId = CONTROL_RECORDS.id_of("ControlRecord");
+    pub(super) const CONTROL_KEY_VERSION: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Version");
+    pub(super) const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
+    /// The version at the start of the value of a transaction marker.
+    pub(super) const MARKER_VERSION: FieldId = VERSIONED.id_of("Version");
+}
+
+/// The position of the length field, which is the same in all formats.
+const LENGTH_AT: usize = 8;
+/// The size of the offset and the length field, which the length does not include (Kafka's `Records.LOG_OVERHEAD`).
+const LOG_OVERHEAD: usize = 12;
+/// The position of the magic byte, which is the same in all formats. In magic 0 and 1, the checksummed bytes start
+/// here.
+const MAGIC_AT: usize = 16;
+
+// Positions in a batch of magic 2.
+const CRC_AT: usize = 17;
+/// The checksummed bytes start with the attributes.
+const ATTRIBUTES_AT: usize = 21;
+const LAST_OFFSET_DELTA_AT: usize = 23;
+const BASE_TIMESTAMP_AT: usize = 27;
+const MAX_TIMESTAMP_AT: usize = 35;
+const PRODUCER_ID_AT: usize = 43;
+const RECORD_COUNT_AT: usize = 57;
+const RECORDS_AT: usize = 61;
+
+/// The minimum length of a batch of magic 2, without [`LOG_OVERHEAD`].
+const MIN_BATCH_LENGTH: i32 = 49;
+/// The minimum length of a message of magic 0, without [`LOG_OVERHEAD`].
+const MIN_MESSAGE_LENGTH: i32 = 14;
+
+// Bits in the attributes of a batch.
+const CODEC_BITS: i64 = 0b111;
+const LOG_APPEND_TIME_BIT: i64 = 1 << 3;
+const TRANSACTIONAL_BIT: i64 = 1 << 4;
+const CONTROL_BIT: i64 = 1 << 5;
+const DELETE_HORIZON_BIT: i64 = 1 << 6;
+
+/// The `N` bytes at position `at`, or `None` if `bytes` is too short.
+fn bytes_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
+    bytes.get(at..)?.first_chunk().copied()
+}
+
+/// The length field of the batch or message at the start of `bytes`, or `None` if `bytes` is too short.
+fn declared_length(bytes: &[u8]) -> Option<i32> {
+    bytes_at(bytes, LENGTH_AT).map(i32::from_be_bytes)
+}
+
+/// The size in bytes of the batch at the start of `bytes`, including its offset and length field. `None` if the length
+/// field is missing, or too small for a batch of magic 2.
+pub(crate) fn batch_size(bytes: &[u8]) -> Option<usize> {
+    let length = declared_length(bytes)?;
+    if length < MIN_BATCH_LENGTH {
+        return None;
+    }
+    Some(LOG_OVERHEAD + length as usize)
+}
+
+/// The header of a complete batch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BatchHeader<'a> {
+    /// The offset of the first record.
+    pub(crate) base_offset: i64,
+    /// The offset after the last record.
+    pub(crate) next_offset: i64,
+    /// Whether this is a control batch, such as the marker at the end of a transaction.
+    pub(crate) is_control: bool,
+    /// Whether the batch belongs to a transaction.
+    pub(crate) is_transactional: bool,
+    /// The attributes; 0 unless the magic is 2.
+    attributes: u16,
+    /// All bytes of the batch; `None` unless the magic is 2.
+    bytes: Option<&'a [u8]>,
+}
+
+/// Iterates over the headers of the complete batches at the start of `bytes`.
+pub(crate) fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_>> {
+    complete_batches(bytes).filter_map(BatchHeader::parse)
+}
+
+impl<'a> BatchHeader<'a> {
+    fn parse(batch: &'a [u8]) -> Option<BatchHeader<'a>> {
+        let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
+        if batch[MAGIC_AT] != 2 {
+            // The formats before magic 2 start with the offset of their last message.
+            return Some(BatchHeader {
+                base_offset,
+                next_offset: base_offset.saturating_add(1),
+                is_control: false,
+                is_transactional: false,
+                attributes: 0,
+                bytes: None,
+            });
+        }
+
+        let attributes = u16::from_be_bytes(bytes_at(batch, ATTRIBUTES_AT)?);
+        let last_offset_delta = i32::from_be_bytes(bytes_at(batch, LAST_OFFSET_DELTA_AT)?);
+        Some(BatchHeader {
+            base_offset,
+            next_offset: base_offset.saturating_add(last_offset_delta.into()).saturating_add(1),
+            is_control: i64::from(attributes) & CONTROL_BIT != 0,
+            is_transactional: i64::from(attributes) & TRANSACTIONAL_BIT != 0,
+            attributes,
+            bytes: Some(batch),
+        })
+    }
+
+    /// The compression codec; `None` if the batch is uncompressed, the codec is unknown, or the magic is not 2.
+    pub(crate) fn codec(&self) -> Option<Codec> {
+        Codec::from_attributes(self.attributes)
+    }
+
+    /// Whether the checksum is wrong. Only batches of magic 2 are checked.
+    pub(crate) fn is_corrupt(&self) -> bool {
+        self.bytes.is_some_and(|batch| !starts_with_valid_batch(batch))
+    }
+
+    /// The timestamp of the first record, in milliseconds since the Unix epoch; `None` unless the magic is 2.
+    pub(crate) fn base_timestamp(&self) -> Option<i64> {
+        bytes_at(self.bytes?, BASE_TIMESTAMP_AT).map(i64::from_be_bytes)
+    }
+
+    /// The timestamp of the newest record, in milliseconds since the Unix epoch; `None` unless the magic is 2.
+    pub(crate) fn max_timestamp(&self) -> Option<i64> {
+        bytes_at(self.bytes?, MAX_TIMESTAMP_AT).map(i64::from_be_bytes)
+    }
+
+    /// Calls `visit` with the offset and the value of each record that has a value, until it returns false. A
+    /// compressed batch is only read if there is a `buffer` for it.
+    ///
+    /// Returns `None` if not all records were visited. Control batches and older formats are never visited.
+    pub(crate) fn visit_values(
+        &self,
+        buffer: Option<&mut Vec<u8>>,
+        mut visit: impl FnMut(i64, &[u8]) -> bool,
+    ) -> Option<()> {
+        if self.is_control {
+            return None;
+        }
+        let mut records = self.bytes?.get(RECORDS_AT..)?;
+        if let Some(codec) = self.codec() {
+            let buffer = buffer?;
+            // The outcome does not matter: the records up to the limit are enough.
+            let mut limits = DecompressLimits::proportional_to(records.len());
+            decompress(codec, records, false, &mut limits, buffer);
+            records = buffer;
+        }
+
+        while !records.is_empty() {
+            let record = take_nullable_bytes(&mut records)??;
+            let (_attributes, mut fields) = record.split_first()?;
+            let _timestamp_delta = take_varlong(&mut fields)?;
+            let offset_delta = take_varlong(&mut fields)?;
+            let _key = take_nullable_bytes(&mut fields)?;
+            let Some(value) = take_nullable_bytes(&mut fields)? else {
+                continue;
+            };
+            if !visit(self.base_offset.saturating_add(offset_delta), value) {
+                return None;
+            }
+        }
+        Some(())
+    }
+}
+
+/// Counts the records that an application gets from these batches, according to their headers. `length` is the size of
+/// the batches on the wire. `aborted` has the producer id and the first offset of each aborted transaction.
+///
+/// A batch that the broker has cut off does not count, because the next response repeats it. Nor does one whose header
+/// was not captured. A message of magic 0 or 1 counts as one record, even if it wraps compressed messages.
+pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i64, i64)>) -> u32 {
+    let mut at = 0;
+    let mut total = 0_u32;
+    while let Some(size) = bytes.get(at..).and_then(batch_size) {
+        if at + size > length as usize {
+            break;
+        }
+        let count = count_batch(&bytes[at..], &mut aborted).unwrap_or(0);
+        total = total.saturating_add(count);
+        at += size;
+    }
+    total
+}
+
+/// Counts the records that an application gets from one batch. A transaction marker removes its transaction from
+/// `aborted`. Returns `None` if the header is incomplete or the count is negative.
+fn count_batch(batch: &[u8], aborted: &mut BTreeSet<(i64, i64)>) -> Option<u32> {
+    if *batch.get(MAGIC_AT)? < 2 {
+        return Some(1);
+    }
+    let count = u32::try_from(i32::from_be_bytes(bytes_at(batch, RECORD_COUNT_AT)?)).ok()?;
+    let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
+    let producer_id = i64::from_be_bytes(bytes_at(batch, PRODUCER_ID_AT)?);
+    let attributes = u16::from_be_bytes(bytes_at(batch, ATTRIBUTES_AT)?);
+    let is_marker = i64::from(attributes) & CONTROL_BIT != 0;
+
+    let started_earlier = (producer_id, i64::MIN)..=(producer_id, base_offset);
+    if let Some(&transaction) = aborted.range(started_earlier).next() {
+        if is_marker {
+            aborted.remove(&transaction);
+        }
+        return Some(0);
+    }
+    Some(if is_marker { 0 } else { count })
+}
+
+/// Iterates over the checksums of the complete batches of magic 2. A checksum does not cover the offset, so a consumer
+/// gets the one that the producer sent, unless the broker recompresses the batch or sets its timestamp.
+pub(crate) fn batch_checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+    complete_batches(bytes).filter_map(declared_checksum)
+}
+
+/// Whether `bytes` starts with a complete batch of magic 2 that has a valid checksum.
+fn starts_with_valid_batch(bytes: &[u8]) -> bool {
+    let Some(batch) = complete_batches(bytes).next() else {
+        return false;
     };
+    declared_checksum(batch).is_some_and(|declared| declared == crc::castagnoli(&batch[ATTRIBUTES_AT..]))
 }
 
-fields! { BATCHES:
-    BATCH = "RecordBatch",
-    BASE_OFFSET = "RecordBatch.BaseOffset",
-    BATCH_LENGTH = "RecordBatch.BatchLength",
-    EPOCH = "RecordBatch.PartitionLeaderEpoch",
-    MAGIC = "RecordBatch.Magic",
-    CRC = "RecordBatch.Crc",
-    CRC_STATUS = "RecordBatch.CrcStatus",
-    ATTRIBUTES = "RecordBatch.Attributes",
-    COMPRESSION = "RecordBatch.Compression",
-    TIMESTAMP_TYPE = "RecordBatch.TimestampType",
-    IS_TRANSACTIONAL = "RecordBatch.IsTransactional",
-    IS_CONTROL = "RecordBatch.IsControlBatch",
-    HAS_HORIZON = "RecordBatch.HasDeleteHorizon",
-    LAST_DELTA = "RecordBatch.LastOffsetDelta",
-    BASE_TIMESTAMP = "RecordBatch.BaseTimestamp",
-    MAX_TIMESTAMP = "RecordBatch.MaxTimestamp",
-    PRODUCER_ID = "RecordBatch.ProducerId",
-    PRODUCER_EPOCH = "RecordBatch.ProducerEpoch",
-    BASE_SEQUENCE = "RecordBatch.BaseSequence",
-    RECORDS = "RecordBatch.Records",
-    RECORD = "RecordBatch.Records.Record",
-    LENGTH = "RecordBatch.Records.Record.Length",
-    RECORD_ATTRIBUTES = "RecordBatch.Records.Record.Attributes",
-    TIMESTAMP_DELTA = "RecordBatch.Records.Record.TimestampDelta",
-    OFFSET_DELTA = "RecordBatch.Records.Record.OffsetDelta",
-    RECORD_OFFSET = "RecordBatch.Records.Record.Offset",
-    TIMESTAMP = "RecordBatch.Records.Record.Timestamp",
-    KEY = "RecordBatch.Records.Record.Key",
-    VALUE = "RecordBatch.Records.Record.Value",
-    HEADERS = "RecordBatch.Records.Record.Headers",
-    HEADER = "RecordBatch.Records.Record.Headers.RecordHeader",
-    HEADER_KEY = "RecordBatch.Records.Record.Headers.RecordHeader.Key",
-    HEADER_VALUE = "RecordBatch.Records.Record.Headers.RecordHeader.Value",
-    COMPRESSED = "RecordBatch.Compressed",
-    REST = "RecordBatch.Rest",
+/// The checksum in the header of a complete batch; `None` unless the magic is 2.
+fn declared_checksum(batch: &[u8]) -> Option<u32> {
+    if batch[MAGIC_AT] != 2 {
+        return None;
+    }
+    bytes_at(batch, CRC_AT).map(u32::from_be_bytes)
 }
 
-fields! { MESSAGE_SETS:
-    SET = "RecordSet",
-    SET_OFFSET = "RecordSet.Offset",
-    SET_SIZE = "RecordSet.MessageSize",
-    SET_CRC = "RecordSet.Crc",
-    SET_CRC_STATUS = "RecordSet.CrcStatus",
-    SET_MAGIC = "RecordSet.Magic",
-    SET_ATTRIBUTES = "RecordSet.Attributes",
-    SET_COMPRESSION = "RecordSet.Compression",
-    SET_TIMESTAMP = "RecordSet.Timestamp",
-    KEY_OF_SET = "RecordSet.Key",
-    VALUE_OF_SET = "RecordSet.Value",
-    SET_REST = "RecordSet.Rest",
+/// Iterates over the complete batches at the start of `bytes`.
+fn complete_batches(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let (batch, rest) = bytes.split_at_checked(batch_size(bytes)?)?;
+        bytes = rest;
+        Some(batch)
+    })
 }
 
-fields! { METADATA_RECORDS:
-    METADATA = "MetadataRecord",
-    FRAME_VERSION = "MetadataRecord.FrameVersion",
-    RECORD_TYPE = "MetadataRecord.Type",
-    RECORD_VERSION = "MetadataRecord.Version",
+/// Takes a zigzag varint from the start of `bytes`.
+fn take_varlong(bytes: &mut &[u8]) -> Option<i64> {
+    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let number = reader.varlong().ok()?;
+    *bytes = reader.rest();
+    Some(number)
 }
 
-fields! { CONTROL_RECORDS:
-    CONTROL = "ControlRecord",
-    CONTROL_VERSION = "ControlRecord.Version",
-    CONTROL_TYPE = "ControlRecord.Type",
+/// Takes a varint length and that many bytes. Returns `Some(None)` for null, and `None` if bytes are missing.
+fn take_nullable_bytes<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
+    let Ok(length) = usize::try_from(take_varlong(bytes)?) else {
+        return Some(None);
+    };
+    let (taken, rest) = bytes.split_at_checked(length)?;
+    *bytes = rest;
+    Some(Some(taken))
 }
 
-const CONTROL_KEY_VERSION: FieldId = VERSIONED.id_of("Version");
+/// Decodes the content of one `records` field onto a tape. All bytes of the field must have been captured.
+pub(crate) struct BatchDecoder<'t, 'a> {
+    reader: ByteReader<'a>,
+    tape: &'t mut Tape,
+    wanted: RecordsWanted,
+    /// Whether the batches belong to the topic `__cluster_metadata`.
+    is_metadata_log: bool,
+    /// While reading decompressed bytes: the offset of the compressed bytes in the PDU.
+    compressed_at: Option<u32>,
+    decode_message: DecodeMessageFn,
+}
 
-/// A batch.
-pub const RECORD_BATCH: FieldId = BATCH;
-/// The key of a record.
-pub(crate) const RECORD_KEY: FieldId = KEY;
-/// The value of a record.
-pub(crate) const RECORD_VALUE: FieldId = VALUE;
-/// The value of a record header.
-pub(crate) const RECORD_HEADER_VALUE: FieldId = HEADER_VALUE;
-/// The key of a message of magic 0 or 1.
-pub(crate) const SET_KEY: FieldId = KEY_OF_SET;
-/// The value of a message of magic 0 or 1.
-pub const SET_VALUE: FieldId = VALUE_OF_SET;
-/// Records that could not be decompressed.
-pub(super) const COMPRESSED_RECORDS: FieldId = COMPRESSED;
-/// A metadata record.
-pub(crate) const METADATA_RECORD: FieldId = METADATA;
-/// The epoch of the leader that wrote the batch.
-pub(crate) const LEADER_EPOCH: FieldId = EPOCH;
-/// The offset of a record.
-pub(crate) const OFFSET: FieldId = RECORD_OFFSET;
-/// What a record contains of its time and its offset. The value itself follows each of them.
-pub(crate) const DELTAS: [FieldId; 2] = [TIMESTAMP_DELTA, OFFSET_DELTA];
-/// The timestamp of a record, in milliseconds since the epoch.
-pub(crate) const WRITTEN: FieldId = TIMESTAMP;
-/// A control record, with its type and version.
-pub(crate) const CONTROL_RECORD: FieldId = CONTROL;
+/// The length prefix of a key or value that is not null.
+#[derive(Clone, Copy)]
+struct LengthPrefix {
+    /// The offset of the prefix.
+    at: u32,
+    /// The size of the prefix itself, in bytes.
+    size: u8,
+    /// The number of bytes that follow the prefix.
+    content_len: u32,
+}
 
-/// The metadata records that rules read.  Those of partitions are not among them: there may be 100,000 in one message.
+impl LengthPrefix {
+    /// The number of bytes of prefix and content together.
+    fn total_len(self) -> u32 {
+        u32::from(self.size) + self.content_len
+    }
+}
+
+impl<'a> HasReader<'a> for BatchDecoder<'_, 'a> {
+    fn reader(&mut self) -> &mut ByteReader<'a> {
+        &mut self.reader
+    }
+}
+
+impl<'t, 'a> BatchDecoder<'t, 'a> {
+    /// A decoder for the bytes that remain in `reader`. `decode_message` decodes metadata and control records.
+    pub(crate) fn new(
+        reader: ByteReader<'a>,
+        tape: &'t mut Tape,
+        wanted: RecordsWanted,
+        is_metadata_log: bool,
+        decode_message: DecodeMessageFn,
+    ) -> Self {
+        BatchDecoder {
+            reader,
+            tape,
+            wanted,
+            is_metadata_log,
+            compressed_at: None,
+            decode_message,
+        }
+    }
+
+    /// The offset of the next byte to decode.
+    pub(crate) fn pos(&self) -> u32 {
+        self.reader.pos()
+    }
+
+    /// Runs `decode` on a buffer of the tape instead of the PDU. Bytes that it leaves are shown undecoded.
+    fn with_buffer(&mut self, number: u32, decode: impl FnOnce(&mut BatchDecoder)) {
+        let buffer = self.tape.take_buffer(number);
+        let len = buffer.len() as u32;
+        self.tape.switch_to_buffer(number, len);
+
+        let reader = ByteReader::new(&buffer, len);
+        let mut decoder = BatchDecoder::new(
+            reader,
+            self.tape,
+            self.wanted,
+            self.is_metadata_log,
+            self.decode_message,
+        );
+        decode(&mut decoder);
+        decoder.add_rest(fields::REST);
+
+        self.tape.return_buffer(number, buffer);
+    }
+
+    /// Raises the event limit of the tape for the next batch or record.
+    ///
+    /// # Errors
+    /// [`Fault::TooManyValues`] if the tape is still full.
+    fn check_event_limit(&mut self) -> Result<(), Fault> {
+        let bytes_read = self.compressed_at.unwrap_or(self.reader.pos());
+        // A small record of a few bytes has a dozen events.
+        let allowed = if self.wanted == RecordsWanted::All {
+            bytes_read.saturating_mul(2)
+        } else {
+            bytes_read
+        };
+        self.tape.raise_event_limit(allowed);
+        if self.tape.is_full() {
+            return Err(self.tape.limit_fault());
+        }
+        Ok(())
+    }
+
+    /// Decodes a metadata or control record that the schema describes. Returns false if decoding stopped early.
+    fn try_decode_fields(&mut self, message: &'static MessageSpec, version: i16) -> bool {
+        let mut context = DecodeContext {
+            is_nested: true,
+            is_record: true,
+            may_contain_secrets: self.is_metadata_log,
+            ..DecodeContext::default()
+        };
+        (self.decode_message)(&mut context, message, version, &mut self.reader, self.tape).is_ok()
+    }
+
+    /// Decodes a metadata or control record up to its first fault, which does not stop the surrounding message.
+    fn decode_fields(&mut self, message: &'static MessageSpec, version: i16) {
+        let outer_stop = self.tape.stop();
+        self.try_decode_fields(message, version);
+        self.tape.set_stop(outer_stop);
+    }
+
+    /// Adds a fault that covers all remaining bytes.
+    fn add_fault_to_rest(&mut self, fault: Fault) {
+        self.tape
+            .add_fault(fields::REST, self.reader.pos(), self.reader.remaining(), fault);
+    }
+
+    /// At the end of a batch or record: adds the fault that stopped decoding, or else one for trailing bytes.
+    fn add_final_fault(&mut self, result: Result<(), StopReason>) {
+        let count = self.reader.remaining();
+        if let Err(StopReason::Fault(fault)) = result {
+            self.add_fault_to_rest(fault);
+        } else if count > 0 {
+            self.add_fault_to_rest(Fault::TrailingBytes { count });
+        }
+    }
+
+    /// Adds the remaining bytes undecoded, if there are any.
+    fn add_rest(&mut self, id: FieldId) {
+        let at = self.reader.pos();
+        let len = self.reader.remaining();
+        if len > 0 && self.reader.bytes(u64::from(len)).is_ok() {
+            self.tape.leaf(id, at, len, self.raw_value(0));
+        }
+    }
+
+    /// Adds a value that has no bytes of its own, at the current position.
+    fn add_derived(&mut self, id: FieldId, value: FieldValue) {
+        self.tape.leaf(id, self.reader.pos(), 0, value);
+    }
+
+    /// The value for undecoded bytes. In the metadata log, they may be part of a password or key.
+    fn raw_value(&self, prefix: u8) -> FieldValue {
+        FieldValue::raw(prefix, self.is_metadata_log)
+    }
+
+    /// Decodes an integer of fixed size, and returns it.
+    fn decode_int<const N: usize, T: Into<i64>>(
+        &mut self,
+        id: FieldId,
+        from_bytes: fn([u8; N]) -> T,
+    ) -> Result<i64, StopReason> {
+        let at = self.reader.pos();
+        let value = from_bytes(self.reader.array()?).into();
+        self.tape.leaf(id, at, N as u32, FieldValue::Int(value));
+        Ok(value)
+    }
+
+    /// Decodes a zigzag varint, and returns it.
+    #[inline(always)]
+    fn decode_varint(&mut self, id: FieldId) -> Result<i32, StopReason> {
+        let at = self.reader.pos();
+        let value = read_varint(&mut self.reader)?;
+        self.tape
+            .leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
+        Ok(value)
+    }
+
+    /// Decodes a 64-bit zigzag varint, and returns it.
+    fn decode_varlong(&mut self, id: FieldId) -> Result<i64, StopReason> {
+        let at = self.reader.pos();
+        let value = self.reader.varlong()?;
+        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value));
+        Ok(value)
+    }
+
+    /// Reads a varint length prefix. For null, adds the value to the tape and returns `None`.
+    #[inline(always)]
+    fn read_varint_length(&mut self, id: FieldId) -> Result<Option<LengthPrefix>, StopReason> {
+        let at = self.reader.pos();
+        let length = read_varint(&mut self.reader)?;
+        Ok(self.length_or_null(id, at, length))
+    }
+
+    /// Reads an int32 length prefix. For null, adds the value to the tape and returns `None`.
+    fn read_int32_length(&mut self, id: FieldId) -> Result<Option<LengthPrefix>, StopReason> {
+        let at = self.reader.pos();
+        let length = i32::from_be_bytes(self.reader.array()?);
+        Ok(self.length_or_null(id, at, length))
+    }
+
+    #[inline(always)]
+    fn length_or_null(&mut self, id: FieldId, at: u32, length: i32) -> Option<LengthPrefix> {
+        let size = self.reader.pos() - at;
+        let Ok(content_len) = u32::try_from(length) else {
+            self.add_null(id, at, size, length);
+            return None;
+        };
+        Some(LengthPrefix {
+            at,
+            size: size as u8,
+            content_len,
+        })
+    }
+
+    fn add_null(&mut self, id: FieldId, at: u32, prefix_size: u32, length: i32) {
+        self.tape.leaf(id, at, prefix_size, FieldValue::Null);
+        if length < -1 {
+            self.tape
+                .add_fault(id, at, prefix_size, Fault::NegativeLength { length });
+        }
+    }
+
+    /// Adds the bytes that follow a length prefix, without decoding their content.
+    fn decode_bytes(&mut self, id: FieldId, prefix: LengthPrefix) -> Result<(), StopReason> {
+        self.read_content(prefix)?;
+        self.tape
+            .leaf(id, prefix.at, prefix.total_len(), self.raw_value(prefix.size));
+        Ok(())
+    }
+
+    /// Reads the bytes that follow a length prefix. If some are missing, goes back to the start of the prefix.
+    #[inline(always)]
+    fn read_content(&mut self, prefix: LengthPrefix) -> Result<&'a [u8], StopReason> {
+        match self.reader.bytes(u64::from(prefix.content_len)) {
+            Ok(content) => Ok(content),
+            Err(_) => Err(self.rewind_to_truncated_value(prefix)),
+        }
+    }
+
+    #[cold]
+    fn rewind_to_truncated_value(&mut self, prefix: LengthPrefix) -> StopReason {
+        self.reader.rewind(prefix.at);
+        self.reader
+            .shortage(u64::from(prefix.size) + u64::from(prefix.content_len))
+    }
+}
+
+/// Reads an unsigned varint. Most have only one byte.
+#[inline(always)]
+fn read_unsigned_varint(reader: &mut ByteReader) -> Result<u32, StopReason> {
+    match reader.short_varint() {
+        Some(value) => Ok(value),
+        None => Ok(reader.varint()?.value),
+    }
+}
+
+/// Reads a signed varint in zigzag encoding.
+#[inline(always)]
+fn read_varint(reader: &mut ByteReader) -> Result<i32, StopReason> {
+    read_unsigned_varint(reader).map(zigzag_decode)
+}
+
+// The results of verifying a checksum, as numbered in `values::CHECKSUMS`.
+const CHECKSUM_BAD: i64 = 0;
+const CHECKSUM_GOOD: i64 = 1;
+const CHECKSUM_UNVERIFIED: i64 = 2;
+
+/// The format of an entry in a `records` field.
+#[derive(Clone, Copy)]
+enum BatchFormat {
+    /// A message of magic 0 or 1.
+    Legacy,
+    /// A record batch of magic 2.
+    V2,
+    /// Any other magic. The length field is at the same position in all formats, and probably in future ones.
+    Unknown,
+}
+
+impl BatchFormat {
+    /// Detects the format of the entry at the start of `bytes`.
+    fn detect(bytes: &[u8]) -> BatchFormat {
+        match bytes.get(MAGIC_AT) {
+            Some(0 | 1) => BatchFormat::Legacy,
+            Some(2) => BatchFormat::V2,
+            Some(_) => BatchFormat::Unknown,
+            // The entry is cut off before its magic. Its length may still be too short for magic 2.
+            None => match declared_length(bytes) {
+                Some(MIN_MESSAGE_LENGTH..MIN_BATCH_LENGTH) => BatchFormat::Legacy,
+                _ => BatchFormat::V2,
+            },
+        }
+    }
+
+    fn min_length(self) -> i32 {
+        match self {
+            BatchFormat::V2 => MIN_BATCH_LENGTH,
+            BatchFormat::Legacy | BatchFormat::Unknown => MIN_MESSAGE_LENGTH,
+        }
+    }
+}
+
+impl BatchDecoder<'_, '_> {
+    /// Decodes all batches. The last one may be cut off.
+    pub(crate) fn decode_batches(&mut self) {
+        let mut index = 0;
+        while self.reader.remaining() > 0 {
+            self.decode_entry(index);
+            index += 1;
+        }
+    }
+
+    /// Decodes a chunk of a snapshot (FetchSnapshot), which can start and end in the middle of a batch.
+    pub(crate) fn decode_snapshot_chunk(&mut self, start: ChunkStart) {
+        let mut index = 0;
+        match start {
+            ChunkStart::Batch => {}
+            ChunkStart::End { buffer, taken } => {
+                self.decode_reassembled_batch(buffer, taken);
+                index = 1;
+            }
+            ChunkStart::Part(BatchPart::Unknown) if starts_with_valid_batch(self.reader.rest()) => {}
+            ChunkStart::Part(part) => {
+                self.add_partial_batch(part);
+                return;
+            }
+        }
+
+        while self.reader.remaining() > 0 {
+            if self.is_at_incomplete_batch() {
+                self.add_partial_batch(BatchPart::Start);
+                return;
+            }
+            self.decode_entry(index);
+            index += 1;
+        }
+    }
+
+    /// Whether the next batch extends past the remaining bytes. A batch with an impossible length does not.
+    fn is_at_incomplete_batch(&self) -> bool {
+        let remaining = self.reader.remaining() as usize;
+        match batch_size(self.reader.rest()) {
+            Some(size) => size > remaining,
+            None => remaining < LOG_OVERHEAD,
+        }
+    }
+
+    /// Adds the remaining bytes undecoded, as a part of a batch that spans several chunks.
+    fn add_partial_batch(&mut self, part: BatchPart) {
+        self.add_fault_to_rest(Fault::PartOfBatch { part });
+        self.add_rest(fields::REST);
+    }
+
+    /// Decodes a reassembled batch from a buffer of the tape. Its last `bytes_in_chunk` bytes start this chunk.
+    fn decode_reassembled_batch(&mut self, buffer: u32, bytes_in_chunk: u32) {
+        let node = self.tape.open(fields::RECORD_BATCH, self.reader.pos(), 0, 0);
+        self.with_buffer(buffer, |decoder| {
+            let result = decoder.decode_v2_batch(false);
+            decoder.add_final_fault(result);
+        });
+        // Skip the bytes that were decoded from the buffer.
+        let _ = self.reader.bytes(u64::from(bytes_in_chunk));
+        self.tape.close(node, self.reader.pos());
+    }
+
+    /// Decodes one batch or legacy message, up to its declared length or to where it was cut off. If the next entry
+    /// cannot be found or shown, all remaining bytes are added undecoded.
+    fn decode_entry(&mut self, index: u32) {
+        if let Err(fault) = self.check_event_limit() {
+            self.add_fault_to_rest(fault);
+            self.add_rest(fields::REST);
+            return;
+        }
+
+        let at = self.reader.pos();
+        let remaining = self.reader.remaining();
+        let format = BatchFormat::detect(self.reader.rest());
+        let size = match declared_length(self.reader.rest()) {
+            Some(length) if length < format.min_length() => {
+                self.tape.add_fault(
+                    fields::BATCH_LENGTH,
+                    at + LENGTH_AT as u32,
+                    4,
+                    Fault::BatchLength { length },
+                );
+                self.add_rest(fields::REST);
+                return;
+            }
+            Some(length) => LOG_OVERHEAD as u64 + length as u64,
+            None => u64::MAX,
+        };
+        let is_cut = size > u64::from(remaining);
+        let limit = if is_cut { remaining } else { size as u32 };
+        let (entry_id, rest_id) = match format {
+            BatchFormat::Legacy => (fields::SET_ENTRY, fields::SET_REST),
+            BatchFormat::V2 | BatchFormat::Unknown => (fields::RECORD_BATCH, fields::REST),
+        };
+
+        self.with_limit(limit, |decoder| {
+            let node = decoder.tape.open(entry_id, at, 0, index);
+            let result = match format {
+                BatchFormat::Legacy => decoder.decode_legacy_message(is_cut),
+                BatchFormat::V2 => decoder.decode_v2_batch(is_cut),
+                BatchFormat::Unknown => decoder.decode_unknown_batch(),
+            };
+            if is_cut {
+                decoder.tape.add_fault(entry_id, at, remaining, Fault::CutBatch);
+            } else {
+                decoder.add_final_fault(result);
+            }
+            decoder.add_rest(rest_id);
+            decoder.tape.close(node, decoder.reader.pos());
+        });
+    }
+
+    fn decode_v2_batch(&mut self, is_cut: bool) -> Result<(), StopReason> {
+        let bytes = self.reader.rest();
+        let base_offset = self.decode_int(fields::BASE_OFFSET, i64::from_be_bytes)?;
+        self.decode_int(fields::BATCH_LENGTH, i32::from_be_bytes)?;
+        self.decode_int(fields::LEADER_EPOCH, i32::from_be_bytes)?;
+        self.decode_int(fields::MAGIC, i8::from_be_bytes)?;
+
+        let computed = if is_cut {
+            None
+        } else {
+            bytes.get(ATTRIBUTES_AT..).map(crc::castagnoli)
+        };
+        self.decode_checksum(fields::CRC, fields::CRC_STATUS, computed)?;
+
+        let attributes = self.decode_attributes()?;
+        self.decode_int(fields::LAST_OFFSET_DELTA, i32::from_be_bytes)?;
+        let base_timestamp = self.decode_int(fields::BASE_TIMESTAMP, i64::from_be_bytes)?;
+        let max_timestamp = self.decode_int(fields::MAX_TIMESTAMP, i64::from_be_bytes)?;
+        self.decode_int(fields::PRODUCER_ID, i64::from_be_bytes)?;
+        self.decode_int(fields::PRODUCER_EPOCH, i16::from_be_bytes)?;
+        self.decode_int(fields::BASE_SEQUENCE, i32::from_be_bytes)?;
+
+        self.decode_record_array(&BatchInfo {
+            base_offset,
+            base_timestamp,
+            max_timestamp,
+            attributes,
+        })
+    }
+
+    /// Decodes the fields up to the magic of a batch in an unknown format.
+    fn decode_unknown_batch(&mut self) -> Result<(), StopReason> {
+        self.decode_int(fields::BASE_OFFSET, i64::from_be_bytes)?;
+        self.decode_int(fields::BATCH_LENGTH, i32::from_be_bytes)?;
+        self.decode_int(fields::LEADER_EPOCH, i32::from_be_bytes)?;
+
+        let at = self.reader.pos();
+        let magic = self.decode_int(fields::MAGIC, i8::from_be_bytes)? as i8;
+        self.tape.add_fault(fields::MAGIC, at, 1, Fault::UnknownMagic { magic });
+        self.add_rest(fields::REST);
+        Ok(())
+    }
+
+    /// Decodes a checksum and compares it with `computed`, which is `None` if the batch is incomplete.
+    fn decode_checksum(&mut self, id: FieldId, status_id: FieldId, computed: Option<u32>) -> Result<(), StopReason> {
+        let at = self.reader.pos();
+        let declared = self.decode_int(id, u32::from_be_bytes)?;
+        match computed {
+            None => self.add_derived(status_id, FieldValue::Int(CHECKSUM_UNVERIFIED)),
+            Some(computed) if i64::from(computed) == declared => {
+                self.add_derived(status_id, FieldValue::Int(CHECKSUM_GOOD));
+            }
+            Some(computed) => {
+                self.add_derived(status_id, FieldValue::Int(CHECKSUM_BAD));
+                self.tape.add_fault(id, at, 4, Fault::WrongCrc { computed });
+            }
+        }
+        Ok(())
+    }
+
+    /// Decodes the attributes of a batch, adds a field for each group of bits, and returns them.
+    fn decode_attributes(&mut self) -> Result<i64, StopReason> {
+        let attributes = self.decode_int(fields::ATTRIBUTES, i16::from_be_bytes)?;
+        let flag = |bit: i64| u8::from(attributes & bit != 0);
+        self.add_derived(fields::COMPRESSION, FieldValue::Int(attributes & CODEC_BITS));
+        self.add_derived(
+            fields::TIMESTAMP_TYPE,
+            FieldValue::Int(flag(LOG_APPEND_TIME_BIT).into()),
+        );
+        self.add_derived(fields::IS_TRANSACTIONAL, FieldValue::Bool(flag(TRANSACTIONAL_BIT)));
+        self.add_derived(fields::IS_CONTROL, FieldValue::Bool(flag(CONTROL_BIT)));
+        self.add_derived(fields::HAS_DELETE_HORIZON, FieldValue::Bool(flag(DELETE_HORIZON_BIT)));
+        Ok(attributes)
+    }
+
+    /// Decodes the number of records and the records, which may be compressed.
+    fn decode_record_array(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
+        let at = self.reader.pos();
+        let count = u32::from_be_bytes(self.reader.array()?);
+        let node = self.tape.open(fields::RECORDS, at, 4, count);
+        let result = match batch.attributes & CODEC_BITS {
+            0 => self.decode_records(batch, count),
+            codec => self.decode_compressed(codec, false, |decoder| decoder.decode_records(batch, count)),
+        };
+        self.tape.close(node, self.reader.pos());
+        result
+    }
+
+    /// Decodes a message of magic 0 or 1. If it is compressed, its value is another message set.
+    fn decode_legacy_message(&mut self, is_cut: bool) -> Result<(), StopReason> {
+        let bytes = self.reader.rest();
+        self.decode_int(fields::SET_OFFSET, i64::from_be_bytes)?;
+        self.decode_int(fields::SET_SIZE, i32::from_be_bytes)?;
+
+        let computed = if is_cut {
+            None
+        } else {
+            bytes.get(MAGIC_AT..).map(crc::ieee)
+        };
+        self.decode_checksum(fields::SET_CRC, fields::SET_CRC_STATUS, computed)?;
+
+        let magic = self.decode_int(fields::SET_MAGIC, i8::from_be_bytes)?;
+        let codec = self.decode_int(fields::SET_ATTRIBUTES, i8::from_be_bytes)? & CODEC_BITS;
+        self.add_derived(fields::SET_COMPRESSION, FieldValue::Int(codec));
+        if magic == 1 {
+            self.decode_int(fields::SET_TIMESTAMP, i64::from_be_bytes)?;
+        }
+        if let Some(key) = self.read_int32_length(fields::SET_KEY)? {
+            self.decode_bytes(fields::SET_KEY, key)?;
+        }
+
+        let Some(value) = self.read_int32_length(fields::SET_VALUE)? else {
+            return Ok(());
+        };
+        // Only one level is decompressed.
+        if codec == 0 || self.compressed_at.is_some() || value.content_len > self.reader.remaining() {
+            return self.decode_bytes(fields::SET_VALUE, value);
+        }
+        let node = self.tape.open(fields::SET_VALUE, value.at, value.size, 0);
+        let result = self.with_limit(value.content_len, |decoder| {
+            decoder.decode_compressed(codec, true, |wrapped| {
+                wrapped.decode_batches();
+                Ok(())
+            })
+        });
+        self.tape.close(node, self.reader.pos());
+        result
+    }
+}
+
+/// The maximum number of decompressed bytes per PDU.
+const MAX_DECOMPRESSED: usize = 64 << 20;
+/// The maximum number of decompressed bytes per PDU that are [exempt](DecompressLimits::ratio_exempt) from the limit on
+/// the compression ratio, so that a message of many tiny batches does not become large.
+const MAX_RATIO_EXEMPT: usize = 4 << 20;
+
+impl BatchDecoder<'_, '_> {
+    /// Decompresses the remaining bytes and runs `decode` on the result. `codec` is the number from the attributes, and
+    /// `is_legacy` is true for magic 0 and 1.
+    fn decode_compressed(
+        &mut self,
+        codec: i64,
+        is_legacy: bool,
+        decode: impl FnOnce(&mut BatchDecoder) -> Result<(), StopReason>,
+    ) -> Result<(), StopReason> {
+        let at = self.reader.pos();
+        let input = self.reader.rest();
+        let (buffer, outcome) = match self.decompress_to_buffer(codec, is_legacy, input) {
+            Ok(decompressed) => decompressed,
+            Err(fault) => {
+                // The lower limit of a scan is not worth reporting: a user who opens the packet sees more.
+                let is_scan_limit = self.is_only_scanning() && matches!(fault, Fault::CompressionBound { .. });
+                if !is_scan_limit {
+                    self.tape
+                        .add_fault(fields::COMPRESSED_RECORDS, at, input.len() as u32, fault);
+                }
+                self.add_rest(fields::COMPRESSED_RECORDS);
+                return Ok(());
+            }
+        };
+
+        let compressed_at = self.compressed_at.unwrap_or(at);
+        self.with_buffer(buffer, |decoder| {
+            decoder.compressed_at = Some(compressed_at);
+            let decompressed_len = decoder.reader.remaining();
+            let result = decode(decoder);
+            match outcome {
+                DecompressOutcome::LimitReached(_) => {
+                    decoder.add_fault_to_rest(Fault::CompressionBound {
+                        bytes: decompressed_len,
+                    });
+                }
+                DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated => {
+                    decoder
+                        .tape
+                        .add_fault(fields::REST, decoder.reader.pos(), 0, Fault::Compression);
+                }
+                DecompressOutcome::Complete => {
+                    if let Err(StopReason::Fault(fault)) = result {
+                        decoder.add_fault_to_rest(fault);
+                    }
+                }
+            }
+        });
+
+        // Skip the compressed bytes, which were decoded from the buffer.
+        self.reader.bytes(u64::from(self.reader.remaining()))?;
+        Ok(())
+    }
+
+    /// Decompresses `input` and returns the number of its buffer, or the fault if there is no usable output.
+    fn decompress_to_buffer(
+        &mut self,
+        codec: i64,
+        is_legacy: bool,
+        input: &[u8],
+    ) -> Result<(u32, DecompressOutcome), Fault> {
+        let codec = Codec::from_attributes(codec as u16).ok_or(Fault::Compression)?;
+        let mut limits = self.decompress_limits(input.len());
+        let parts_allowed = limits.parts;
+
+        let mut output = self.tape.take_spare_buffer();
+        let outcome = decompress(codec, input, is_legacy, &mut limits, &mut output);
+        self.tape.add_compressed_parts(parts_allowed - limits.parts);
+        let is_empty = output.is_empty();
+        let buffer = self.tape.store_buffer(output);
+
+        match outcome {
+            DecompressOutcome::LimitReached(_) if is_empty || self.is_only_scanning() => {
+                Err(Fault::CompressionBound { bytes: 0 })
+            }
+            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(Fault::Compression),
+            _ => Ok((buffer, outcome)),
+        }
+    }
+
+    /// The limits for one batch, reduced to what earlier batches have left of the budget of the PDU.
+    fn decompress_limits(&self, input_len: usize) -> DecompressLimits {
+        // Kafka never compresses the metadata log. Rules read it in every message, and their findings must not depend
+        // on whether the records are displayed.
+        let per_batch = if self.is_metadata_log || self.is_only_scanning() {
+            DecompressLimits::proportional_to(input_len)
+        } else {
+            DecompressLimits::default()
+        };
+
+        let bytes_used = self.tape.buffered_bytes();
+        let parts_left = DecompressLimits::default().parts - self.tape.compressed_parts();
+        DecompressLimits {
+            size: per_batch.size.min(MAX_DECOMPRESSED.saturating_sub(bytes_used)),
+            ratio: per_batch.ratio,
+            ratio_exempt: per_batch.ratio_exempt.min(MAX_RATIO_EXEMPT.saturating_sub(bytes_used)),
+            parts: per_batch.parts.min(parts_left),
+        }
+    }
+
+    /// Whether the records are only scanned for faults, and neither displayed nor read by rules.
+    fn is_only_scanning(&self) -> bool {
+        self.wanted == RecordsWanted::Faults && !self.is_metadata_log
+    }
+}
+
+/// The fields of a batch header that its records depend on.
+#[derive(Clone, Copy)]
+struct BatchInfo {
+    base_offset: i64,
+    base_timestamp: i64,
+    max_timestamp: i64,
+    attributes: i64,
+}
+
+impl BatchInfo {
+    fn is_control(&self) -> bool {
+        self.attributes & CONTROL_BIT != 0
+    }
+
+    /// The timestamp of a record. With LogAppendTime, all records have the timestamp of the batch.
+    fn timestamp(&self, delta: i64) -> i64 {
+        if self.attributes & LOG_APPEND_TIME_BIT != 0 {
+            self.max_timestamp
+        } else {
+            self.base_timestamp.wrapping_add(delta)
+        }
+    }
+}
+
+impl BatchDecoder<'_, '_> {
+    /// Decodes `count` uncompressed records. Only those that are wanted stay on the tape, and control records always
+    /// do.
+    fn decode_records(&mut self, batch: &BatchInfo, count: u32) -> Result<(), StopReason> {
+        let left = self.reader.remaining();
+        if count > left {
+            return Err(StopReason::Fault(Fault::CountTooLarge {
+                count: count.into(),
+                left,
+            }));
+        }
+
+        let may_skip = self.wanted == RecordsWanted::Metadata && !batch.is_control();
+        let may_discard = self.wanted != RecordsWanted::All && !batch.is_control();
+        for index in 0..count {
+            self.check_event_limit().map_err(StopReason::Fault)?;
+            if may_skip && self.try_skip_metadata_record() {
+                continue;
+            }
+
+            let first_event = self.tape.len();
+            let node = self.tape.open(fields::RECORD, self.reader.pos(), 0, index);
+            let result = self.decode_record(batch);
+            self.tape.close(node, self.reader.pos());
+            result?;
+
+            if may_discard {
+                self.discard_record_if_unused(first_event);
+            }
+        }
+        Ok(())
+    }
+
+    /// Decodes one record. It starts with its length, so a fault after that does not affect the next record.
+    fn decode_record(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
+        let length = self.decode_varint(fields::RECORD_LENGTH)?;
+        let left = self.reader.remaining();
+        if length < 0 || length as u32 > left {
+            return Err(StopReason::Fault(Fault::Truncated {
+                needs: length.max(0) as u64,
+                left,
+            }));
+        }
+
+        self.with_limit(length as u32, |decoder| {
+            let result = decoder.decode_record_body(batch);
+            decoder.add_final_fault(result);
+            decoder.add_rest(fields::REST);
+        });
+        Ok(())
+    }
+
+    fn decode_record_body(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
+        self.decode_int(fields::RECORD_ATTRIBUTES, i8::from_be_bytes)?;
+
+        let timestamp_delta = self.decode_varlong(fields::TIMESTAMP_DELTA)?;
+        self.add_derived(fields::WRITTEN, FieldValue::Int(batch.timestamp(timestamp_delta)));
+
+        let offset_delta = self.decode_varint(fields::OFFSET_DELTA)?;
+        let offset = batch.base_offset.wrapping_add(offset_delta.into());
+        self.add_derived(fields::OFFSET, FieldValue::Int(offset));
+
+        let control_type = self.decode_key(batch.is_control())?;
+        self.decode_value(control_type)?;
+        self.decode_headers()
+    }
+
+    /// Decodes the key. For a control record, returns its type.
+    fn decode_key(&mut self, is_control: bool) -> Result<Option<i16>, StopReason> {
+        let Some(key) = self.read_varint_length(fields::RECORD_KEY)? else {
+            return Ok(None);
+        };
+        // The key of a control record is an int16 version and an int16 type.
+        if is_control && (4..=self.reader.remaining()).contains(&key.content_len) {
+            return self.decode_control_key(key).map(Some);
+        }
+        self.decode_bytes(fields::RECORD_KEY, key)?;
+        Ok(None)
+    }
+
+    /// Decodes the value: as a control record, as a metadata record, or as plain bytes.
+    fn decode_value(&mut self, control_type: Option<i16>) -> Result<(), StopReason> {
+        let Some(value) = self.read_varint_length(fields::RECORD_VALUE)? else {
+            return Ok(());
+        };
+
+        let is_complete = value.content_len <= self.reader.remaining();
+        match control_type {
+            Some(control_type) if is_complete => {
+                if self.try_decode_value(value, |decoder| decoder.decode_control_value(control_type)) {
+                    return Ok(());
+                }
+            }
+            None if is_complete && self.is_metadata_log => {
+                if self.try_decode_value(value, BatchDecoder::decode_metadata_record) {
+                    return Ok(());
+                }
+                self.tape.add_fault(
+                    fields::RECORD_VALUE,
+                    value.at,
+                    value.total_len(),
+                    Fault::NoMetadataRecord,
+                );
+            }
+            _ => {}
+        }
+        self.decode_bytes(fields::RECORD_VALUE, value)
+    }
+
+    /// Decodes the content of a complete value with `decode`. If that returns false, reader and tape are rewound.
+    fn try_decode_value(&mut self, value: LengthPrefix, decode: impl FnOnce(&mut Self) -> bool) -> bool {
+        let first_event = self.tape.len();
+        let content_at = self.reader.pos();
+        let node = self.tape.open(fields::RECORD_VALUE, value.at, value.size, 0);
+
+        let is_recognized = self.with_limit(value.content_len, |decoder| {
+            if !decode(decoder) {
+                return false;
+            }
+            let count = decoder.reader.remaining();
+            if count > 0 && is_sound(&decoder.tape.events()[first_event..]) {
+                decoder.add_fault_to_rest(Fault::TrailingBytes { count });
+            }
+            decoder.add_rest(fields::REST);
+            true
+        });
+
+        if is_recognized {
+            self.tape.close(node, self.reader.pos());
+        } else {
+            self.reader.rewind(content_at);
+            self.tape.rewind(first_event);
+        }
+        is_recognized
+    }
+
+    fn decode_headers(&mut self) -> Result<(), StopReason> {
+        let at = self.reader.pos();
+        let declared = read_varint(&mut self.reader)?;
+        let prefix = (self.reader.pos() - at) as u8;
+        let left = self.reader.remaining();
+        let count = declared as u32;
+        if declared < 0 || count > left {
+            self.reader.rewind(at);
+            return Err(StopReason::Fault(Fault::CountTooLarge {
+                count: count.into(),
+                left,
+            }));
+        }
+
+        let array = self.tape.open(fields::RECORD_HEADERS, at, prefix, count);
+        let mut result = Ok(());
+        for index in 0..count {
+            let element = self.tape.open(fields::RECORD_HEADER, self.reader.pos(), 0, index);
+            result = self.decode_header();
+            self.tape.close(element, self.reader.pos());
+            if result.is_err() {
+                break;
+            }
+        }
+        self.tape.close(array, self.reader.pos());
+        result
+    }
+
+    fn decode_header(&mut self) -> Result<(), StopReason> {
+        let Some(key) = self.read_varint_length(fields::RECORD_HEADER_KEY)? else {
+            return Err(StopReason::Fault(Fault::NullNotAllowed));
+        };
+        let text = self.read_content(key)?;
+        let key_value = if self.is_metadata_log {
+            FieldValue::Hidden { prefix: key.size }
+        } else {
+            FieldValue::Text { prefix: key.size }
+        };
+        self.tape
+            .leaf(fields::RECORD_HEADER_KEY, key.at, key.total_len(), key_value);
+        if std::str::from_utf8(text).is_err() {
+            let text_at = key.at + u32::from(key.size);
+            self.tape
+                .add_fault(fields::RECORD_HEADER_KEY, text_at, key.content_len, Fault::InvalidUtf8);
+        }
+
+        if let Some(value) = self.read_varint_length(fields::RECORD_HEADER_VALUE)? {
+            self.decode_bytes(fields::RECORD_HEADER_VALUE, value)?;
+        }
+        Ok(())
+    }
+}
+
+impl BatchDecoder<'_, '_> {
+    /// Decodes the complete key of a control record, and returns the type of the record.
+    fn decode_control_key(&mut self, key: LengthPrefix) -> Result<i16, StopReason> {
+        let key_node = self.tape.open(fields::RECORD_KEY, key.at, key.size, 0);
+        let control_node = self.tape.open(fields::CONTROL_RECORD, self.reader.pos(), 0, 0);
+        let result = self.with_limit(key.content_len, |decoder| {
+            let result = decoder.decode_control_type();
+            decoder.add_rest(fields::REST);
+            result
+        });
+        self.tape.close(control_node, self.reader.pos());
+        self.tape.close(key_node, self.reader.pos());
+        result
+    }
+
+    fn decode_control_type(&mut self) -> Result<i16, StopReason> {
+        self.decode_int(fields::CONTROL_KEY_VERSION, i16::from_be_bytes)?;
+        let control_type = self.decode_int(fields::CONTROL_TYPE, i16::from_be_bytes)?;
+        Ok(control_type as i16)
+    }
+
+    /// Decodes the value of a control record. Returns false if its type, or the version of a marker, is unknown.
+    fn decode_control_value(&mut self, control_type: i16) -> bool {
+        let message = match control_type {
+            // ABORT and COMMIT.
+            0 | 1 => return self.decode_transaction_marker(),
+            2 => &LEADER_CHANGE_MESSAGE,
+            3 => &SNAPSHOT_HEADER_RECORD,
+            4 => &SNAPSHOT_FOOTER_RECORD,
+            5 => &KRAFT_VERSION_RECORD,
+            6 => &VOTERS_RECORD,
+            _ => return false,
+        };
+        let version = self.detect_version(message);
+        self.decode_fields(message, version);
+        true
+    }
+
+    /// Decodes the marker at the end of a transaction: a version and the coordinator epoch.
+    fn decode_transaction_marker(&mut self) -> bool {
+        let Some(version) = self.peek_version() else {
+            return false;
+        };
+        if !END_TXN_MARKER.versions.contains(version) {
+            return false;
+        }
+        // Cannot fail, because the version has just been read.
+        let _ = self.decode_int(fields::MARKER_VERSION, i16::from_be_bytes);
+        self.decode_fields(&END_TXN_MARKER, version);
+        true
+    }
+
+    /// Finds the version in which a control record decodes completely, trying the declared version first and then the
+    /// others from the newest. If none fits, returns the declared version if it is known, and else the newest.
+    fn detect_version(&mut self, message: &'static MessageSpec) -> i16 {
+        let versions = message.versions;
+        let declared = self.peek_version().unwrap_or(-1);
+        let is_known = versions.contains(declared);
+        if is_known && self.decodes_completely(message, declared) {
+            return declared;
+        }
+        for version in (versions.first..=versions.last).rev() {
+            if self.decodes_completely(message, version) {
+                return version;
+            }
+        }
+        if is_known { declared } else { versions.last }
+    }
+
+    /// Whether the remaining bytes are exactly one valid `message` of this version. Reader and tape are rewound.
+    fn decodes_completely(&mut self, message: &'static MessageSpec, version: i16) -> bool {
+        let start = self.reader;
+        let first_event = self.tape.len();
+
+        let is_decoded = self.try_decode_fields(message, version);
+        let fits = is_decoded && self.reader.remaining() == 0 && is_sound(&self.tape.events()[first_event..]);
+
+        self.reader = start;
+        self.tape.rewind(first_event);
+        fits
+    }
+
+    fn peek_version(&self) -> Option<i16> {
+        let mut peek = self.reader;
+        peek.array().map(i16::from_be_bytes).ok()
+    }
+}
+
+/// The frame version of metadata records. Kafka's `AbstractApiMessageSerde` rejects all others.
+const SUPPORTED_FRAME_VERSION: u32 = 1;
+
+/// The metadata records that rules read. Partition records are not among them: there may be 100,000 in one message.
 const READ_BY_RULES: [u16; 9] = [
     REMOVE_TOPIC_RECORD.id,
     REGISTER_BROKER_RECORD.id,
@@ -139,1143 +1329,140 @@ const READ_BY_RULES: [u16; 9] = [
     ZK_MIGRATION_STATE_RECORD.id,
 ];
 
-/// The number of bytes up to and including the magic. It has the same position in all formats.
-const TO_MAGIC: u32 = 17;
-/// The offset of the attributes in a batch of magic 2, where the checksummed bytes start.
-const TO_ATTRIBUTES: usize = 21;
-
-/// The minimum length of a batch of magic 2, without the offset and the length field.
-const LEAST_BATCH: i32 = 49;
-/// The offset of the magic in a message of magic 0 or 1, where the checksummed bytes start.
-const TO_SET_MAGIC: usize = 16;
-/// The minimum size of a message of magic 0, without the offset and the size field.
-const LEAST_MESSAGE: i32 = 14;
-/// The number of bytes up to and including the length field.
-const TO_LENGTH: u64 = 12;
-/// The frame version of metadata records. Kafka's `AbstractApiMessageSerde` rejects all others.
-const METADATA_FRAME_VERSION: u32 = 1;
-/// The maximum number of decompressed bytes per PDU.
-const MAX_DECOMPRESSED: usize = 64 << 20;
-/// The same for bytes that are [free](Limit::free), so that a message of many tiny batches does not become large.
-const MAX_FREE: usize = 4 << 20;
-
-/// Bits in the attributes of a batch.
-const TIMESTAMP_TYPE_BIT: i64 = 1 << 3;
-const TRANSACTIONAL_BIT: i64 = 1 << 4;
-const CONTROL_BIT: i64 = 1 << 5;
-const HORIZON_BIT: i64 = 1 << 6;
-const CODEC_BITS: i64 = 7;
-
-/// Results of a checksum test (`values::CHECKSUMS`).
-const BAD: i64 = 0;
-const GOOD: i64 = 1;
-const UNVERIFIED: i64 = 2;
-
-/// The size of the batch at the start of `bytes`, including its offset and length; `None` if it is impossible.
-pub(crate) fn batch_size(bytes: &[u8]) -> Option<usize> {
-    let length = i32::from_be_bytes(*bytes.get(8..12)?.first_chunk()?);
-    (length >= LEAST_BATCH).then(|| TO_LENGTH as usize + length as usize)
-}
-
-/// The number of records for applications in these batches, according to their headers. `length` is their size on the wire, and `aborted`
-/// has the producer id and the first offset of each transaction that does not count.
-///
-/// A batch that the broker has cut comes again in the next response, and one whose header was not captured is unknown. A message of the
-/// formats before version 2 counts as one record, even if it contains others in compressed form.
-pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i64, i64)>) -> u32 {
-    /// Where the header of a batch has the id of its producer, and the number of its records.
-    const TO_PRODUCER: usize = 43;
-    const TO_COUNT: usize = 57;
-    let mut of_batch = |batch: &[u8]| {
-        if *batch.get(TO_MAGIC as usize - 1)? < 2 {
-            return Some(1);
-        }
-        let count = u32::try_from(i32::from_be_bytes(*batch.get(TO_COUNT..)?.first_chunk()?)).ok()?;
-        let base = i64::from_be_bytes(*batch.first_chunk()?);
-        let producer = i64::from_be_bytes(*batch[TO_PRODUCER..].first_chunk()?);
-        let transaction = aborted.range((producer, i64::MIN)..=(producer, base)).next().copied();
-        let is_marker = i64::from(u16::from_be_bytes(*batch[TO_ATTRIBUTES..].first_chunk()?)) & CONTROL_BIT != 0;
-        transaction
-            .filter(|_| is_marker)
-            .into_iter()
-            .for_each(|ended| _ = aborted.remove(&ended));
-        (!is_marker && transaction.is_none()).then_some(count)
-    };
-    let mut at = 0;
-    let mut count = 0_u32;
-    while let Some(size) = bytes
-        .get(at..)
-        .and_then(batch_size)
-        .filter(|size| at + size <= length as usize)
-    {
-        count = count.saturating_add(of_batch(&bytes[at..]).unwrap_or(0));
-        at += size;
-    }
-    count
-}
-
-/// The complete batches at the start of `bytes`.
-fn whole_batches(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    std::iter::from_fn(move || {
-        let (batch, rest) = bytes.split_at_checked(batch_size(bytes)?)?;
-        bytes = rest;
-        Some(batch)
-    })
-}
-
-/// What the header of a batch says about its records.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct BatchHeader<'a> {
-    /// The offset of its first record.
-    pub(crate) base_offset: i64,
-    /// The offset after its last record.
-    pub(crate) next_offset: i64,
-    /// Whether it is the marker at the end of a transaction.
-    pub(crate) is_control: bool,
-    /// Whether it belongs to a transaction.
-    pub(crate) is_transactional: bool,
-    /// The attributes and all bytes, if it has format 2.
-    whole: Option<(u16, &'a [u8])>,
-}
-
-/// The complete batches at the start of `bytes`.
-pub(crate) fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_>> {
-    /// Where the header of a batch has the offset of its last record, relative to the first one.
-    const TO_LAST: usize = 23;
-
-    whole_batches(bytes).filter_map(|batch| {
-        let base = i64::from_be_bytes(*batch.first_chunk()?);
-        // The formats before version 2 have the offset of the last message itself.
-        let whole = (batch[TO_MAGIC as usize - 1] == 2)
-            .then_some((u16::from_be_bytes(*batch[TO_ATTRIBUTES..].first_chunk()?), batch));
-        let last = if whole.is_some() {
-            i32::from_be_bytes(*batch[TO_LAST..].first_chunk()?)
-        } else {
-            0
-        };
-        let has = |bit| whole.is_some_and(|(attributes, _)| i64::from(attributes) & bit != 0);
-        let next = base.saturating_add(last.into()).saturating_add(1);
-        Some(BatchHeader {
-            base_offset: base,
-            next_offset: next,
-            is_control: has(CONTROL_BIT),
-            is_transactional: has(TRANSACTIONAL_BIT),
-            whole,
-        })
-    })
-}
-
-impl BatchHeader<'_> {
-    /// Its compression.
-    pub(crate) fn codec(&self) -> Option<Codec> {
-        Codec::from_attributes(self.whole?.0)
-    }
-
-    /// Whether its checksum is wrong.
-    pub(crate) fn is_corrupt(&self) -> bool {
-        self.whole.is_some_and(|(_, batch)| !is_batch(batch))
-    }
-
-    /// The timestamp of its first record, in milliseconds since the epoch.
-    pub(crate) fn base_timestamp(&self) -> Option<i64> {
-        const TO_BASE_TIMESTAMP: usize = 27;
-        Some(i64::from_be_bytes(*self.whole?.1[TO_BASE_TIMESTAMP..].first_chunk()?))
-    }
-
-    /// The timestamp of its newest record, in milliseconds since the epoch.
-    pub(crate) fn max_timestamp(&self) -> Option<i64> {
-        const TO_MAX_TIMESTAMP: usize = 35;
-        Some(i64::from_be_bytes(*self.whole?.1[TO_MAX_TIMESTAMP..].first_chunk()?))
-    }
-
-    /// Calls `each` with the offset and the value of each record that has a value, until it returns false. A compressed batch is only read if
-    /// there is a `buffer` for it.
-    pub(crate) fn visit_values(
-        &self,
-        buffer: Option<&mut Vec<u8>>,
-        mut each: impl FnMut(i64, &[u8]) -> bool,
-    ) -> Option<()> {
-        /// Where a batch has its first record.
-        const TO_RECORDS: usize = 61;
-        let mut records = self.whole.filter(|_| !self.is_control)?.1.get(TO_RECORDS..)?;
-        if let Some(codec) = self.codec() {
-            let buffer = buffer?;
-            // What is there up to the limit is enough.
-            decompress(
-                codec,
-                records,
-                false,
-                &mut DecompressLimits::proportional_to(records.len()),
-                buffer,
-            );
-            records = buffer;
-        }
-        while !records.is_empty() {
-            let (_attributes, mut record) = sized(&mut records)??.split_first()?;
-            let _timestamp = varint(&mut record)?;
-            let delta = varint(&mut record)?;
-            let _key = sized(&mut record)?;
-            sized(&mut record)?
-                .is_none_or(|value| each(self.base_offset.saturating_add(delta), value))
-                .then_some(())?;
-        }
-        Some(())
-    }
-}
-
-/// Takes a number of a record from the start of `bytes`.
-fn varint(bytes: &mut &[u8]) -> Option<i64> {
-    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
-    let number = reader.varlong().ok()?;
-    *bytes = reader.rest();
-    Some(number)
-}
-
-/// Takes bytes after their length, which is negative if they are null.
-fn sized<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
-    let Ok(length) = usize::try_from(varint(bytes)?) else {
-        return Some(None);
-    };
-    let (taken, rest) = bytes.split_at_checked(length)?;
-    *bytes = rest;
-    Some(Some(taken))
-}
-
-/// The checksums of the complete batches. They do not cover the offset, so a consumer gets the one that the producer has sent, unless the
-/// broker compresses the batch anew or sets its time.
-pub(crate) fn batch_checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
-    whole_batches(bytes).filter_map(checksum)
-}
-
-/// The checksum that a batch of format 2 declares.
-fn checksum(batch: &[u8]) -> Option<u32> {
-    let crc = batch[TO_MAGIC as usize..]
-        .first_chunk()
-        .filter(|_| batch[TO_MAGIC as usize - 1] == 2)?;
-    Some(u32::from_be_bytes(*crc))
-}
-
-/// Whether `bytes` starts with a complete batch that has a valid checksum.
-fn is_batch(bytes: &[u8]) -> bool {
-    let Some(whole) = whole_batches(bytes).next() else {
-        return false;
-    };
-    checksum(whole).is_some_and(|crc| crc == crc::castagnoli(&whole[TO_ATTRIBUTES..]))
-}
-
-/// What a batch declares for all its records.
-#[derive(Clone, Copy, Default)]
-struct BatchInfo {
-    base_offset: i64,
-    base_timestamp: i64,
-    max_timestamp: i64,
-    attributes: i64,
-}
-
-pub(super) struct BatchDecoder<'b, 'a> {
-    pub(super) reader: ByteReader<'a>,
-    pub(super) tape: &'b mut Tape,
-    pub(super) decode_message: DecodeMessageFn,
-    pub(super) wanted: RecordsWanted,
-    pub(super) of_metadata: bool,
-    /// For decompressed records: the position of their batch in the message.
-    pub(super) unpacked: Option<u32>,
-    /// Whether this is a chunk of a snapshot, whose last batch may continue in the next chunk.
-    pub(super) is_chunk: bool,
-}
-
-impl<'a> HasReader<'a> for BatchDecoder<'_, 'a> {
-    fn reader(&mut self) -> &mut ByteReader<'a> {
-        &mut self.reader
-    }
-}
-
 impl BatchDecoder<'_, '_> {
-    /// Decodes a chunk of a snapshot, which can start and end anywhere.
-    pub(super) fn chunk(&mut self, chunk: ChunkStart) {
-        match chunk {
-            ChunkStart::Batch => self.all(),
-            ChunkStart::End { buffer, taken } => {
-                self.put_together(buffer, taken);
-                self.each(1);
-            }
-            ChunkStart::Part(BatchPart::Unknown) if is_batch(self.reader.rest()) => self.all(),
-            ChunkStart::Part(part) => self.part(part),
+    /// Decodes a metadata record: frame version, type, version and fields. Returns false if the value does not start
+    /// like one; the caller must then rewind the tape.
+    fn decode_metadata_record(&mut self) -> bool {
+        let node = self.tape.open(fields::METADATA_RECORD, self.reader.pos(), 0, 0);
+        // Other frame versions may have type and version elsewhere.
+        if self.decode_unsigned_varint(fields::METADATA_FRAME_VERSION) != Some(SUPPORTED_FRAME_VERSION) {
+            return false;
         }
-    }
-
-    /// Shows a part of a batch undecoded.
-    fn part(&mut self, part: BatchPart) {
-        self.tape.add_fault(
-            REST,
-            self.reader.pos(),
-            self.reader.remaining(),
-            Fault::PartOfBatch { part },
-        );
-        self.rest(REST);
-    }
-
-    /// Decodes a reassembled batch from a buffer. Its last `taken` bytes are here.
-    fn put_together(&mut self, number: u32, taken: u32) {
-        let mark = self.tape.open(BATCH, self.reader.pos(), 0, 0);
-        let buffer = self.tape.take_buffer(number);
-        let len = buffer.len() as u32;
-        self.tape.switch_to_buffer(number, len);
-        let reader = ByteReader::new(&buffer, len);
-        let BatchDecoder {
-            wanted, of_metadata, ..
-        } = *self;
-        let mut inside = BatchDecoder {
-            reader,
-            tape: self.tape,
-            decode_message: self.decode_message,
-            wanted,
-            of_metadata,
-            unpacked: None,
-            is_chunk: false,
-        };
-        match inside.batch(false) {
-            Err(StopReason::Fault(fault)) => {
-                inside
-                    .tape
-                    .add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
-            }
-            _ if inside.reader.remaining() > 0 => {
-                let count = inside.reader.remaining();
-                inside
-                    .tape
-                    .add_fault(REST, inside.reader.pos(), count, Fault::TrailingBytes { count });
-            }
-            _ => {}
-        }
-        inside.rest(REST);
-        self.tape.return_buffer(number, buffer);
-        // They were decoded from the buffer.
-        let _ = self.reader.bytes(u64::from(taken));
-        self.tape.close(mark, self.reader.pos());
-    }
-
-    pub(super) fn all(&mut self) {
-        self.each(0);
-    }
-
-    fn each(&mut self, mut index: u32) {
-        while self.reader.remaining() > 0 {
-            let whole = batch_size(self.reader.rest()).is_some_and(|size| size <= self.reader.remaining() as usize);
-            let is_broken = self.reader.remaining() as u64 >= TO_LENGTH && batch_size(self.reader.rest()).is_none();
-            if self.is_chunk && !whole && !is_broken {
-                return self.part(BatchPart::Start);
-            }
-            if let Err(StopReason::Fault(fault)) = self.make_room() {
-                self.tape
-                    .add_fault(REST, self.reader.pos(), self.reader.remaining(), fault);
-                return self.rest(REST);
-            }
-            let magic = self.reader.rest().get(TO_MAGIC as usize - 1).map(|magic| *magic as i8);
-            match magic.or_else(|| self.magic_of_cut()) {
-                Some(0 | 1) => self.one(SET, index, LEAST_MESSAGE, BatchDecoder::message),
-                Some(2) | None => self.one(BATCH, index, LEAST_BATCH, BatchDecoder::batch),
-                // The length field is at the same position in all formats, and probably in future ones.
-                Some(_) => self.one(BATCH, index, LEAST_MESSAGE, BatchDecoder::unknown),
-            }
-            index += 1;
-        }
-    }
-
-    /// If a message is cut off before its magic, its length tells the format: the shortest batch of magic 2 is longer than
-    /// that.
-    fn magic_of_cut(&self) -> Option<i8> {
-        let length = self
-            .reader
-            .rest()
-            .get(8..12)?
-            .first_chunk()
-            .map(|bytes| i32::from_be_bytes(*bytes))?;
-        (LEAST_MESSAGE..LEAST_BATCH).contains(&length).then_some(1)
-    }
-
-    /// Decodes one batch or message, up to its declared length or to where it was cut off.
-    fn one(&mut self, id: FieldId, index: u32, least: i32, read: fn(&mut Self, bool) -> Result<(), StopReason>) {
-        let at = self.reader.pos();
-        let left = self.reader.remaining();
-        let length = self
-            .reader
-            .rest()
-            .get(8..12)
-            .and_then(|bytes| bytes.first_chunk())
-            .map(|bytes| i32::from_be_bytes(*bytes));
-        if let Some(length) = length.filter(|length| *length < least) {
-            self.tape
-                .add_fault(BATCH_LENGTH, at + 8, 4, Fault::BatchLength { length });
-            return self.rest(REST);
-        }
-        let size = length.map_or(u64::MAX, |length| TO_LENGTH + length as u64);
-        let is_cut = size > u64::from(left);
-        self.with_limit(if is_cut { left } else { size as u32 }, |part| {
-            let mark = part.tape.open(id, at, 0, index);
-            let done = read(part, is_cut);
-            match done {
-                _ if is_cut => part.tape.add_fault(id, at, left, Fault::CutBatch),
-                Err(StopReason::Fault(fault)) => {
-                    part.tape
-                        .add_fault(REST, part.reader.pos(), part.reader.remaining(), fault)
-                }
-                Ok(()) if part.reader.remaining() > 0 => {
-                    let count = part.reader.remaining();
-                    part.tape
-                        .add_fault(REST, part.reader.pos(), count, Fault::TrailingBytes { count });
-                }
-                _ => {}
-            }
-            part.rest(if id == SET { SET_REST } else { REST });
-            part.tape.close(mark, part.reader.pos());
-        });
-    }
-
-    fn batch(&mut self, is_cut: bool) -> Result<(), StopReason> {
-        let whole = self.reader.rest();
-        let base_offset = self.number(BASE_OFFSET, i64::from_be_bytes)?;
-        self.number(BATCH_LENGTH, i32::from_be_bytes)?;
-        self.number(EPOCH, i32::from_be_bytes)?;
-        self.number(MAGIC, i8::from_be_bytes)?;
-        let computed = whole.get(TO_ATTRIBUTES..).map(crc::castagnoli);
-        self.checksum([CRC, CRC_STATUS], computed.filter(|_| !is_cut))?;
-        let attributes = self.attributes()?;
-        self.number(LAST_DELTA, i32::from_be_bytes)?;
-        let base_timestamp = self.number(BASE_TIMESTAMP, i64::from_be_bytes)?;
-        let max_timestamp = self.number(MAX_TIMESTAMP, i64::from_be_bytes)?;
-        self.number(PRODUCER_ID, i64::from_be_bytes)?;
-        self.number(PRODUCER_EPOCH, i16::from_be_bytes)?;
-        self.number(BASE_SEQUENCE, i32::from_be_bytes)?;
-        self.records(&BatchInfo {
-            base_offset,
-            base_timestamp,
-            max_timestamp,
-            attributes,
-        })
-    }
-
-    /// Decodes the common fields of a batch in an unknown format.
-    fn unknown(&mut self, _: bool) -> Result<(), StopReason> {
-        self.number(BASE_OFFSET, i64::from_be_bytes)?;
-        self.number(BATCH_LENGTH, i32::from_be_bytes)?;
-        self.number(EPOCH, i32::from_be_bytes)?;
-        let at = self.reader.pos();
-        let magic = self.number(MAGIC, i8::from_be_bytes)? as i8;
-        self.tape.add_fault(MAGIC, at, 1, Fault::UnknownMagic { magic });
-        self.rest(REST);
-        Ok(())
-    }
-
-    fn checksum(&mut self, [crc, status]: [FieldId; 2], computed: Option<u32>) -> Result<(), StopReason> {
-        let sent = self.number(crc, u32::from_be_bytes)?;
-        let at = self.reader.pos();
-        let verdict = match computed {
-            None => UNVERIFIED,
-            Some(computed) => i64::from(i64::from(computed) == sent) * GOOD + BAD,
-        };
-        self.tape.leaf(status, at, 0, FieldValue::Int(verdict));
-        if let Some(computed) = computed.filter(|_| verdict == BAD) {
-            self.tape.add_fault(crc, at - 4, 4, Fault::WrongCrc { computed });
-        }
-        Ok(())
-    }
-
-    fn attributes(&mut self) -> Result<i64, StopReason> {
-        let bits = self.number(ATTRIBUTES, i16::from_be_bytes)?;
-        let at = self.reader.pos();
-        self.tape.leaf(COMPRESSION, at, 0, FieldValue::Int(bits & CODEC_BITS));
-        self.tape.leaf(
-            TIMESTAMP_TYPE,
-            at,
-            0,
-            FieldValue::Int(i64::from(bits & TIMESTAMP_TYPE_BIT != 0)),
-        );
-        for (id, bit) in [
-            (IS_TRANSACTIONAL, TRANSACTIONAL_BIT),
-            (IS_CONTROL, CONTROL_BIT),
-            (HAS_HORIZON, HORIZON_BIT),
-        ] {
-            self.tape.leaf(id, at, 0, FieldValue::Bool((bits & bit != 0).into()));
-        }
-        Ok(bits)
-    }
-
-    /// Decodes the number of records and the records, which may be compressed.
-    fn records(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
-        let at = self.reader.pos();
-        let count = u32::from_be_bytes(self.reader.array()?);
-        let mark = self.tape.open(RECORDS, at, 4, count);
-        let done = match batch.attributes & CODEC_BITS {
-            0 => self.each_record(batch, count),
-            codec => self.compressed(codec, false, |inside| inside.each_record(batch, count)),
-        };
-        self.tape.close(mark, self.reader.pos());
-        done
-    }
-
-    /// Decompresses the rest of the batch and decodes it from the buffer.
-    fn compressed(
-        &mut self,
-        codec: i64,
-        legacy: bool,
-        read: impl FnOnce(&mut BatchDecoder) -> Result<(), StopReason>,
-    ) -> Result<(), StopReason> {
-        let at = self.reader.pos();
-        let payload = self.reader.rest();
-        let (number, outcome) = match self.decompress(codec, legacy, payload) {
-            Ok(decompressed) => decompressed,
-            Err(fault) => {
-                // Somebody who looks at the records sees more of them.
-                if !(self.is_unseen() && matches!(fault, Fault::CompressionBound { .. })) {
-                    self.tape.add_fault(COMPRESSED, at, payload.len() as u32, fault);
-                }
-                self.rest(COMPRESSED);
-                return Ok(());
-            }
-        };
-        let buffer = self.tape.take_buffer(number);
-        let len = buffer.len() as u32;
-        self.tape.switch_to_buffer(number, len);
-        let reader = ByteReader::new(&buffer, len);
-        let BatchDecoder {
-            wanted, of_metadata, ..
-        } = *self;
-        let unpacked = self.unpacked.or(Some(at));
-        let mut inside = BatchDecoder {
-            reader,
-            tape: self.tape,
-            decode_message: self.decode_message,
-            wanted,
-            of_metadata,
-            unpacked,
-            is_chunk: false,
-        };
-        let done = read(&mut inside);
-        match (done, outcome) {
-            (_, DecompressOutcome::LimitReached(_)) => {
-                inside.tape.add_fault(
-                    REST,
-                    inside.reader.pos(),
-                    inside.reader.remaining(),
-                    Fault::CompressionBound { bytes: len },
-                );
-            }
-            (_, DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated) => {
-                inside.tape.add_fault(REST, inside.reader.pos(), 0, Fault::Compression)
-            }
-            (Err(StopReason::Fault(fault)), _) => {
-                inside
-                    .tape
-                    .add_fault(REST, inside.reader.pos(), inside.reader.remaining(), fault)
-            }
-            _ => {}
-        }
-        inside.rest(REST);
-        self.tape.return_buffer(number, buffer);
-        // The compressed bytes were decoded from the buffer.
-        self.reader.bytes(u64::from(self.reader.remaining())).map(drop)
-    }
-
-    /// Decompresses bytes into a buffer and returns its number, or the reason why there is no output.
-    fn decompress(&mut self, codec: i64, legacy: bool, payload: &[u8]) -> Result<(u32, DecompressOutcome), Fault> {
-        let codec = Codec::from_attributes(codec as u16).ok_or(Fault::Compression)?;
-        let room = MAX_DECOMPRESSED.saturating_sub(self.tape.buffered_bytes());
-        // Kafka never compresses the metadata log. Rules read it in every message, and must find the same whoever looks.
-        let is_limited = self.of_metadata || self.is_unseen();
-        let all = if is_limited {
-            DecompressLimits::proportional_to(payload.len())
-        } else {
-            DecompressLimits::default()
-        };
-        let parts = all
-            .parts
-            .min(DecompressLimits::default().parts - self.tape.compressed_parts());
-        let free = all
-            .ratio_exempt
-            .min(MAX_FREE.saturating_sub(self.tape.buffered_bytes()));
-        let mut limit = DecompressLimits {
-            size: all.size.min(room),
-            ratio_exempt: free,
-            parts,
-            ..all
-        };
-        let mut buffer = self.tape.take_spare_buffer();
-        let outcome = decompress(codec, payload, legacy, &mut limit, &mut buffer);
-        self.tape.add_compressed_parts(parts - limit.parts);
-        let is_empty = buffer.is_empty();
-        let number = self.tape.store_buffer(buffer);
-        match outcome {
-            DecompressOutcome::LimitReached(_) if is_empty || self.is_unseen() => {
-                Err(Fault::CompressionBound { bytes: 0 })
-            }
-            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(Fault::Compression),
-            _ => Ok((number, outcome)),
-        }
-    }
-
-    fn each_record(&mut self, batch: &BatchInfo, count: u32) -> Result<(), StopReason> {
-        let left = self.reader.remaining();
-        if count > left {
-            return Err(StopReason::Fault(Fault::CountTooLarge {
-                count: count.into(),
-                left,
-            }));
-        }
-        let is_control = batch.attributes & CONTROL_BIT != 0;
-        for index in 0..count {
-            self.make_room()?;
-            if self.wanted == RecordsWanted::Metadata && !is_control && self.pass_over() {
-                continue;
-            }
-            let before = self.tape.len();
-            self.record(batch, index)?;
-            if self.wanted != RecordsWanted::All && !is_control {
-                self.forget(before);
-            }
-        }
-        Ok(())
-    }
-
-    /// Makes room for the next record, unless the message has too many values.
-    fn make_room(&mut self) -> Result<(), StopReason> {
-        let read = self.unpacked.unwrap_or(self.reader.pos());
-        // Small records of a few bytes have a dozen values each.
-        self.tape.raise_event_limit(if self.wanted == RecordsWanted::All {
-            read.saturating_mul(2)
-        } else {
-            read
-        });
-        match self.tape.is_full() {
-            true => Err(StopReason::Fault(self.tape.limit_fault())),
-            false => Ok(()),
-        }
-    }
-
-    /// Whether the records are only searched for faults.
-    fn is_unseen(&self) -> bool {
-        self.wanted == RecordsWanted::Faults && !self.of_metadata
-    }
-
-    /// Skips a record of the metadata log that no rule reads, and adds only its type. Returns false, and reads nothing, if the
-    /// record is needed or looks unusual.
-    fn pass_over(&mut self) -> bool {
-        let mut reader = self.reader;
-        let Ok(Some((kind, at, len))) = unread_kind(&mut reader) else {
+        let Some(record_type) = self.decode_unsigned_varint(fields::METADATA_TYPE) else {
             return false;
         };
-        self.reader = reader;
-        self.tape.leaf(RECORD_TYPE, at, len, FieldValue::Int(kind.into()));
+        let Some(version) = self.decode_unsigned_varint(fields::METADATA_VERSION) else {
+            return false;
+        };
+
+        if let Some(message) = metadata_record_spec(record_type, version) {
+            self.decode_fields(message, version as i16);
+        } else {
+            let fault = Fault::UnknownRecord {
+                kind: record_type,
+                version,
+            };
+            self.tape
+                .add_fault(fields::METADATA_TYPE, self.reader.pos(), self.reader.remaining(), fault);
+        }
+        self.add_rest(fields::REST);
+        self.tape.close(node, self.reader.pos());
         true
     }
 
-    /// Removes a record from the tape if it has no faults and no rule reads it. Keeps the type of a metadata record.
-    fn forget(&mut self, before: usize) {
-        let mut kind = None;
-        for event in &self.tape.events()[before..] {
+    fn decode_unsigned_varint(&mut self, id: FieldId) -> Option<u32> {
+        let at = self.reader.pos();
+        let value = read_unsigned_varint(&mut self.reader).ok()?;
+        self.tape
+            .leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
+        Some(value)
+    }
+
+    /// Skips a record of the metadata log that no rule reads, and adds only its type. Returns false, and reads nothing,
+    /// if the record is needed or looks unusual.
+    fn try_skip_metadata_record(&mut self) -> bool {
+        let mut reader = self.reader;
+        let Some((record_type, range)) = skip_record(&mut reader) else {
+            return false;
+        };
+        self.reader = reader;
+        self.tape.leaf(
+            fields::METADATA_TYPE,
+            range.at,
+            range.len,
+            FieldValue::Int(record_type.into()),
+        );
+        true
+    }
+
+    /// Removes the record that starts at `first_event` from the tape, unless it has a fault or a rule reads it. The
+    /// type of a metadata record stays.
+    fn discard_record_if_unused(&mut self, first_event: usize) {
+        let mut type_leaf = None;
+        for event in &self.tape.events()[first_event..] {
             match *event {
                 TapeEvent::Fault { .. } => return,
                 TapeEvent::Open { field, .. } if field.ord == 0 && READ_BY_RULES.contains(&field.message) => return,
                 TapeEvent::Leaf {
-                    field: RECORD_TYPE,
+                    field: fields::METADATA_TYPE,
                     at,
                     len,
                     value,
-                } => kind = Some((at, len, value)),
-                _ => {}
-            }
-        }
-        self.tape.rewind(before);
-        if let Some((at, len, value)) = kind {
-            self.tape.leaf(RECORD_TYPE, at, len, value);
-        }
-    }
-
-    /// Decodes one record. It starts with its length, so a fault does not affect the next record.
-    fn record(&mut self, batch: &BatchInfo, index: u32) -> Result<(), StopReason> {
-        let mark = self.tape.open(RECORD, self.reader.pos(), 0, index);
-        let done = self.sized_record(batch);
-        self.tape.close(mark, self.reader.pos());
-        done
-    }
-
-    fn sized_record(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
-        let length = self.varint(LENGTH)?;
-        let Some(length) = u32::try_from(length)
-            .ok()
-            .filter(|length| *length <= self.reader.remaining())
-        else {
-            return Err(StopReason::Fault(Fault::Truncated {
-                needs: length.max(0) as u64,
-                left: self.reader.remaining(),
-            }));
-        };
-        self.with_limit(length, |part| {
-            let done = part.record_fields(batch);
-            let at = part.reader.pos();
-            let left = part.reader.remaining();
-            match done {
-                Err(StopReason::Fault(fault)) => part.tape.add_fault(REST, at, left, fault),
-                _ if left > 0 => part
-                    .tape
-                    .add_fault(REST, at, left, Fault::TrailingBytes { count: left }),
-                _ => {}
-            }
-            part.rest(REST);
-        });
-        Ok(())
-    }
-
-    fn record_fields(&mut self, batch: &BatchInfo) -> Result<(), StopReason> {
-        self.number(RECORD_ATTRIBUTES, i8::from_be_bytes)?;
-        let timestamp = self.varlong(TIMESTAMP_DELTA)?;
-        // With the type LOG_APPEND_TIME, all records have the timestamp of the batch.
-        let is_append = batch.attributes & TIMESTAMP_TYPE_BIT != 0;
-        let timestamp = if is_append {
-            batch.max_timestamp
-        } else {
-            batch.base_timestamp.wrapping_add(timestamp)
-        };
-        self.tape
-            .leaf(TIMESTAMP, self.reader.pos(), 0, FieldValue::Int(timestamp));
-        let offset = i64::from(self.varint(OFFSET_DELTA)?);
-        self.tape.leaf(
-            RECORD_OFFSET,
-            self.reader.pos(),
-            0,
-            FieldValue::Int(batch.base_offset.wrapping_add(offset)),
-        );
-        let is_control = batch.attributes & CONTROL_BIT != 0;
-        let control = self.key(is_control)?;
-        self.value(control)?;
-        self.headers()
-    }
-
-    /// Decodes the key. For a control record, returns its type.
-    fn key(&mut self, is_control: bool) -> Result<Option<i16>, StopReason> {
-        let at = self.reader.pos();
-        let Some((prefix, len)) = self.sized(KEY)? else {
-            return Ok(None);
-        };
-        if is_control && (4..=self.reader.remaining()).contains(&len) {
-            let mark = self.tape.open(KEY, at, prefix, 0);
-            let inner = self.tape.open(CONTROL, self.reader.pos(), 0, 0);
-            let done = self.with_limit(len, |part| {
-                let done = part.control_key();
-                part.rest(REST);
-                done
-            });
-            self.tape.close(inner, self.reader.pos());
-            self.tape.close(mark, self.reader.pos());
-            return done.map(Some);
-        }
-        self.bytes(KEY, at, prefix, len).map(|()| None)
-    }
-
-    fn control_key(&mut self) -> Result<i16, StopReason> {
-        self.number(CONTROL_VERSION, i16::from_be_bytes)?;
-        self.number(CONTROL_TYPE, i16::from_be_bytes).map(|kind| kind as i16)
-    }
-
-    fn value(&mut self, control: Option<i16>) -> Result<(), StopReason> {
-        let at = self.reader.pos();
-        let Some((prefix, len)) = self.sized(VALUE)? else {
-            return Ok(());
-        };
-        let is_metadata = control.is_none() && self.of_metadata;
-        let left = self.reader.remaining();
-        let read = match control {
-            Some(kind) => self.inside(at, prefix, len, |batches| batches.control_value(kind)),
-            None => is_metadata && self.inside(at, prefix, len, BatchDecoder::metadata_value),
-        };
-        if read {
-            return Ok(());
-        }
-        if is_metadata && len <= left {
-            self.tape
-                .add_fault(VALUE, at, u32::from(prefix) + len, Fault::NoMetadataRecord);
-        }
-        self.bytes(VALUE, at, prefix, len)
-    }
-
-    /// Decodes the content of a value with `read`. If that fails, nothing has changed.
-    fn inside(&mut self, at: u32, prefix: u8, len: u32, read: impl FnOnce(&mut Self) -> bool) -> bool {
-        let events = self.tape.len();
-        let before = self.reader.pos();
-        if len > self.reader.remaining() {
-            return false;
-        }
-        let mark = self.tape.open(VALUE, at, prefix, 0);
-        let known = self.with_limit(len, |part| {
-            let known = read(part);
-            if known {
-                let left = part.reader.remaining();
-                if left > 0 && is_sound(&part.tape.events()[events..]) {
-                    part.tape
-                        .add_fault(REST, part.reader.pos(), left, Fault::TrailingBytes { count: left });
+                } => {
+                    type_leaf = Some((ByteRange { at, len }, value));
                 }
-                part.rest(REST);
-            }
-            known
-        });
-        if known {
-            self.tape.close(mark, self.reader.pos());
-        } else {
-            self.reader.rewind(before);
-            self.tape.rewind(events);
-        }
-        known
-    }
-
-    /// Decodes a metadata record: frame version, type, version, fields.
-    fn metadata_value(&mut self) -> bool {
-        let mark = self.tape.open(METADATA, self.reader.pos(), 0, 0);
-        let mut number = |id| {
-            let at = self.reader.pos();
-            let value = unsigned(&mut self.reader).ok()?;
-            self.tape
-                .leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
-            Some(value)
-        };
-        let numbers = [FRAME_VERSION, RECORD_TYPE, RECORD_VERSION].map(&mut number);
-        // Other frame versions may have type and version elsewhere.
-        let [Some(METADATA_FRAME_VERSION), Some(kind), Some(version)] = numbers else {
-            return false;
-        };
-        let message = i16::try_from(kind).ok().and_then(schema::metadata_record);
-        let known = message
-            .zip(i16::try_from(version).ok())
-            .filter(|(message, version)| message.versions.contains(*version));
-        match known {
-            Some((message, version)) => self.fields(message, version),
-            None => {
-                let at = self.reader.pos();
-                let left = self.reader.remaining();
-                self.tape
-                    .add_fault(RECORD_TYPE, at, left, Fault::UnknownRecord { kind, version });
+                _ => {}
             }
         }
-        self.rest(REST);
-        self.tape.close(mark, self.reader.pos());
-        true
-    }
 
-    /// Decodes the value of a control record of type `kind`.
-    fn control_value(&mut self, kind: i16) -> bool {
-        let message = match kind {
-            0 | 1 => return self.end_of_transaction(),
-            2 => &LEADER_CHANGE_MESSAGE,
-            3 => &SNAPSHOT_HEADER_RECORD,
-            4 => &SNAPSHOT_FOOTER_RECORD,
-            5 => &KRAFT_VERSION_RECORD,
-            6 => &VOTERS_RECORD,
-            _ => return false,
-        };
-        let version = self.version_that_fits(message);
-        self.fields(message, version);
-        true
-    }
-
-    /// Decodes the end of a transaction: a version and the coordinator's epoch.
-    fn end_of_transaction(&mut self) -> bool {
-        let mut peek = self.reader;
-        let Ok(version) = peek.array().map(i16::from_be_bytes) else {
-            return false;
-        };
-        if !END_TXN_MARKER.versions.contains(version) {
-            return false;
+        self.tape.rewind(first_event);
+        if let Some((range, value)) = type_leaf {
+            self.tape.leaf(fields::METADATA_TYPE, range.at, range.len, value);
         }
-        let _ = self.number(CONTROL_KEY_VERSION, i16::from_be_bytes);
-        self.fields(&END_TXN_MARKER, version);
-        true
-    }
-
-    /// The version of a control record: the declared one if the record can be decoded completely with it, else the newest one.
-    fn version_that_fits(&mut self, message: &'static MessageSpec) -> i16 {
-        let mut peek = self.reader;
-        let named = peek.array().map_or(-1, i16::from_be_bytes);
-        let events = self.tape.len();
-        let last = message.versions.last;
-        let mut candidates = std::iter::once(named).chain((message.versions.first..=last).rev());
-        let fits = |version: &i16| {
-            let mut reader = self.reader;
-            let done = message.versions.contains(*version)
-                && read(
-                    self.decode_message,
-                    message,
-                    *version,
-                    &mut reader,
-                    self.tape,
-                    self.of_metadata,
-                );
-            let fits = done && reader.remaining() == 0 && is_sound(&self.tape.events()[events..]);
-            self.tape.rewind(events);
-            fits
-        };
-        candidates
-            .find(fits)
-            .unwrap_or(if message.versions.contains(named) { named } else { last })
-    }
-
-    /// Decodes the fields of a record, up to a fault.
-    fn fields(&mut self, message: &'static MessageSpec, version: i16) {
-        // A fault in a record does not stop decoding of the message around it.
-        let stop = self.tape.stop();
-        read(
-            self.decode_message,
-            message,
-            version,
-            &mut self.reader,
-            self.tape,
-            self.of_metadata,
-        );
-        self.tape.set_stop(stop);
-    }
-
-    fn headers(&mut self) -> Result<(), StopReason> {
-        let at = self.reader.pos();
-        let count = self.peek_varint()?;
-        let prefix = (self.reader.pos() - at) as u8;
-        let left = self.reader.remaining();
-        let Some(count) = u32::try_from(count).ok().filter(|count| *count <= left) else {
-            self.reader.rewind(at);
-            return Err(StopReason::Fault(Fault::CountTooLarge {
-                count: u64::from(count as u32),
-                left,
-            }));
-        };
-        let mark = self.tape.open(HEADERS, at, prefix, count);
-        let mut done = Ok(());
-        for index in 0..count {
-            let mark = self.tape.open(HEADER, self.reader.pos(), 0, index);
-            done = self.header();
-            self.tape.close(mark, self.reader.pos());
-            if done.is_err() {
-                break;
-            }
-        }
-        self.tape.close(mark, self.reader.pos());
-        done
-    }
-
-    fn header(&mut self) -> Result<(), StopReason> {
-        let at = self.reader.pos();
-        let Some((prefix, len)) = self.sized(HEADER_KEY)? else {
-            return Err(StopReason::Fault(Fault::NullNotAllowed));
-        };
-        let text = self.reader.bytes(u64::from(len));
-        let Ok(text) = text else {
-            return self.does_not_fit(at, prefix, len);
-        };
-        let value = if self.of_metadata {
-            FieldValue::Hidden { prefix }
-        } else {
-            FieldValue::Text { prefix }
-        };
-        self.tape.leaf(HEADER_KEY, at, u32::from(prefix) + len, value);
-        if std::str::from_utf8(text).is_err() {
-            self.tape
-                .add_fault(HEADER_KEY, at + u32::from(prefix), len, Fault::InvalidUtf8);
-        }
-        let at = self.reader.pos();
-        match self.sized(HEADER_VALUE)? {
-            Some((prefix, len)) => self.bytes(HEADER_VALUE, at, prefix, len),
-            None => Ok(()),
-        }
-    }
-
-    /// Decodes a message of magic 0 or 1.
-    fn message(&mut self, is_cut: bool) -> Result<(), StopReason> {
-        let whole = self.reader.rest();
-        self.number(SET_OFFSET, i64::from_be_bytes)?;
-        self.number(SET_SIZE, i32::from_be_bytes)?;
-        let computed = whole.get(TO_SET_MAGIC..).map(crc::ieee);
-        self.checksum([SET_CRC, SET_CRC_STATUS], computed.filter(|_| !is_cut))?;
-        let magic = self.number(SET_MAGIC, i8::from_be_bytes)?;
-        let attributes = self.number(SET_ATTRIBUTES, i8::from_be_bytes)?;
-        self.tape.leaf(
-            SET_COMPRESSION,
-            self.reader.pos(),
-            0,
-            FieldValue::Int(attributes & CODEC_BITS),
-        );
-        if magic == 1 {
-            self.number(SET_TIMESTAMP, i64::from_be_bytes)?;
-        }
-        let at = self.reader.pos();
-        if let Some(len) = self.long_sized(KEY_OF_SET)? {
-            self.bytes(KEY_OF_SET, at, 4, len)?;
-        }
-        let at = self.reader.pos();
-        let Some(len) = self.long_sized(VALUE_OF_SET)? else {
-            return Ok(());
-        };
-        if attributes & CODEC_BITS == 0 || self.unpacked.is_some() || len > self.reader.remaining() {
-            return self.bytes(VALUE_OF_SET, at, 4, len);
-        }
-        let mark = self.tape.open(VALUE_OF_SET, at, 4, 0);
-        let done = self.with_limit(len, |part| {
-            part.compressed(attributes & CODEC_BITS, true, |inside| {
-                inside.all();
-                Ok(())
-            })
-        });
-        self.tape.close(mark, self.reader.pos());
-        done
-    }
-
-    /// Bytes that were not decoded. In the metadata log, they may be part of a password or key.
-    fn raw(&self, prefix: u8) -> FieldValue {
-        FieldValue::raw(prefix, self.of_metadata)
-    }
-
-    /// Shows the remaining bytes undecoded.
-    fn rest(&mut self, id: FieldId) {
-        let at = self.reader.pos();
-        let left = self.reader.remaining();
-        if left > 0 && self.reader.bytes(u64::from(left)).is_ok() {
-            self.tape.leaf(id, at, left, self.raw(0));
-        }
-    }
-
-    fn number<const N: usize, T: Into<i64>>(&mut self, id: FieldId, read: fn([u8; N]) -> T) -> Result<i64, StopReason> {
-        let at = self.reader.pos();
-        let value = read(self.reader.array()?).into();
-        self.tape.leaf(id, at, N as u32, FieldValue::Int(value));
-        Ok(value)
-    }
-
-    #[inline(always)]
-    fn peek_varint(&mut self) -> Result<i32, StopReason> {
-        unsigned(&mut self.reader).map(zigzag_decode)
-    }
-
-    #[inline(always)]
-    fn varint(&mut self, id: FieldId) -> Result<i32, StopReason> {
-        let at = self.reader.pos();
-        let value = self.peek_varint()?;
-        self.tape
-            .leaf(id, at, self.reader.pos() - at, FieldValue::Int(value.into()));
-        Ok(value)
-    }
-
-    fn varlong(&mut self, id: FieldId) -> Result<i64, StopReason> {
-        let at = self.reader.pos();
-        let value = self.reader.varlong()?;
-        self.tape.leaf(id, at, self.reader.pos() - at, FieldValue::Int(value));
-        Ok(value)
-    }
-
-    /// Reads a varint length. Returns its encoded size and its value, or `None` for null, which is added to the tape.
-    #[inline(always)]
-    fn sized(&mut self, id: FieldId) -> Result<Option<(u8, u32)>, StopReason> {
-        let at = self.reader.pos();
-        let length = self.peek_varint()?;
-        let prefix = self.reader.pos() - at;
-        let sized = u32::try_from(length).ok().map(|len| (prefix as u8, len));
-        if sized.is_none() {
-            self.null(id, at, prefix, length);
-        }
-        Ok(sized)
-    }
-
-    /// Reads an int32 length. Returns `None` for null.
-    fn long_sized(&mut self, id: FieldId) -> Result<Option<u32>, StopReason> {
-        let at = self.reader.pos();
-        let length = i32::from_be_bytes(self.reader.array()?);
-        let sized = u32::try_from(length).ok();
-        if sized.is_none() {
-            self.null(id, at, 4, length);
-        }
-        Ok(sized)
-    }
-
-    fn null(&mut self, id: FieldId, at: u32, prefix: u32, length: i32) {
-        self.tape.leaf(id, at, prefix, FieldValue::Null);
-        if length < -1 {
-            self.tape.add_fault(id, at, prefix, Fault::NegativeLength { length });
-        }
-    }
-
-    /// Reads bytes after their length. The length started at `at`.
-    fn bytes(&mut self, id: FieldId, at: u32, prefix: u8, len: u32) -> Result<(), StopReason> {
-        match self.reader.bytes(u64::from(len)) {
-            Ok(_) => {
-                self.tape.leaf(id, at, u32::from(prefix) + len, self.raw(prefix));
-                Ok(())
-            }
-            Err(_) => self.does_not_fit(at, prefix, len),
-        }
-    }
-
-    #[cold]
-    fn does_not_fit(&mut self, at: u32, prefix: u8, len: u32) -> Result<(), StopReason> {
-        self.reader.rewind(at);
-        Err(self.reader.shortage(u64::from(prefix) + u64::from(len)))
     }
 }
 
-/// Reads an unsigned varint. Most have only one byte.
-#[inline(always)]
-fn unsigned(reader: &mut ByteReader) -> Result<u32, StopReason> {
-    match reader.short_varint() {
-        Some(value) => Ok(value),
-        None => Ok(reader.varint()?.value),
+/// The schema of a metadata record, or `None` if its type or version is unknown.
+fn metadata_record_spec(record_type: u32, version: u32) -> Option<&'static MessageSpec> {
+    let message = schema::metadata_record(i16::try_from(record_type).ok()?)?;
+    let version = i16::try_from(version).ok()?;
+    if message.versions.contains(version) {
+        Some(message)
+    } else {
+        None
     }
 }
 
-/// Decodes a message without nested messages. If decoding stops, the tape knows where.
-fn read(
-    decode_message: DecodeMessageFn,
-    message: &'static MessageSpec,
-    version: i16,
-    reader: &mut ByteReader,
-    tape: &mut Tape,
-    secret: bool,
-) -> bool {
-    let mut context = DecodeContext {
-        is_nested: true,
-        is_record: true,
-        may_contain_secrets: secret,
-        ..DecodeContext::default()
-    };
-    decode_message(&mut context, message, version, reader, tape).is_ok()
-}
-
-/// The type of the metadata record at the start of `reader`, with its position and length. Moves `reader` to the next record.
-/// `None` if rules read the record, or if there may be something to say about it.
-fn unread_kind(reader: &mut ByteReader) -> Result<Option<(u32, u32, u32)>, StopReason> {
-    let Ok(length) = u32::try_from(zigzag_decode(unsigned(reader)?)) else {
-        return Ok(None);
-    };
+/// Moves `reader` past a record of the metadata log, and returns its type and the bytes of that type. Returns `None` if
+/// rules read the record, or if it may have a fault.
+fn skip_record(reader: &mut ByteReader) -> Option<(u32, ByteRange)> {
+    let length = u32::try_from(read_varint(reader).ok()?).ok()?;
     if length > reader.remaining() {
-        return Ok(None);
+        return None;
     }
-    reader.with_limit(length, kind_of_record)
+    reader.with_limit(length, skip_record_body)
 }
 
-/// The same for a reader that ends with the record.
-fn kind_of_record(reader: &mut ByteReader) -> Result<Option<(u32, u32, u32)>, StopReason> {
-    // Attributes, timestamp and offset. Then a null key, and the length of the value.
-    reader.array::<1>()?;
-    reader.varlong()?;
-    unsigned(reader)?;
-    let has_key = zigzag_decode(unsigned(reader)?) != -1;
-    let value = zigzag_decode(unsigned(reader)?);
-    // The last byte is the number of headers.
-    let is_usual =
-        !has_key && i64::from(value) + 1 == i64::from(reader.remaining()) && reader.rest().last() == Some(&0);
-    if !is_usual || unsigned(reader)? != METADATA_FRAME_VERSION {
-        return Ok(None);
+/// Does the work of [`skip_record`] on a reader that is limited to the record.
+fn skip_record_body(reader: &mut ByteReader) -> Option<(u32, ByteRange)> {
+    let [_attributes] = reader.array().ok()?;
+    let _timestamp_delta = reader.varlong().ok()?;
+    let _offset_delta = read_varint(reader).ok()?;
+    let key_length = read_varint(reader).ok()?;
+    let value_length = read_varint(reader).ok()?;
+
+    // Kafka writes a null key, and after the value a single byte: the number of headers, which is 0.
+    let ends_without_headers =
+        i64::from(value_length) + 1 == i64::from(reader.remaining()) && reader.rest().last() == Some(&0);
+    if key_length != -1 || !ends_without_headers {
+        return None;
     }
+    if read_unsigned_varint(reader).ok()? != SUPPORTED_FRAME_VERSION {
+        return None;
+    }
+
     let at = reader.pos();
-    let kind = unsigned(reader)?;
-    let len = reader.pos() - at;
-    let version = unsigned(reader)?;
-    let message = i16::try_from(kind).ok().and_then(schema::metadata_record);
-    let is_known = message
-        .zip(i16::try_from(version).ok())
-        .is_some_and(|(message, version)| message.versions.contains(version) && !READ_BY_RULES.contains(&message.id));
-    reader.bytes(u64::from(reader.remaining()))?;
-    Ok(is_known.then_some((kind, at, len)))
+    let record_type = read_unsigned_varint(reader).ok()?;
+    let type_range = ByteRange {
+        at,
+        len: reader.pos() - at,
+    };
+    let version = read_unsigned_varint(reader).ok()?;
+    let message = metadata_record_spec(record_type, version)?;
+    if READ_BY_RULES.contains(&message.id) {
+        return None;
+    }
+
+    reader.bytes(u64::from(reader.remaining())).ok()?;
+    Some((record_type, type_range))
 }

@@ -1,5 +1,5 @@
-//! Finds what may be shown of a SASL token: the name of the user and the server's error message. Passwords, proofs and keys are
-//! never shown.
+//! Finds what may be shown of a SASL token: the user name and the server's error message. Passwords, proofs and keys
+//! are never shown.
 //!
 //! The format of the token reveals its mechanism. Sources: RFC 4616 (PLAIN), RFC 5802 (SCRAM).
 
@@ -8,7 +8,7 @@ use data_encoding::BASE64URL_NOPAD;
 use crate::bytes::tape::FieldId;
 use crate::schema::messages::TOLD;
 
-/// The visible content of a token.
+/// The part of a SASL token that may be shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenInfo<'a> {
     /// The name of the user.
@@ -18,7 +18,7 @@ pub enum TokenInfo<'a> {
 }
 
 impl<'a> TokenInfo<'a> {
-    /// The generated field that shows it, and its text.
+    /// Returns the generated field that shows this information, and its text.
     pub(crate) fn field(self) -> (FieldId, &'a [u8]) {
         match self {
             TokenInfo::User(name) => (const { TOLD.id_of("User") }, name),
@@ -27,77 +27,96 @@ impl<'a> TokenInfo<'a> {
     }
 }
 
-/// The maximum length of a name.
+/// The maximum length of a user name or error message, in bytes.
 const MAX_NAME: usize = 256;
 
-/// The visible content of a token; `None` in case of doubt.
+/// Returns the part of a SCRAM or PLAIN token that may be shown, or `None` in case of doubt.
 pub fn token_info(token: &[u8]) -> Option<TokenInfo<'_>> {
-    scram(token).or_else(|| plain(token)).filter(|told| match told {
-        TokenInfo::User(name) | TokenInfo::Error(name) => is_name(name),
-    })
+    let info = parse_scram(token).or_else(|| parse_plain(token))?;
+    let (TokenInfo::User(text) | TokenInfo::Error(text)) = info;
+    if is_plausible_text(text) { Some(info) } else { None }
 }
 
-/// The part of a client's token that nobody may see. The name of the user is not secret, and servers often repeat it.
+/// Returns the part of a client's token that must stay hidden. The user name is not secret, and servers often echo it.
 pub(crate) fn secret_part(token: &[u8]) -> &[u8] {
-    match (scram(token), plain(token)) {
-        (Some(TokenInfo::User(_)), _) => &[],
-        (_, Some(_)) => token.rsplit(|byte| *byte == 0).next().unwrap_or(token),
-        _ => bearer(token).unwrap_or(token),
+    if let Some(TokenInfo::User(_)) = parse_scram(token) {
+        // The first SCRAM message has only the user name and a nonce.
+        return &[];
     }
+    if parse_plain(token).is_some() {
+        let password = token.rsplit(|byte| *byte == 0).next();
+        return password.unwrap_or(token);
+    }
+    bearer_token(token).unwrap_or(token)
 }
 
-/// Text without control characters.
-fn is_name(name: &[u8]) -> bool {
-    (1..=MAX_NAME).contains(&name.len()) && std::str::from_utf8(name).is_ok_and(|name| !name.contains(char::is_control))
+/// Whether bytes are a short, non-empty UTF-8 text without control characters.
+fn is_plausible_text(bytes: &[u8]) -> bool {
+    if bytes.is_empty() || bytes.len() > MAX_NAME {
+        return false;
+    }
+    std::str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control))
 }
 
-/// A PLAIN token is `authzid NUL authcid NUL passwd`, with exactly two NULs and a password that is not empty. It is text.
-fn plain(token: &[u8]) -> Option<TokenInfo<'_>> {
+/// Parses a PLAIN token: the text `authzid NUL authcid NUL passwd`, with exactly two NULs and a non-empty password.
+fn parse_plain(token: &[u8]) -> Option<TokenInfo<'_>> {
     std::str::from_utf8(token).ok()?;
     let mut parts = token.split(|byte| *byte == 0);
-    let _ = parts.next()?;
+    let _authorization_id = parts.next()?;
     let user = parts.next()?;
     let password = parts.next()?;
-    (parts.next().is_none() && !password.is_empty()).then_some(TokenInfo::User(user))
-}
-
-/// The client's first SCRAM message is `n,,n=user,r=nonce`. The server reports an error as `e=reason`.
-fn scram(token: &[u8]) -> Option<TokenInfo<'_>> {
-    if let Some(error) = token.strip_prefix(b"e=") {
-        return Some(TokenInfo::Error(error.split(|byte| *byte == b',').next()?));
-    }
-    let mut parts = token.split(|byte| *byte == b',');
-    let flag = parts.next()?;
-    if !(matches!(flag, b"n" | b"y") || flag.starts_with(b"p=")) {
+    if parts.next().is_some() || password.is_empty() {
         return None;
     }
-    let user = parts.nth(1)?.strip_prefix(b"n=")?;
-    parts.next()?.strip_prefix(b"r=").map(|_| TokenInfo::User(user))
+    Some(TokenInfo::User(user))
 }
 
-/// Whether the last SCRAM message of a client (`c=biws,r=nonce,p=proof`) has its own nonce twice. Before 2.6.1, librdkafka puts its 32
-/// characters before the nonce of the server, which already begins with them.
+/// Parses the client's first SCRAM message, `n,,n=user,r=nonce`, or an error of the server, `e=reason`.
+fn parse_scram(token: &[u8]) -> Option<TokenInfo<'_>> {
+    let mut parts = token.split(|byte| *byte == b',');
+    let first = parts.next()?;
+    if let Some(error) = first.strip_prefix(b"e=") {
+        return Some(TokenInfo::Error(error));
+    }
+
+    let is_channel_binding_flag = matches!(first, b"n" | b"y") || first.starts_with(b"p=");
+    if !is_channel_binding_flag {
+        return None;
+    }
+    let _authorization_id = parts.next()?;
+    let user = parts.next()?.strip_prefix(b"n=")?;
+    let _nonce = parts.next()?.strip_prefix(b"r=")?;
+    Some(TokenInfo::User(user))
+}
+
+/// Whether the final SCRAM message of a client (`c=biws,r=nonce,p=proof`) has the client's nonce twice. Before 2.6.1,
+/// librdkafka puts its 32 characters before the nonce of the server, which already begins with them.
 pub(crate) fn repeats_nonce(token: &[u8]) -> bool {
-    const OWN: usize = 32;
-    let nonce = token.strip_prefix(b"c=biws,r=").and_then(|rest| rest.get(..2 * OWN));
-    nonce.is_some_and(|nonce| nonce[..OWN] == nonce[OWN..])
+    const CLIENT_NONCE_LEN: usize = 32;
+    let Some(nonce) = token.strip_prefix(b"c=biws,r=") else {
+        return false;
+    };
+    let Some((client_nonce, rest)) = nonce.split_at_checked(CLIENT_NONCE_LEN) else {
+        return false;
+    };
+    rest.starts_with(client_nonce)
 }
 
-/// The access token in a token of OAUTHBEARER.
-fn bearer(token: &[u8]) -> Option<&[u8]> {
+/// The access token in an OAUTHBEARER message.
+fn bearer_token(token: &[u8]) -> Option<&[u8]> {
     token
         .split(|byte| *byte == 1)
         .find_map(|field| field.strip_prefix(b"auth=Bearer "))
 }
 
-/// When a token of OAUTHBEARER expires, in seconds since the epoch (RFC 7628 and RFC 7519). Nothing else of it is read.
+/// When an OAUTHBEARER token expires, in seconds since the Unix epoch (RFC 7628 and RFC 7519). Nothing else in it is
+/// read. Returns `None` unless the token is a JWT with a numeric `exp` claim.
 pub(crate) fn oauth_expiry_secs(token: &[u8]) -> Option<i64> {
-    const MAX_TOKEN: usize = 64 * 1024;
-    let bearer = bearer(token.get(..MAX_TOKEN).unwrap_or(token))?;
-    let claims = BASE64URL_NOPAD
-        .decode(bearer.split(|byte| *byte == b'.').nth(1)?)
-        .ok()?;
-    let claims: serde_json::Value = serde_json::from_slice(&claims).ok()?;
+    const MAX_TOKEN_LEN: usize = 64 * 1024;
+    let jwt = bearer_token(token.get(..MAX_TOKEN_LEN).unwrap_or(token))?;
+    let encoded_claims = jwt.split(|byte| *byte == b'.').nth(1)?;
+    let json = BASE64URL_NOPAD.decode(encoded_claims).ok()?;
+    let claims: serde_json::Value = serde_json::from_slice(&json).ok()?;
     Some(claims.get("exp")?.as_f64()? as i64)
 }
 
@@ -130,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_nonce_that_comes_twice_is_repeated() {
+    fn detects_a_repeated_client_nonce() {
         let last = |nonces: &[&str]| repeats_nonce(format!("c=biws,r={},p=v0X8", nonces.concat()).as_bytes());
         let own = "11KQFF?-[Zat1cdzEr0eRB}n0e9UX<RC";
         let servers = "rhqp6v2ni925ymcpizu5ufvq9rhqp6v2ni";
@@ -139,12 +158,12 @@ mod tests {
     }
 
     #[test]
-    fn names_are_told_and_passwords_are_not() {
+    fn user_names_are_shown_and_passwords_are_not() {
         assert_eq!(token_info(b"\0alice\0alice-secret"), Some(TokenInfo::User(b"alice")));
         assert_eq!(token_info(b"admin\0alice\0secret"), Some(TokenInfo::User(b"alice")));
         assert_eq!(token_info(b"n,,n=bob,r=fyko"), Some(TokenInfo::User(b"bob")));
         assert_eq!(token_info(b"e=invalid-proof"), Some(TokenInfo::Error(b"invalid-proof")));
-        for silent in [
+        for opaque in [
             &b""[..],
             b"secret",
             b"\0\0secret",
@@ -158,7 +177,7 @@ mod tests {
             b"v=rmF9pqV8S7suAoZWja4dJRkFsKQ=",
             b"n,,\x01auth=Bearer ey.token\x01\x01",
         ] {
-            assert_eq!(token_info(silent), None, "{silent:?}");
+            assert_eq!(token_info(opaque), None, "{opaque:?}");
         }
     }
 }

@@ -1,23 +1,32 @@
-//! Recognizes the prefix that the serializers of a Schema Registry put before keys and values: byte 0, and a schema id of four bytes.
+//! Recognizes the prefix that Schema Registry serializers put before keys and values: the byte 0, and a schema id of
+//! four bytes.
 //!
-//! Nothing proves such a prefix, and other data start with 0, too. So there are two questions: whether bytes [can have one](split), and
-//! whether nothing else is [as likely](schema_id). Source: Confluent's documentation, "Wire format".
+//! Nothing proves such a prefix, and other data starts with 0, too. So there are two levels of confidence: whether
+//! bytes [can have one](split_prefix), and whether nothing else is [as likely](schema_id). Source: Confluent's
+//! documentation, "Wire format".
 
 use crate::bytes::reader::{ByteReader, zigzag_decode};
 
-/// A registry counts its ids from 1, Confluent Cloud from 100,001. Text in UTF-16, and data after a version or length of two bytes, would
-/// have larger ones.
-const IDS: std::ops::Range<u32> = 1..1 << 24;
+/// A registry counts its ids from 1, Confluent Cloud from 100,001. Text in UTF-16, and data after a version or length
+/// of two bytes, would have larger ones.
+const PLAUSIBLE_IDS: std::ops::Range<u32> = 1..1 << 24;
 
-/// The schema id and the bytes after it, if the bytes can start with a prefix. Only `None` says that they lack one.
+/// Splits bytes into a schema id and the data after it. `None` proves that there is no prefix; `Some` only means that
+/// there may be one.
 pub fn split_prefix(bytes: &[u8]) -> Option<(u32, &[u8])> {
     let ([0, id @ ..], data) = bytes.split_first_chunk::<5>()? else {
         return None;
     };
-    Some((u32::from_be_bytes(*id), data)).filter(|(id, _)| IDS.contains(id))
+    let id = u32::from_be_bytes(*id);
+    if PLAUSIBLE_IDS.contains(&id) {
+        Some((id, data))
+    } else {
+        None
+    }
 }
 
-/// The schema id of a key or value, unless its bytes may as well be big-endian numbers. Do not ask for [internal topics](is_internal).
+/// The schema id of a key or value; `None` if it has no prefix, or if its bytes may as well be big-endian numbers. Not
+/// meaningful for [internal topics](is_internal_topic).
 pub fn schema_id(bytes: &[u8]) -> Option<u32> {
     let (id, data) = split_prefix(bytes)?;
     // A time in milliseconds has the same first bytes as an id of Confluent Cloud.
@@ -25,7 +34,10 @@ pub fn schema_id(bytes: &[u8]) -> Option<u32> {
     let starts_with_length = (id >> 8) as usize == bytes.len() - size_of::<i32>();
     // For example, Kafka Streams puts the time of a window after an integer key.
     let are_numbers = bytes.len() % size_of::<i32>() == 0 && id & 0xff == 0 && data.first() == Some(&0);
-    (!is_long && !starts_with_length && !are_numbers).then_some(id)
+    if is_long || starts_with_length || are_numbers {
+        return None;
+    }
+    Some(id)
 }
 
 /// Whether a topic is one of Kafka's own. Their keys and values start with a version, which is often 0.
@@ -36,12 +48,13 @@ pub fn is_internal_topic(topic: &[u8]) -> bool {
     )
 }
 
-/// The JSON after a prefix, or else all bytes. Avro often looks like other text, because strings are in it as they are.
+/// Returns the JSON after a prefix, or else all bytes. Only objects and arrays count, because Avro contains its strings
+/// verbatim and so often looks like other text.
 pub fn json_payload(bytes: &[u8]) -> &[u8] {
-    split_prefix(bytes)
-        .map(|(_, data)| data)
-        .filter(|data| matches!(data, [b'{' | b'[', ..]))
-        .unwrap_or(bytes)
+    match split_prefix(bytes) {
+        Some((_, data @ [b'{' | b'[', ..])) => data,
+        _ => bytes,
+    }
 }
 
 /// The Protobuf message after a prefix and its message indexes, or else all bytes. No message starts with 0.
@@ -54,11 +67,17 @@ pub fn protobuf_payload(bytes: &[u8]) -> &[u8] {
 /// Skips the path to a message type in its schema: a count, and that many indexes.
 fn skip_message_indexes(data: &[u8]) -> Option<&[u8]> {
     let mut reader = ByteReader::new(data, data.len() as u32);
-    let mut number = || u32::try_from(zigzag_decode(reader.varint().ok()?.value)).ok();
-    for _ in 0..number()? {
-        number()?;
+    let count = read_index(&mut reader)?;
+    for _ in 0..count {
+        read_index(&mut reader)?;
     }
     Some(reader.rest())
+}
+
+/// Reads a zigzag varint. Returns `None` if it is incomplete or negative.
+fn read_index(reader: &mut ByteReader) -> Option<u32> {
+    let varint = reader.varint().ok()?;
+    u32::try_from(zigzag_decode(varint.value)).ok()
 }
 
 #[cfg(test)]

@@ -1,71 +1,43 @@
-//! Hides texts that turn out to be secret once the message around them is decoded. The schema alone knows all other secrets.
+//! Hides strings that turn out to be secret only once the message around them is decoded. The schema alone identifies
+//! all other secrets.
 
-use crate::bytes::tape::{FieldValue, Tape, TapeEvent, node_events};
-use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec, values};
+use crate::bytes::tape::{FieldId, FieldValue, Tape, TapeEvent, node_events, payload};
+use crate::schema::{self, FieldStyle, MessageSpec, values};
 
-/// Hides the secret texts of a message, whose events start at `start` and refer to `bytes`.
-#[inline(never)]
-pub(super) fn hide(
-    tape: &mut Tape,
-    start: usize,
-    (message, version): (&MessageSpec, i16),
-    bytes: &[u8],
-    is_damaged: bool,
-) {
-    if message.configs {
-        hide_configs(tape, start, version, bytes);
-    }
-    if is_damaged {
-        hide_misread(tape, start, message, bytes);
-    }
-}
+/// The field of a config that marks it as secret, unless it is false.
+const IS_SENSITIVE: &str = "IsSensitive";
+/// The field of a config that marks it as secret if it is PASSWORD.
+const CONFIG_TYPE: &str = "ConfigType";
 
-/// Hides the values of secret configs: those with the name of a password, and those that the message marks as sensitive.
+/// Hides the values of secret configs: those with the name of a password, and those that the message marks as
+/// sensitive. The events of the message start at `first_event` and refer to `pdu`.
 ///
 /// The mark comes after the value. A value whose mark could not be decoded is hidden, too.
-fn hide_configs(tape: &mut Tape, start: usize, version: i16, bytes: &[u8]) {
-    // The configs that the message marks end here.
-    let mut sensitive = start;
-    for i in start..tape.len() {
+#[inline(never)]
+pub(super) fn hide_sensitive_configs(tape: &mut Tape, first_event: usize, version: i16, pdu: &[u8]) {
+    // The position after the last struct that is marked as sensitive.
+    let mut sensitive_end = first_event;
+    for position in first_event..tape.len() {
         let events = tape.events();
-        match events[i] {
+        match events[position] {
             TapeEvent::Open {
-                field, events: count, ..
+                field,
+                events: event_count,
+                ..
             } => {
-                let is_marked =
-                    schema::field(field).is_some_and(|field| is_marked(field, node_events(&events[i..]), version));
-                sensitive = if is_marked { i + count as usize } else { sensitive };
+                if is_marked_sensitive(field, node_events(&events[position..]), version) {
+                    sensitive_end = position + event_count as usize;
+                }
             }
             TapeEvent::Leaf {
                 field,
                 value: FieldValue::Text { .. },
                 ..
-            } if schema::field(field).is_some_and(|field| field.style == FieldStyle::Config)
-                && (i < sensitive || name_beside(&events[start..i], bytes).is_none_or(values::is_password)) =>
-            {
-                tape.hide(i);
-            }
-            _ => {}
-        }
-    }
-}
-
-/// Hides texts of a damaged message that contain other fields, because a length before them is wrong. The lengths of these
-/// fields are control characters, which no name has.
-fn hide_misread(tape: &mut Tape, start: usize, message: &MessageSpec, bytes: &[u8]) {
-    for i in start..tape.len() {
-        match tape.events()[i] {
-            TapeEvent::Leaf {
-                field,
-                at,
-                len,
-                value: FieldValue::Text { prefix },
-            } if field.message == message.id => {
-                let text = bytes
-                    .get((at + u32::from(prefix)) as usize..(at + len) as usize)
-                    .unwrap_or_default();
-                if text.iter().any(u8::is_ascii_control) {
-                    tape.hide(i);
+            } if is_config_value(field) => {
+                let is_secret = position < sensitive_end
+                    || preceding_name(&events[first_event..position], pdu).is_none_or(values::is_password);
+                if is_secret {
+                    tape.hide(position);
                 }
             }
             _ => {}
@@ -73,41 +45,69 @@ fn hide_misread(tape: &mut Tape, start: usize, message: &MessageSpec, bytes: &[u
     }
 }
 
-/// The fields that say whether a config is secret, and the only value of the first one that says no.
-const IS_SENSITIVE: &str = "IsSensitive";
-/// See [`IS_SENSITIVE`].
-const CONFIG_TYPE: &str = "ConfigType";
+/// Hides the strings of a damaged message that have swallowed other fields, because a length before them is wrong. The
+/// lengths of those fields show as control characters, which no name has.
+#[inline(never)]
+pub(super) fn hide_overlong_strings(tape: &mut Tape, first_event: usize, message: &MessageSpec, pdu: &[u8]) {
+    for position in first_event..tape.len() {
+        let TapeEvent::Leaf {
+            field,
+            at,
+            len,
+            value: FieldValue::Text { prefix },
+        } = tape.events()[position]
+        else {
+            continue;
+        };
+        if field.message == message.id && payload(pdu, at, len, prefix).iter().any(u8::is_ascii_control) {
+            tape.hide(position);
+        }
+    }
+}
 
-/// Whether a struct contains a mark for sensitive configs that does not say no.
-fn is_marked(of: &FieldSpec, config: &[TapeEvent], version: i16) -> bool {
-    let has_mark = of
+fn is_config_value(id: FieldId) -> bool {
+    schema::field(id).is_some_and(|field| field.style == FieldStyle::Config)
+}
+
+fn has_name(id: FieldId, name: &str) -> bool {
+    schema::field(id).is_some_and(|field| field.name == name)
+}
+
+/// Whether the struct `id` has an `IsSensitive` field in this version, and its events do not show it to be harmless.
+fn is_marked_sensitive(id: FieldId, events: &[TapeEvent], version: i16) -> bool {
+    let Some(config) = schema::field(id) else {
+        return false;
+    };
+    let has_mark = config
         .children()
         .iter()
         .any(|field| field.name == IS_SENSITIVE && field.versions.contains(version));
-    let says = |name, says: fn(FieldValue) -> bool| {
-        config.iter().any(|event| match *event {
-            TapeEvent::Leaf { field, value, .. } => {
-                says(value) && schema::field(field).is_some_and(|field| field.name == name)
-            }
-            _ => false,
-        })
-    };
-    has_mark
-        && (!says(IS_SENSITIVE, |value| value == FieldValue::Bool(0))
-            || says(CONFIG_TYPE, |value| value == FieldValue::Int(values::PASSWORD)))
+    if !has_mark {
+        return false;
+    }
+    !contains_value(events, IS_SENSITIVE, FieldValue::Bool(0))
+        || contains_value(events, CONFIG_TYPE, FieldValue::Int(values::PASSWORD))
 }
 
-/// The last name in the current struct.
-fn name_beside<'a>(before: &[TapeEvent], bytes: &'a [u8]) -> Option<&'a [u8]> {
-    for event in before.iter().rev() {
+/// Whether a field with this name has the `expected` value.
+fn contains_value(events: &[TapeEvent], name: &str, expected: FieldValue) -> bool {
+    events.iter().any(|event| match *event {
+        TapeEvent::Leaf { field, value, .. } => value == expected && has_name(field, name),
+        _ => false,
+    })
+}
+
+/// The last `Name` field among `events`, if no node has been opened since.
+fn preceding_name<'a>(events: &[TapeEvent], pdu: &'a [u8]) -> Option<&'a [u8]> {
+    for event in events.iter().rev() {
         match *event {
             TapeEvent::Leaf {
                 field,
                 at,
                 len,
                 value: FieldValue::Text { prefix },
-            } if schema::field(field).is_some_and(|field| field.name == "Name") => {
-                return bytes.get((at + u32::from(prefix)) as usize..(at + len) as usize);
+            } if has_name(field, "Name") => {
+                return pdu.get((at + u32::from(prefix)) as usize..(at + len) as usize);
             }
             TapeEvent::Open { .. } => return None,
             _ => {}
