@@ -1,0 +1,119 @@
+//! Decompresses the records of a batch into a buffer of the tape, within the budget of the PDU.
+
+use super::decoder::BatchDecoder;
+use super::fields;
+use crate::bytes::fault::{Fault, StopReason};
+use crate::decode::compression::{Codec, DecompressLimits, DecompressOutcome, decompress};
+use crate::decode::context::RecordsWanted;
+
+/// The maximum number of decompressed bytes per PDU.
+const MAX_DECOMPRESSED: usize = 64 << 20;
+/// The maximum number of decompressed bytes per PDU that are [exempt](DecompressLimits::ratio_exempt) from the limit on
+/// the compression ratio, so that a message of many tiny batches does not become large.
+const MAX_RATIO_EXEMPT: usize = 4 << 20;
+
+impl BatchDecoder<'_, '_> {
+    /// Decompresses the remaining bytes and runs `decode` on the result. `codec` is the number from the attributes, and
+    /// `is_legacy` is true for magic 0 and 1.
+    pub(super) fn decode_compressed(
+        &mut self,
+        codec: i64,
+        is_legacy: bool,
+        decode: impl FnOnce(&mut BatchDecoder) -> Result<(), StopReason>,
+    ) -> Result<(), StopReason> {
+        let at = self.reader.pos();
+        let input = self.reader.rest();
+        let (buffer, outcome) = match self.decompress_to_buffer(codec, is_legacy, input) {
+            Ok(decompressed) => decompressed,
+            Err(fault) => {
+                // The lower limit of a scan is not worth reporting: a user who opens the packet sees more.
+                let is_scan_limit = self.is_only_scanning() && matches!(fault, Fault::CompressionBound { .. });
+                if !is_scan_limit {
+                    self.tape
+                        .add_fault(fields::COMPRESSED_RECORDS, at, input.len() as u32, fault);
+                }
+                self.add_rest(fields::COMPRESSED_RECORDS);
+                return Ok(());
+            }
+        };
+
+        let compressed_at = self.compressed_at.unwrap_or(at);
+        self.with_buffer(buffer, |decoder| {
+            decoder.compressed_at = Some(compressed_at);
+            let decompressed_len = decoder.reader.remaining();
+            let result = decode(decoder);
+            match outcome {
+                DecompressOutcome::LimitReached(_) => {
+                    decoder.add_fault_to_rest(Fault::CompressionBound {
+                        bytes: decompressed_len,
+                    });
+                }
+                DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated => {
+                    decoder
+                        .tape
+                        .add_fault(fields::REST, decoder.reader.pos(), 0, Fault::Compression);
+                }
+                DecompressOutcome::Complete => {
+                    if let Err(StopReason::Fault(fault)) = result {
+                        decoder.add_fault_to_rest(fault);
+                    }
+                }
+            }
+        });
+
+        // Skip the compressed bytes, which were decoded from the buffer.
+        self.reader.bytes(u64::from(self.reader.remaining()))?;
+        Ok(())
+    }
+
+    /// Decompresses `input` and returns the number of its buffer, or the fault if there is no usable output.
+    fn decompress_to_buffer(
+        &mut self,
+        codec: i64,
+        is_legacy: bool,
+        input: &[u8],
+    ) -> Result<(u32, DecompressOutcome), Fault> {
+        let codec = Codec::from_attributes(codec as u16).ok_or(Fault::Compression)?;
+        let mut limits = self.decompress_limits(input.len());
+        let parts_allowed = limits.parts;
+
+        let mut output = self.tape.take_spare_buffer();
+        let outcome = decompress(codec, input, is_legacy, &mut limits, &mut output);
+        self.tape.add_compressed_parts(parts_allowed - limits.parts);
+        let is_empty = output.is_empty();
+        let buffer = self.tape.store_buffer(output);
+
+        match outcome {
+            DecompressOutcome::LimitReached(_) if is_empty || self.is_only_scanning() => {
+                Err(Fault::CompressionBound { bytes: 0 })
+            }
+            DecompressOutcome::Corrupt(_) | DecompressOutcome::Truncated if is_empty => Err(Fault::Compression),
+            _ => Ok((buffer, outcome)),
+        }
+    }
+
+    /// The limits for one batch, reduced to what earlier batches have left of the budget of the PDU.
+    fn decompress_limits(&self, input_len: usize) -> DecompressLimits {
+        // Kafka never compresses the metadata log. Rules read it in every message, and their findings must not depend
+        // on whether the records are displayed.
+        let per_batch = if self.is_metadata_log || self.is_only_scanning() {
+            DecompressLimits::proportional_to(input_len)
+        } else {
+            DecompressLimits::default()
+        };
+
+        let bytes_used = self.tape.buffered_bytes();
+        let parts_left = DecompressLimits::default().parts - self.tape.compressed_parts();
+        DecompressLimits {
+            size: per_batch.size.min(MAX_DECOMPRESSED.saturating_sub(bytes_used)),
+            ratio: per_batch.ratio,
+            ratio_exempt: per_batch.ratio_exempt.min(MAX_RATIO_EXEMPT.saturating_sub(bytes_used)),
+            parts: per_batch.parts.min(parts_left),
+        }
+    }
+
+    /// Whether the records are only scanned for faults, and neither displayed nor read by rules.
+    fn is_only_scanning(&self) -> bool {
+        self.wanted == RecordsWanted::Faults && !self.is_metadata_log
+    }
+}

@@ -1,0 +1,209 @@
+//! Reads batch headers and record values directly from bytes, without a tape. The analysis does this for every Produce
+//! and Fetch, where full decoding would be too slow.
+
+use std::collections::BTreeSet;
+
+use super::layout::{
+    ATTRIBUTES_AT, BASE_TIMESTAMP_AT, CONTROL_BIT, CRC_AT, LAST_OFFSET_DELTA_AT, MAGIC_AT, MAX_TIMESTAMP_AT,
+    PRODUCER_ID_AT, RECORD_COUNT_AT, RECORDS_AT, TRANSACTIONAL_BIT, batch_size, bytes_at,
+};
+use crate::bytes::reader::ByteReader;
+use crate::decode::compression::{Codec, DecompressLimits, decompress};
+use crate::decode::crc;
+
+/// The header of a complete batch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BatchHeader<'a> {
+    /// The offset of the first record.
+    pub(crate) base_offset: i64,
+    /// The offset after the last record.
+    pub(crate) next_offset: i64,
+    /// Whether this is a control batch, such as the marker at the end of a transaction.
+    pub(crate) is_control: bool,
+    /// Whether the batch belongs to a transaction.
+    pub(crate) is_transactional: bool,
+    /// The attributes; 0 unless the magic is 2.
+    attributes: u16,
+    /// All bytes of the batch; `None` unless the magic is 2.
+    bytes: Option<&'a [u8]>,
+}
+
+/// Iterates over the headers of the complete batches at the start of `bytes`.
+pub(crate) fn batch_headers(bytes: &[u8]) -> impl Iterator<Item = BatchHeader<'_>> {
+    complete_batches(bytes).filter_map(BatchHeader::parse)
+}
+
+impl<'a> BatchHeader<'a> {
+    fn parse(batch: &'a [u8]) -> Option<BatchHeader<'a>> {
+        let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
+        if batch[MAGIC_AT] != 2 {
+            // The formats before magic 2 start with the offset of their last message.
+            return Some(BatchHeader {
+                base_offset,
+                next_offset: base_offset.saturating_add(1),
+                is_control: false,
+                is_transactional: false,
+                attributes: 0,
+                bytes: None,
+            });
+        }
+
+        let attributes = u16::from_be_bytes(bytes_at(batch, ATTRIBUTES_AT)?);
+        let last_offset_delta = i32::from_be_bytes(bytes_at(batch, LAST_OFFSET_DELTA_AT)?);
+        Some(BatchHeader {
+            base_offset,
+            next_offset: base_offset.saturating_add(last_offset_delta.into()).saturating_add(1),
+            is_control: i64::from(attributes) & CONTROL_BIT != 0,
+            is_transactional: i64::from(attributes) & TRANSACTIONAL_BIT != 0,
+            attributes,
+            bytes: Some(batch),
+        })
+    }
+
+    /// The compression codec; `None` if the batch is uncompressed, the codec is unknown, or the magic is not 2.
+    pub(crate) fn codec(&self) -> Option<Codec> {
+        Codec::from_attributes(self.attributes)
+    }
+
+    /// Whether the checksum is wrong. Only batches of magic 2 are checked.
+    pub(crate) fn is_corrupt(&self) -> bool {
+        self.bytes.is_some_and(|batch| !starts_with_valid_batch(batch))
+    }
+
+    /// The timestamp of the first record, in milliseconds since the Unix epoch; `None` unless the magic is 2.
+    pub(crate) fn base_timestamp(&self) -> Option<i64> {
+        bytes_at(self.bytes?, BASE_TIMESTAMP_AT).map(i64::from_be_bytes)
+    }
+
+    /// The timestamp of the newest record, in milliseconds since the Unix epoch; `None` unless the magic is 2.
+    pub(crate) fn max_timestamp(&self) -> Option<i64> {
+        bytes_at(self.bytes?, MAX_TIMESTAMP_AT).map(i64::from_be_bytes)
+    }
+
+    /// Calls `visit` with the offset and the value of each record that has a value, until it returns false. A
+    /// compressed batch is only read if there is a `buffer` for it.
+    ///
+    /// Returns `None` if not all records were visited. Control batches and older formats are never visited.
+    pub(crate) fn visit_values(
+        &self,
+        buffer: Option<&mut Vec<u8>>,
+        mut visit: impl FnMut(i64, &[u8]) -> bool,
+    ) -> Option<()> {
+        if self.is_control {
+            return None;
+        }
+        let mut records = self.bytes?.get(RECORDS_AT..)?;
+        if let Some(codec) = self.codec() {
+            let buffer = buffer?;
+            // The outcome does not matter: the records up to the limit are enough.
+            let mut limits = DecompressLimits::proportional_to(records.len());
+            decompress(codec, records, false, &mut limits, buffer);
+            records = buffer;
+        }
+
+        while !records.is_empty() {
+            let record = take_nullable_bytes(&mut records)??;
+            let (_attributes, mut fields) = record.split_first()?;
+            let _timestamp_delta = take_varlong(&mut fields)?;
+            let offset_delta = take_varlong(&mut fields)?;
+            let _key = take_nullable_bytes(&mut fields)?;
+            let Some(value) = take_nullable_bytes(&mut fields)? else {
+                continue;
+            };
+            if !visit(self.base_offset.saturating_add(offset_delta), value) {
+                return None;
+            }
+        }
+        Some(())
+    }
+}
+
+/// Counts the records that an application gets from these batches, according to their headers. `length` is the size of
+/// the batches on the wire. `aborted` has the producer id and the first offset of each aborted transaction.
+///
+/// A batch that the broker has cut off does not count, because the next response repeats it. Nor does one whose header
+/// was not captured. A message of magic 0 or 1 counts as one record, even if it wraps compressed messages.
+pub(crate) fn count_records(bytes: &[u8], length: u32, mut aborted: BTreeSet<(i64, i64)>) -> u32 {
+    let mut at = 0;
+    let mut total = 0_u32;
+    while let Some(size) = bytes.get(at..).and_then(batch_size) {
+        if at + size > length as usize {
+            break;
+        }
+        let count = count_batch(&bytes[at..], &mut aborted).unwrap_or(0);
+        total = total.saturating_add(count);
+        at += size;
+    }
+    total
+}
+
+/// Counts the records that an application gets from one batch. A transaction marker removes its transaction from
+/// `aborted`. Returns `None` if the header is incomplete or the count is negative.
+fn count_batch(batch: &[u8], aborted: &mut BTreeSet<(i64, i64)>) -> Option<u32> {
+    if *batch.get(MAGIC_AT)? < 2 {
+        return Some(1);
+    }
+    let count = u32::try_from(i32::from_be_bytes(bytes_at(batch, RECORD_COUNT_AT)?)).ok()?;
+    let base_offset = i64::from_be_bytes(bytes_at(batch, 0)?);
+    let producer_id = i64::from_be_bytes(bytes_at(batch, PRODUCER_ID_AT)?);
+    let attributes = u16::from_be_bytes(bytes_at(batch, ATTRIBUTES_AT)?);
+    let is_marker = i64::from(attributes) & CONTROL_BIT != 0;
+
+    let started_earlier = (producer_id, i64::MIN)..=(producer_id, base_offset);
+    if let Some(&transaction) = aborted.range(started_earlier).next() {
+        if is_marker {
+            aborted.remove(&transaction);
+        }
+        return Some(0);
+    }
+    Some(if is_marker { 0 } else { count })
+}
+
+/// Iterates over the checksums of the complete batches of magic 2. A checksum does not cover the offset, so a consumer
+/// gets the one that the producer sent, unless the broker recompresses the batch or sets its timestamp.
+pub(crate) fn batch_checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
+    complete_batches(bytes).filter_map(declared_checksum)
+}
+
+/// Whether `bytes` starts with a complete batch of magic 2 that has a valid checksum.
+pub(super) fn starts_with_valid_batch(bytes: &[u8]) -> bool {
+    let Some(batch) = complete_batches(bytes).next() else {
+        return false;
+    };
+    declared_checksum(batch).is_some_and(|declared| declared == crc::castagnoli(&batch[ATTRIBUTES_AT..]))
+}
+
+/// The checksum in the header of a complete batch; `None` unless the magic is 2.
+fn declared_checksum(batch: &[u8]) -> Option<u32> {
+    if batch[MAGIC_AT] != 2 {
+        return None;
+    }
+    bytes_at(batch, CRC_AT).map(u32::from_be_bytes)
+}
+
+/// Iterates over the complete batches at the start of `bytes`.
+fn complete_batches(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let (batch, rest) = bytes.split_at_checked(batch_size(bytes)?)?;
+        bytes = rest;
+        Some(batch)
+    })
+}
+
+/// Takes a zigzag varint from the start of `bytes`.
+fn take_varlong(bytes: &mut &[u8]) -> Option<i64> {
+    let mut reader = ByteReader::new(bytes, bytes.len() as u32);
+    let number = reader.varlong().ok()?;
+    *bytes = reader.rest();
+    Some(number)
+}
+
+/// Takes a varint length and that many bytes. Returns `Some(None)` for null, and `None` if bytes are missing.
+fn take_nullable_bytes<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
+    let Ok(length) = usize::try_from(take_varlong(bytes)?) else {
+        return Some(None);
+    };
+    let (taken, rest) = bytes.split_at_checked(length)?;
+    *bytes = rest;
+    Some(Some(taken))
+}

@@ -1,0 +1,28 @@
+//! Decodes record batches (magic 2) and message sets (magic 0 and 1) in fields of type `records`, and the metadata
+//! records and control records inside them.
+//!
+//! Each batch starts with its length, so a fault in one batch does not affect the next one. The last batch may be
+//! incomplete, because brokers fill a response up to a number of bytes; this is not a fault. Compressed records are
+//! decompressed into a buffer of the tape, whose size is limited.
+//!
+//! Sources: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `LegacyRecord`, `AbstractLegacyRecordBatch`,
+//! `ControlRecordUtils`, `MetadataRecordSerde` (`AbstractApiMessageSerde`).
+
+mod batch;
+mod compressed;
+mod control;
+mod decoder;
+mod fields;
+mod header;
+mod layout;
+mod metadata;
+mod record;
+
+pub(super) use self::decoder::BatchDecoder;
+pub(crate) use self::fields::{
+    COMPRESSED_RECORDS, CONTROL_RECORD, DELTAS, LEADER_EPOCH, METADATA_RECORD, OFFSET, RECORD_HEADER_VALUE, RECORD_KEY,
+    RECORD_VALUE, SET_KEY, WRITTEN,
+};
+pub use self::fields::{RECORD_BATCH, SET_VALUE};
+pub(crate) use self::header::{batch_checksums, batch_headers, count_records};
+pub(crate) use self::layout::batch_size;
