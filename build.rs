@@ -1,7 +1,7 @@
-//! Generates the tables of messages from the facts files. With the feature `plugin`, also generates bindings from `wrapper.h` and
-//! compiles the C shim, with the headers of the Wireshark that pkg-config finds.
+//! Generates the schema tables from the message definitions. With the feature `plugin`, also generates bindings from
+//! `wrapper.h` and compiles the C shim, using the headers of the Wireshark that pkg-config finds.
 //!
-//! Where pkg-config has none, as for Windows, two variables name them:
+//! Where pkg-config does not know Wireshark, as on Windows, set two environment variables:
 //! - `WIRESHARK_INCLUDE`: the folders with the headers of Wireshark and GLib, separated like those of `PATH`
 //! - `WIRESHARK_LIB`: the folder with their import libraries, which only Windows needs
 
@@ -14,13 +14,13 @@ mod schema;
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     println!("cargo:rerun-if-changed=build");
-    make_tables();
+    generate_tables();
     #[cfg(feature = "plugin")]
     plugin::build();
 }
 
 /// Writes the tables of messages, filters and APIs, which `src/schema/mod.rs` includes.
-fn make_tables() {
+fn generate_tables() {
     let read = |file| {
         println!("cargo:rerun-if-changed={file}");
         fs::read_to_string(file).unwrap_or_else(|error| panic!("{file}: {error}"))
@@ -49,7 +49,7 @@ or run ./install.sh. (The decoder alone does not need them: cargo build --no-def
 or run ./install.sh. (The decoder alone does not need it: cargo build --no-default-features.)";
 
     /// The C files of the interface to epan.
-    const SHIM: [&str; 8] = [
+    const C_SOURCES: [&str; 8] = [
         "src/epan/c/shim.c",
         "src/epan/c/connections.c",
         "src/epan/c/names.c",
@@ -81,19 +81,19 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
     pub fn build() {
         for file in ["wrapper.h", "src/epan/c/shim.h", "src/epan/c/parts.h"]
             .iter()
-            .chain(&SHIM)
+            .chain(&C_SOURCES)
         {
             println!("cargo:rerun-if-changed={file}");
         }
-        let include_paths = headers();
-        bind(&include_paths);
+        let include_paths = find_include_paths();
+        generate_bindings(&include_paths);
         compile_shim(&include_paths);
-        link();
+        configure_linker();
         println!("cargo:rerun-if-env-changed=CI");
     }
 
     /// The folders with the headers of Wireshark and GLib.
-    fn headers() -> Vec<PathBuf> {
+    fn find_include_paths() -> Vec<PathBuf> {
         println!("cargo:rerun-if-env-changed=WIRESHARK_INCLUDE");
         if let Some(folders) = env::var_os("WIRESHARK_INCLUDE") {
             return env::split_paths(&folders).collect();
@@ -103,16 +103,16 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
             .atleast_version("4.0")
             .probe("wireshark");
         let Ok(wireshark) = found else { fail(NO_WIRESHARK) };
-        // After an upgrade of Wireshark, build again. Cargo compares times, and the headers may be older than the last build. But the
-        // folder of wireshark.pc changes when the new one is installed.
+        // After an upgrade of Wireshark, build again. Cargo compares times, and the headers may be older than the last
+        // build. But the folder of wireshark.pc changes when the new one is installed.
         let folder = pkg_config::get_variable("wireshark", "pcfiledir").expect("pkg-config found wireshark.pc");
         println!("cargo:rerun-if-changed={folder}");
         wireshark.include_paths
     }
 
-    /// The plugin is not linked with epan: Wireshark provides the symbols when it loads the plugin. Otherwise, a plugin for the wrong
-    /// version would fail before Wireshark can report the version. Test programs have to be linked.
-    fn link() {
+    /// The plugin is not linked with epan: Wireshark provides the symbols when it loads the plugin. Otherwise, a plugin
+    /// for the wrong version would fail before Wireshark can report the version. Test programs have to be linked.
+    fn configure_linker() {
         let system = env::var("CARGO_CFG_TARGET_OS").expect("cargo names the system");
         for library in ["wireshark", "wsutil", "glib-2.0"] {
             // Windows must know which library has a symbol, so there the plugin is linked, too.
@@ -130,7 +130,7 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         }
     }
 
-    fn bind(include_paths: &[PathBuf]) {
+    fn generate_bindings(include_paths: &[PathBuf]) {
         let bindings = bindgen::Builder::default()
             .header("wrapper.h")
             .clang_args(include_paths.iter().map(|path| format!("-I{}", path.display())))
@@ -156,7 +156,7 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
 
     fn compile_shim(include_paths: &[PathBuf]) {
         cc::Build::new()
-            .files(SHIM)
+            .files(C_SOURCES)
             .includes(include_paths)
             .warnings(true)
             .extra_warnings(true)
@@ -165,8 +165,8 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
             .compile("kraft_shim");
     }
 
-    fn fail(why: &str) -> ! {
-        eprintln!("\n{why}\n");
+    fn fail(message: &str) -> ! {
+        eprintln!("\n{message}\n");
         std::process::exit(1);
     }
 }

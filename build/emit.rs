@@ -1,28 +1,29 @@
-//! Generates Rust code from the facts: const tables of messages, APIs, fields and filters.
+//! Generates Rust code from the definitions: const tables of messages, APIs, fields and filters.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;
 
-use super::facts::{FieldFacts, MessageFacts, VersionRange, is_plain};
+use super::facts::{FieldDef, MessageDef, VersionRange, is_primitive};
 use super::{naming, overlay, words};
 
-/// Generates the tables. Messages are numbered in this order: surrounding structures and headers, requests and responses by API
-/// key, metadata records by number, other structures.
-pub fn tables(mut messages: Vec<MessageFacts>) -> String {
+/// A list of overlay rules, see [`overlay::rule_matches`].
+type Rules = &'static [&'static str];
+
+/// Generates the tables. Messages are numbered in this order: framing structures and headers, requests and responses by
+/// API key, metadata records by number, other structures.
+pub fn tables(mut messages: Vec<MessageDef>) -> String {
     messages.sort_by_key(|message| (rank(message), message.key.unwrap_or(0), message.kind == "response"));
-    let names = naming::FilterNames::of(&messages);
-    let mut tables = Emitter {
-        names,
-        ..Emitter::default()
-    };
+    naming::check_for_conflicts(&messages);
+
+    let mut emitter = Emitter::default();
     for (id, message) in messages.iter().enumerate() {
-        tables.message(id, message);
+        emitter.emit_message(id, message);
     }
-    tables.check_rules();
-    tables.finish(&messages)
+    emitter.check_all_rules_used();
+    emitter.finish(&messages)
 }
 
-fn rank(message: &MessageFacts) -> u8 {
+fn rank(message: &MessageDef) -> u8 {
     match message.kind.as_str() {
         "around" => 0,
         "header" => 1,
@@ -33,269 +34,350 @@ fn rank(message: &MessageFacts) -> u8 {
     }
 }
 
+/// Collects the generated code.
 #[derive(Default)]
 struct Emitter {
-    names: naming::FilterNames,
-    /// The content of the module `parts`: arrays of fields, and elements of arrays.
+    /// The content of the module `parts`: statics for the fields of structs and the elements of arrays.
     parts: String,
-    count: usize,
+    /// The number of statics in `parts`.
+    part_count: usize,
     /// The content of the module `messages`.
     messages: String,
     /// References to all fields, in the order of message and `ord`.
     fields: Vec<String>,
     filters: Vec<FilterEntry>,
-    places: HashMap<(String, &'static str, &'static str), usize>,
-    /// The overlay rules that apply to at least one field.
-    used: Vec<&'static str>,
+    /// The index of each filter in `filters`.
+    filter_indexes: HashMap<FilterKey, usize>,
+    /// The overlay rules that have matched at least one field.
+    used_rules: Vec<&'static str>,
 }
 
+/// A generated `FilterSpec`.
 struct FilterEntry {
+    /// The filter name without `kraft.`.
     name: String,
-    class: &'static str,
-    names: &'static str,
+    /// A variant of `FilterType`.
+    filter_type: &'static str,
+    /// An expression of type `ValueNames`.
+    value_names: &'static str,
+    /// Singular and plural of what an array counts.
     unit: Option<(&'static str, &'static str)>,
     is_array: bool,
 }
 
-/// The field being written, and its message.
+/// Fields with the same key share a filter.
+#[derive(PartialEq, Eq, Hash)]
+struct FilterKey {
+    name: String,
+    type_family: &'static str,
+    value_names: &'static str,
+}
+
+/// A generated type.
+struct TypeCode {
+    /// An expression of type `FieldType`.
+    code: String,
+    /// The number of fields below a field of this type, at any depth.
+    descendants: usize,
+}
+
+/// A field or an array element that is being generated.
 struct CurrentField<'a> {
-    message: &'a MessageFacts,
+    message: &'a MessageDef,
     /// The field itself, or the array if this is its element.
-    field: &'a FieldFacts,
+    field: &'a FieldDef,
+    is_element: bool,
+    name: &'a str,
     filter: String,
 }
 
 impl Emitter {
-    fn message(&mut self, id: usize, message: &MessageFacts) {
+    fn emit_message(&mut self, id: usize, message: &MessageDef) {
         let first = self.fields.len();
-        let constant = constant(&message.name);
+        let constant = constant_name(&message.name);
         self.fields.push(format!("&messages::{constant}.root"));
-        let (fields, span) = self.structure(message, &message.fields, &[]);
+        let (fields, descendants) = self.emit_struct(message, &message.fields, &[]);
         self.check_secrets(message, &message.fields);
-        let configs = has(overlay::CONFIG_VALUES, message, &message.fields);
-        let secret = configs || secrets().any(|rules| has(rules, message, &message.fields));
+
+        let configs = any_field_matches(overlay::CONFIG_VALUES, message, &message.fields);
+        let secret = configs || secret_rules().any(|rules| any_field_matches(rules, message, &message.fields));
         let name = &message.name;
-        let versions = range(message.versions);
-        let flexible = range(message.flexible);
         let key = message.key.unwrap_or(-1);
-        let _ = write!(
+        let versions = versions_code(message.versions);
+        let flexible = versions_code(message.flexible);
+        let span = descendants + 1;
+
+        let root = format!(
+            "FieldSpec {{ name: {name:?}, kind: FieldType::Struct(&super::parts::{fields}), versions: Versions::ALL, \
+             nullable: Versions::NONE, tag: None, names: ValueNames::None, style: FieldStyle::Plain, \
+             content: FieldContent::Nothing, classic: false, filter: None, span: {span} }}"
+        );
+        let _ = writeln!(self.messages, "    /// {name} {}.", versions_text(message.versions));
+        let _ = writeln!(
             self.messages,
-            "    /// {name} {}.\n    pub static {constant}: MessageSpec = MessageSpec {{ id: {id}, key: {key}, versions: {versions}, flexible: {flexible}, \
-             root: FieldSpec {{ name: {name:?}, kind: FieldType::Struct(&super::parts::{fields}), versions: Versions::ALL, nullable: Versions::NONE, tag: None, \
-             names: ValueNames::None, style: FieldStyle::Plain, content: FieldContent::Nothing, classic: false, filter: None, span: {} }}, first: {first}, secret: {secret}, configs: {configs} }};\n",
-            told(message.versions),
-            span + 1,
+            "    pub static {constant}: MessageSpec = MessageSpec {{ id: {id}, key: {key}, versions: {versions}, \
+             flexible: {flexible}, root: {root}, first: {first}, secret: {secret}, configs: {configs} }};"
         );
     }
 
-    /// Writes the fields of a struct with everything below them. Returns the name of the generated array and the number of
-    /// `ord`s that it uses. `path` contains the names of the surrounding structs and elements, outermost first.
-    fn structure(&mut self, message: &MessageFacts, fields: &[FieldFacts], path: &[String]) -> (String, usize) {
-        let array = self.part("S");
-        let mut text = String::new();
-        let mut total = 0;
-        for (i, field) in fields.iter().enumerate() {
-            let place = self.fields.len();
-            self.fields.push(format!("&parts::{array}[{i}]"));
-            let (kind, below) = match field.element() {
-                Some(_) => self.array(message, field, path),
-                None if is_plain(&field.kind) => (format!("FieldType::{}", camel(&field.kind)), 0),
-                None => {
-                    let path = [path, std::slice::from_ref(&field.name)].concat();
-                    let (fields, span) = self.structure(message, &field.fields, &path);
-                    (format!("FieldType::Struct(&{fields})"), span)
-                }
+    /// Generates the fields of a struct with everything below them. Returns the name of the generated array and the
+    /// number of fields at any depth. `path` contains the names of the surrounding structs and elements, outermost
+    /// first.
+    fn emit_struct(&mut self, message: &MessageDef, fields: &[FieldDef], path: &[String]) -> (String, usize) {
+        let array = self.next_part_name("S");
+        let mut rows = String::new();
+        let mut descendants = 0;
+        for (index, field) in fields.iter().enumerate() {
+            let position = self.fields.len();
+            self.fields.push(format!("&parts::{array}[{index}]"));
+            let field_type = if field.element_type().is_some() {
+                self.emit_array(message, field, path)
+            } else {
+                self.emit_base_type(message, field, path, &field.name)
             };
-            debug_assert_eq!(self.fields.len(), place + 1 + below);
-            let filter = self.names.field(message, path, field);
-            let written = self.field(
-                &CurrentField { message, field, filter },
-                &field.name,
-                &kind,
-                field.kind.as_str(),
-                below + 1,
-            );
-            let _ = writeln!(text, "        {written},");
-            total += below + 1;
+            debug_assert_eq!(self.fields.len(), position + 1 + field_type.descendants);
+
+            let filter = naming::field_filter(message, path, field);
+            let current = CurrentField {
+                message,
+                field,
+                is_element: false,
+                name: &field.name,
+                filter,
+            };
+            let _ = writeln!(rows, "        {},", self.field_code(&current, &field_type));
+            descendants += 1 + field_type.descendants;
         }
+
         let _ = write!(
             self.parts,
-            "    pub static {array}: [FieldSpec; {}] = [\n{text}    ];\n",
+            "    pub static {array}: [FieldSpec; {}] = [\n{rows}    ];\n",
             fields.len()
         );
-        (array, total)
+        (array, descendants)
     }
 
-    /// Writes the element of an array. Returns the kind of the array and the number of `ord`s that the element uses.
-    fn array(&mut self, message: &MessageFacts, field: &FieldFacts, path: &[String]) -> (String, usize) {
-        let element = self.part("E");
-        let kind = field.element().unwrap_or_default();
+    /// Generates the element of an array, and returns the type of the array.
+    fn emit_array(&mut self, message: &MessageDef, array: &FieldDef, path: &[String]) -> TypeCode {
+        let element = self.next_part_name("E");
         self.fields.push(format!("&parts::{element}"));
-        let name = naming::element(field);
-        let (inner, below) = if is_plain(kind) {
-            (format!("FieldType::{}", camel(kind)), 0)
-        } else {
-            let path = [path, std::slice::from_ref(&name)].concat();
-            let (fields, span) = self.structure(message, &field.fields, &path);
-            (format!("FieldType::Struct(&{fields})"), span)
+        let name = naming::element_name(array);
+        let element_type = self.emit_base_type(message, array, path, &name);
+
+        let filter = naming::element_filter(message, path, array);
+        let current = CurrentField {
+            message,
+            field: array,
+            is_element: true,
+            name: &name,
+            filter,
         };
-        let filter = self.names.element_of(message, path, field);
-        let place = CurrentField { message, field, filter };
-        let written = self.field(&place, &name, &inner, kind, below + 1);
-        let _ = writeln!(self.parts, "    pub static {element}: FieldSpec = {written};");
-        (format!("FieldType::Array(&{element})"), below + 1)
+        let code = self.field_code(&current, &element_type);
+        let _ = writeln!(self.parts, "    pub static {element}: FieldSpec = {code};");
+        TypeCode {
+            code: format!("FieldType::Array(&{element})"),
+            descendants: 1 + element_type.descendants,
+        }
     }
 
-    fn part(&mut self, letter: &str) -> String {
-        self.count += 1;
-        format!("{letter}{}", self.count)
+    /// Generates the [base type](FieldDef::base_type) of a field. If that is a struct, `name` extends the path of its
+    /// fields.
+    fn emit_base_type(&mut self, message: &MessageDef, field: &FieldDef, path: &[String], name: &str) -> TypeCode {
+        if is_primitive(field.base_type()) {
+            return TypeCode {
+                code: format!("FieldType::{}", capitalize(field.base_type())),
+                descendants: 0,
+            };
+        }
+        let path = [path, &[name.to_owned()]].concat();
+        let (fields, descendants) = self.emit_struct(message, &field.fields, &path);
+        TypeCode {
+            code: format!("FieldType::Struct(&{fields})"),
+            descendants,
+        }
     }
 
-    fn field(&mut self, place: &CurrentField, name: &str, kind: &str, facts_kind: &str, span: usize) -> String {
-        let CurrentField { message, field, filter } = place;
-        let is_element = field.element() == Some(facts_kind);
-        let is_array = kind.starts_with("FieldType::Array");
-        let style = if is_array { "Plain" } else { self.style(message, field) };
-        let names = if is_array {
-            "ValueNames::None"
+    fn next_part_name(&mut self, prefix: &str) -> String {
+        self.part_count += 1;
+        format!("{prefix}{}", self.part_count)
+    }
+
+    /// Returns the `FieldSpec` of a field or element as code, and adds its filter.
+    fn field_code(&mut self, current: &CurrentField, field_type: &TypeCode) -> String {
+        let CurrentField {
+            message,
+            field,
+            is_element,
+            name,
+            ..
+        } = *current;
+        let is_array = field.element_type().is_some() && !is_element;
+
+        // The rules for an array describe its elements, except for the unit.
+        let mut style = "Plain";
+        let mut value_names = "ValueNames::None";
+        let mut content = "Nothing";
+        let mut unit = None;
+        if is_array {
+            unit = self.unit(message, field);
         } else {
-            self.names_of(message, field, facts_kind)
-        };
-        let holds = if is_array {
-            "Nothing"
+            style = self.style(message, field);
+            value_names = self.value_names(message, field);
+            content = self.content(message, field);
+        }
+        let filter_type = if style == "Secret" {
+            "None"
         } else {
-            self.holds(message, field)
+            filter_type(&field_type.code)
         };
-        let class = if style == "Secret" { "None" } else { class(kind) };
-        let unit = if is_array { self.unit(message, field) } else { None };
-        let place = self.filter(filter, class, names, unit, is_array);
+        let filter = self.add_filter(FilterEntry {
+            name: current.filter.clone(),
+            filter_type,
+            value_names,
+            unit,
+            is_array,
+        });
+
         // Versions, nullability and tag belong to the array, not to its element.
-        let (versions, nullable, tag) = if is_element {
-            (Some((0, i16::MAX)), None, None)
+        let versions = versions_code(if is_element {
+            Some((0, i16::MAX))
         } else {
-            (field.versions, field.nullable, field.tag)
-        };
-        let tag = tag.map_or("None".to_owned(), |tag| format!("Some({tag})"));
+            field.versions
+        });
+        let nullable = versions_code(if is_element { None } else { field.nullable });
+        let tag = if is_element { None } else { field.tag };
+        let kind = &field_type.code;
+        let classic = field.classic;
+        let span = 1 + field_type.descendants;
         format!(
-            "FieldSpec {{ name: {name:?}, kind: {kind}, versions: {}, nullable: {}, tag: {tag}, names: {names}, style: FieldStyle::{style}, content: FieldContent::{holds}, classic: {}, \
-             filter: Some({place}), span: {span} }}",
-            range(versions),
-            range(nullable),
-            field.classic,
+            "FieldSpec {{ name: {name:?}, kind: {kind}, versions: {versions}, nullable: {nullable}, tag: {tag:?}, \
+             names: {value_names}, style: FieldStyle::{style}, content: FieldContent::{content}, classic: {classic}, \
+             filter: Some({filter}), span: {span} }}"
         )
     }
 
-    /// The index of a filter, which is added if it does not exist.
-    fn filter(
-        &mut self,
-        name: &str,
-        class: &'static str,
-        names: &'static str,
-        unit: Option<(&'static str, &'static str)>,
-        is_array: bool,
-    ) -> usize {
-        let next = self.filters.len();
-        let place = *self
-            .places
-            .entry((name.to_owned(), family(class), names))
-            .or_insert(next);
-        if place == next {
-            self.filters.push(FilterEntry {
-                name: name.to_owned(),
-                class,
-                names,
-                unit,
-                is_array,
-            });
+    /// Returns the index of a filter. It is added if it is new, and otherwise widened if necessary.
+    fn add_filter(&mut self, filter: FilterEntry) -> usize {
+        let key = FilterKey {
+            name: filter.name.clone(),
+            type_family: type_family(filter.filter_type),
+            value_names: filter.value_names,
+        };
+        if let Some(&index) = self.filter_indexes.get(&key) {
+            let existing = &mut self.filters[index];
+            if type_width(filter.filter_type) > type_width(existing.filter_type) {
+                existing.filter_type = filter.filter_type;
+            }
+            return index;
         }
-        let filter = &mut self.filters[place];
-        if width(class) > width(filter.class) {
-            filter.class = class;
-        }
-        place
+
+        let index = self.filters.len();
+        self.filters.push(filter);
+        self.filter_indexes.insert(key, index);
+        index
     }
 
-    fn style(&mut self, message: &MessageFacts, field: &FieldFacts) -> &'static str {
+    /// The variant of `FieldStyle` for a field.
+    fn style(&mut self, message: &MessageDef, field: &FieldDef) -> &'static str {
+        if self.apply_rules(overlay::SECRETS, message, field) {
+            assert!(
+                matches!(field.base_type(), "bytes" | "string"),
+                "{}.{}: only text and bytes can be secret",
+                message.name,
+                field.name
+            );
+            return "Secret";
+        }
+
         let styles = [
-            ("Secret", overlay::SECRETS),
             ("Config", overlay::CONFIG_VALUES),
             ("Operations", overlay::OPERATIONS),
             ("Aspect", overlay::ASPECTS),
             ("Derived", overlay::DERIVED),
         ];
         for (style, rules) in styles {
-            if self.follows(rules, message, field) {
-                let is_text = matches!(field.element().unwrap_or(&field.kind), "bytes" | "string");
-                assert!(
-                    style != "Secret" || is_text,
-                    "{}.{}: only text and bytes can be secret",
-                    message.name,
-                    field.name
-                );
+            if self.apply_rules(rules, message, field) {
                 return style;
             }
         }
-        if field.kind == "int64" && self.follows(overlay::TIMES, message, field) {
+        if field.kind == "int64" && self.apply_rules(overlay::TIMES, message, field) {
             // Values in ListOffsets requests may also be special numbers with names.
             return "Time";
         }
         "Plain"
     }
 
-    fn names_of(&mut self, message: &MessageFacts, field: &FieldFacts, kind: &str) -> &'static str {
-        if !matches!(kind, "int8" | "int16" | "int32" | "int64" | "uvarint" | "uuid") {
-            return "ValueNames::None";
+    /// The `ValueNames` of a field, as code.
+    fn value_names(&mut self, message: &MessageDef, field: &FieldDef) -> &'static str {
+        if matches!(
+            field.base_type(),
+            "int8" | "int16" | "int32" | "int64" | "uvarint" | "uuid"
+        ) {
+            for (rules, names) in overlay::NAMES {
+                if self.apply_rules(rules, message, field) {
+                    return names;
+                }
+            }
         }
-        let rule = overlay::NAMES
-            .iter()
-            .find(|(rules, _)| self.follows(rules, message, field));
-        rule.map_or("ValueNames::None", |(_, names)| *names)
+        "ValueNames::None"
     }
 
-    fn holds(&mut self, message: &MessageFacts, field: &FieldFacts) -> &'static str {
-        let rule = overlay::HOLDS
-            .iter()
-            .find(|(rules, _)| self.follows(rules, message, field));
-        rule.map_or("Nothing", |(_, holds)| *holds)
+    /// The variant of `FieldContent` for a field.
+    fn content(&mut self, message: &MessageDef, field: &FieldDef) -> &'static str {
+        for (rules, content) in overlay::CONTENTS {
+            if self.apply_rules(rules, message, field) {
+                return content;
+            }
+        }
+        "Nothing"
     }
 
-    fn unit(&mut self, message: &MessageFacts, field: &FieldFacts) -> Option<(&'static str, &'static str)> {
-        let rule = overlay::UNITS
-            .iter()
-            .find(|(rules, ..)| self.follows(rules, message, field));
-        rule.map(|(_, one, many)| (*one, *many))
+    /// Singular and plural of what an array counts, if the overlay has them.
+    fn unit(&mut self, message: &MessageDef, array: &FieldDef) -> Option<(&'static str, &'static str)> {
+        for (rules, singular, plural) in overlay::UNITS {
+            if self.apply_rules(rules, message, array) {
+                return Some((singular, plural));
+            }
+        }
+        None
     }
 
-    fn follows(&mut self, rules: &'static [&'static str], message: &MessageFacts, field: &FieldFacts) -> bool {
-        let rule = rules
+    /// Returns whether one of the rules matches the field, and marks the first that does as used.
+    fn apply_rules(&mut self, rules: Rules, message: &MessageDef, field: &FieldDef) -> bool {
+        let Some(rule) = rules
             .iter()
-            .find(|rule| overlay::follows(rule, &message.name, &field.name));
-        self.used.extend(rule);
-        rule.is_some()
+            .find(|rule| overlay::rule_matches(rule, &message.name, &field.name))
+        else {
+            return false;
+        };
+        self.used_rules.push(rule);
+        true
     }
 
     /// Fails if a field looks like a secret, and nobody has decided whether it is one.
-    fn check_secrets(&mut self, message: &MessageFacts, fields: &[FieldFacts]) {
+    fn check_secrets(&mut self, message: &MessageDef, fields: &[FieldDef]) {
         for field in fields {
             let is_value = field.fields.is_empty() && message.kind != "around";
             if is_value && overlay::looks_secret(&field.name, &field.kind) {
+                let is_decided = self.apply_rules(overlay::SECRETS, message, field)
+                    || self.apply_rules(overlay::HARMLESS, message, field);
                 assert!(
-                    self.follows(overlay::SECRETS, message, field) || self.follows(overlay::HARMLESS, message, field),
+                    is_decided,
                     "{}.{} looks like a secret: add it to SECRETS in overlay.rs, or to HARMLESS if it is none",
-                    message.name,
-                    field.name
+                    message.name, field.name
                 );
             }
             self.check_secrets(message, &field.fields);
         }
     }
 
-    /// Fails if a rule of the overlay applies to no field, which is a mistake.
-    fn check_rules(&self) {
-        let names = overlay::NAMES.iter().flat_map(|(rules, _)| rules.iter());
-        let units = overlay::UNITS.iter().flat_map(|(rules, ..)| rules.iter());
-        let holds = overlay::HOLDS.iter().flat_map(|(rules, _)| rules.iter());
-        let others = [
+    /// Fails if an overlay rule or a description applies to no field, which is a mistake.
+    fn check_all_rules_used(&self) {
+        let mut lists: Vec<Rules> = Vec::new();
+        lists.extend(overlay::NAMES.iter().map(|(rules, _)| rules));
+        lists.extend(overlay::UNITS.iter().map(|(rules, ..)| rules));
+        lists.extend(overlay::CONTENTS.iter().map(|(rules, _)| rules));
+        lists.extend([
             overlay::SECRETS,
             overlay::HARMLESS,
             overlay::CONFIG_VALUES,
@@ -303,177 +385,172 @@ impl Emitter {
             overlay::OPERATIONS,
             overlay::ASPECTS,
             overlay::DERIVED,
-        ]
-        .into_iter()
-        .flatten();
-        for rule in names.chain(units).chain(holds).chain(others) {
-            assert!(self.used.contains(rule), "overlay: no field follows {rule}");
+        ]);
+        for rule in lists.concat() {
+            assert!(self.used_rules.contains(&rule), "overlay: no field follows {rule}");
         }
-        let meant: Vec<&str> = self
+
+        let used_suffixes: Vec<&str> = self
             .filters
             .iter()
-            .filter_map(|filter| Some(words::meaning(&filter.name)?.0))
+            .filter_map(|filter| words::find(&filter.name))
+            .map(|description| description.suffix)
             .collect();
-        for name in words::names() {
-            assert!(meant.contains(&name), "words: no filter is meant by {name}");
+        for suffix in words::all_suffixes() {
+            assert!(
+                used_suffixes.contains(&suffix),
+                "descriptions: no filter ends with {suffix}"
+            );
         }
     }
 
-    fn finish(self, messages: &[MessageFacts]) -> String {
-        let mut out = String::new();
-        let _ = write!(
-            out,
-            "/// The messages by their names.\npub mod messages {{\n    use super::*;\n\n{}}}\n\n",
-            self.messages
-        );
+    fn finish(self, messages: &[MessageDef]) -> String {
+        let message_rows: Vec<String> = messages.iter().map(message_reference).collect();
+        let filter_rows: Vec<String> = self.filters.iter().map(FilterEntry::code).collect();
+
+        let mut out = String::from("/// The messages by their names.\n");
+        let _ = write!(out, "pub mod messages {{\n    use super::*;\n\n{}}}\n\n", self.messages);
         let _ = write!(out, "mod parts {{\n    use super::*;\n\n{}}}\n\n", self.parts);
-        list(
+        write_table(
             &mut out,
             "All messages, by their ids.",
             "MESSAGES",
             "&MessageSpec",
-            messages
-                .iter()
-                .map(|message| format!("&messages::{}", constant(&message.name))),
+            &message_rows,
         );
-        list(
+        write_table(
             &mut out,
             "All fields, by message and ordinal.",
             "FIELDS",
             "&FieldSpec",
-            self.fields.into_iter(),
+            &self.fields,
         );
-        list(
-            &mut out,
-            "All filters.",
-            "FILTERS",
-            "FilterSpec",
-            self.filters.iter().map(FilterEntry::written),
-        );
-        list(
-            &mut out,
-            "All APIs, by their keys.",
-            "APIS",
-            "Api",
-            apis(messages).into_iter(),
-        );
-        list(
+        write_table(&mut out, "All filters.", "FILTERS", "FilterSpec", &filter_rows);
+        write_table(&mut out, "All APIs, by their keys.", "APIS", "Api", &api_rows(messages));
+        write_table(
             &mut out,
             "All records of the metadata log, by their numbers.",
             "METADATA_RECORDS",
             "Option<&MessageSpec>",
-            records(messages).into_iter(),
+            &metadata_record_rows(messages),
         );
         out
     }
 }
 
 impl FilterEntry {
-    fn written(&self) -> String {
+    /// The `FilterSpec`, as code.
+    fn code(&self) -> String {
         let FilterEntry {
             name,
-            class,
-            names,
+            filter_type,
+            value_names,
             unit,
             is_array,
         } = self;
         let title = title(name);
-        let about = match words::meaning(name) {
-            Some((_, about)) => about.to_owned(),
-            None if *is_array => format!("Number of {}", in_a_sentence(&title)),
+        let description = match words::find(name) {
+            Some(description) => description.text.to_owned(),
+            None if *is_array => format!("Number of {}", lowercase_words(&title)),
             None => String::new(),
         };
-        let unit = unit.map_or("None".to_owned(), |(one, many)| format!("Some((c{one:?}, c{many:?}))"));
+        let unit = match unit {
+            Some((singular, plural)) => format!("Some((c{singular:?}, c{plural:?}))"),
+            None => "None".to_owned(),
+        };
         format!(
-            "FilterSpec {{ name: c\"kraft.{name}\", title: c{title:?}, description: c{about:?}, filter_type: FilterType::{class}, names: {names}, unit: {unit} }}"
+            "FilterSpec {{ name: c\"kraft.{name}\", title: c{title:?}, description: c{description:?}, \
+             filter_type: FilterType::{filter_type}, names: {value_names}, unit: {unit} }}"
         )
     }
 }
 
-fn list(out: &mut String, about: &str, name: &str, kind: &str, rows: impl Iterator<Item = String>) {
-    let rows: Vec<String> = rows.collect();
-    let _ = writeln!(out, "/// {about}\npub static {name}: [{kind}; {}] = [", rows.len());
+/// Writes a documented static array.
+fn write_table(out: &mut String, doc: &str, name: &str, row_type: &str, rows: &[String]) {
+    let _ = writeln!(out, "/// {doc}\npub static {name}: [{row_type}; {}] = [", rows.len());
     for row in rows {
         let _ = writeln!(out, "    {row},");
     }
     out.push_str("];\n\n");
 }
 
-fn apis(messages: &[MessageFacts]) -> Vec<String> {
-    let by_key: BTreeMap<i16, &MessageFacts> = messages
+/// The rows of the table `APIS`, which is indexed by API key.
+fn api_rows(messages: &[MessageDef]) -> Vec<String> {
+    let requests: BTreeMap<i16, &MessageDef> = messages
         .iter()
         .filter(|message| message.kind == "request")
         .filter_map(|message| Some((message.key?, message)))
         .collect();
-    let row = |(place, (key, request)): (usize, (i16, &MessageFacts))| {
-        let name = request
-            .name
-            .strip_suffix("Request")
-            .unwrap_or_else(|| panic!("{} is no name of a request", request.name));
-        assert_eq!(place as i16, key, "{name}: the API keys have a gap");
-        let response = messages
-            .iter()
-            .find(|message| message.kind == "response" && message.key == Some(key));
-        let response = response.unwrap_or_else(|| panic!("{name} has no response"));
+
+    let mut rows = Vec::new();
+    for (key, request) in requests {
+        let Some(name) = request.name.strip_suffix("Request") else {
+            panic!("{} is not the name of a request", request.name);
+        };
+        assert_eq!(rows.len() as i16, key, "{name}: the API keys have a gap");
+        let Some(response) = find_message(messages, "response", key) else {
+            panic!("{name} has no response");
+        };
         assert_eq!(
             request.flexible, response.flexible,
             "{name}: request and response are flexible in different versions"
         );
+
         let on_controllers = request.listeners.iter().any(|listener| listener == "controller");
-        let exceptions = overlay::EXCEPTIONS
-            .iter()
-            .find(|(of, _)| *of == name)
-            .map_or("ApiQuirks::NONE".to_owned(), |(_, fields)| {
-                format!("ApiQuirks {{ {fields}, ..ApiQuirks::NONE }}")
-            });
-        let asked = constant(&request.name);
-        let answered = constant(&response.name);
-        format!(
-            "Api {{ name: {name:?}, request: &messages::{asked}, response: &messages::{answered}, on_controllers: {on_controllers}, \
-             quirks: {exceptions} }}"
-        )
-    };
-    by_key.into_iter().enumerate().map(row).collect()
+        let quirks = match overlay::QUIRKS.iter().find(|(api, _)| *api == name) {
+            Some((_, fields)) => format!("ApiQuirks {{ {fields}, ..ApiQuirks::NONE }}"),
+            None => "ApiQuirks::NONE".to_owned(),
+        };
+        let request = message_reference(request);
+        let response = message_reference(response);
+        rows.push(format!(
+            "Api {{ name: {name:?}, request: {request}, response: {response}, on_controllers: {on_controllers}, \
+             quirks: {quirks} }}"
+        ));
+    }
+    rows
 }
 
-/// Records of the metadata log by number. Some numbers were never used.
-fn records(messages: &[MessageFacts]) -> Vec<String> {
-    let records = || messages.iter().filter(|message| message.kind == "metadata");
-    let last = records().filter_map(|message| message.key).max().unwrap_or(-1);
-    let row = |number| {
-        let message = records().find(|message| message.key == Some(number));
-        message.map_or("None".to_owned(), |message| {
-            format!("Some(&messages::{})", constant(&message.name))
+/// The rows of the table `METADATA_RECORDS`, which is indexed by record type. Some numbers were never used.
+fn metadata_record_rows(messages: &[MessageDef]) -> Vec<String> {
+    let records = messages.iter().filter(|message| message.kind == "metadata");
+    let last = records.filter_map(|message| message.key).max().unwrap_or(-1);
+    (0..=last)
+        .map(|number| match find_message(messages, "metadata", number) {
+            Some(message) => format!("Some({})", message_reference(message)),
+            None => "None".to_owned(),
         })
-    };
-    (0..=last).map(row).collect()
+        .collect()
+}
+
+fn find_message<'a>(messages: &'a [MessageDef], kind: &str, key: i16) -> Option<&'a MessageDef> {
+    messages
+        .iter()
+        .find(|message| message.kind == kind && message.key == Some(key))
 }
 
 /// The rules for fields that are or contain secrets, except values of configs.
-fn secrets() -> impl Iterator<Item = &'static [&'static str]> {
-    let messages = overlay::HOLDS
+fn secret_rules() -> impl Iterator<Item = Rules> {
+    let forwarded_messages = overlay::CONTENTS
         .iter()
-        .filter(|(_, holds)| matches!(*holds, "Request" | "Response"));
-    [overlay::SECRETS, overlay::LOGS]
-        .into_iter()
-        .chain(messages.map(|(rules, _)| *rules))
+        .filter(|(_, content)| matches!(*content, "Request" | "Response"))
+        .map(|(rules, _)| *rules);
+    [overlay::SECRETS, overlay::LOGS].into_iter().chain(forwarded_messages)
 }
 
-/// Whether one of these fields follows one of the rules.
-fn has(rules: &[&str], message: &MessageFacts, fields: &[FieldFacts]) -> bool {
-    let follows = |field: &FieldFacts| {
-        rules
+/// Whether one of the rules matches one of the fields, at any depth.
+fn any_field_matches(rules: Rules, message: &MessageDef, fields: &[FieldDef]) -> bool {
+    fields.iter().any(|field| {
+        let matches = rules
             .iter()
-            .any(|rule| overlay::follows(rule, &message.name, &field.name))
-    };
-    fields
-        .iter()
-        .any(|field| follows(field) || has(rules, message, &field.fields))
+            .any(|rule| overlay::rule_matches(rule, &message.name, &field.name));
+        matches || any_field_matches(rules, message, &field.fields)
+    })
 }
 
-/// The type of a filter.
-fn class(kind: &str) -> &'static str {
-    match kind.split('(').next().unwrap_or_default() {
+/// The variant of `FilterType` for an expression of type `FieldType`.
+fn filter_type(field_type: &str) -> &'static str {
+    match field_type.split('(').next().unwrap_or_default() {
         "FieldType::Bool" => "Bool",
         "FieldType::Int8" => "Int8",
         "FieldType::Int16" => "Int16",
@@ -487,28 +564,30 @@ fn class(kind: &str) -> &'static str {
         "FieldType::String" => "String",
         "FieldType::Bytes" | "FieldType::Records" | "FieldType::Rest" => "Bytes",
         "FieldType::Struct" => "None",
-        other => panic!("{other} is no kind"),
+        other => panic!("{other} is not a field type"),
     }
 }
 
-/// Types that can share a filter. The filter then gets the widest of them.
-fn family(class: &'static str) -> &'static str {
-    match class {
+/// Filter types of the same family can share a filter, which then gets the widest of them.
+fn type_family(filter_type: &'static str) -> &'static str {
+    match filter_type {
         "Int8" | "Int16" | "Int32" => "Int",
         "Uint16" | "Uint32" => "Uint",
         other => other,
     }
 }
 
-fn width(class: &str) -> u8 {
-    match class {
+/// The width in bytes of an integer filter type. Only meaningful within a [family](type_family).
+fn type_width(filter_type: &str) -> u8 {
+    match filter_type {
         "Int8" => 1,
         "Int16" | "Uint16" => 2,
         _ => 4,
     }
 }
 
-fn range(versions: VersionRange) -> String {
+/// A version range as an expression of type `Versions`.
+fn versions_code(versions: VersionRange) -> String {
     match versions {
         None => "Versions::NONE".to_owned(),
         Some((0, i16::MAX)) => "Versions::ALL".to_owned(),
@@ -516,8 +595,8 @@ fn range(versions: VersionRange) -> String {
     }
 }
 
-/// `v0-v18`, `v3`.
-fn told(versions: VersionRange) -> String {
+/// A version range for a doc comment, such as `v0-v18` or `v3`.
+fn versions_text(versions: VersionRange) -> String {
     match versions {
         None => "in no version".to_owned(),
         Some((first, last)) if first == last => format!("v{first}"),
@@ -526,33 +605,51 @@ fn told(versions: VersionRange) -> String {
     }
 }
 
-/// `FETCH_REQUEST`.
-fn constant(name: &str) -> String {
-    naming::snake(name).to_uppercase()
+/// An expression such as `&messages::FETCH_REQUEST`.
+fn message_reference(message: &MessageDef) -> String {
+    format!("&messages::{}", constant_name(&message.name))
 }
 
-/// `int32` as `Int32`.
-fn camel(kind: &str) -> String {
-    kind[..1].to_uppercase() + &kind[1..]
+/// Converts `FetchRequest` to `FETCH_REQUEST`.
+fn constant_name(name: &str) -> String {
+    naming::snake_case(name).to_uppercase()
 }
 
-/// `Aborted Transactions` as `aborted transactions`. Abbreviations stay as they are.
-fn in_a_sentence(title: &str) -> String {
-    let is_word = |word: &str| word.chars().skip(1).all(|c| !c.is_uppercase());
-    let words = title.split(' ').map(|word| {
-        if is_word(word) {
-            word.to_lowercase()
-        } else {
-            word.to_owned()
-        }
-    });
-    words.collect::<Vec<_>>().join(" ")
+/// Converts `int32` to `Int32`.
+fn capitalize(word: &str) -> String {
+    word[..1].to_uppercase() + &word[1..]
 }
 
-/// The name Wireshark shows: `broker_id` as `Broker ID`, `throttle_time_ms` as `Throttle Time (ms)`.
+/// Converts `Aborted Transactions` to `aborted transactions`. Abbreviations stay as they are.
+fn lowercase_words(title: &str) -> String {
+    let is_abbreviation = |word: &str| word.chars().skip(1).any(char::is_uppercase);
+    let words: Vec<String> = title
+        .split(' ')
+        .map(|word| {
+            if is_abbreviation(word) {
+                word.to_owned()
+            } else {
+                word.to_lowercase()
+            }
+        })
+        .collect();
+    words.join(" ")
+}
+
+/// The title that Wireshark shows for a filter: `Broker ID` for `broker_id`, `Throttle Time (ms)` for
+/// `throttle_time_ms`.
 fn title(filter: &str) -> String {
-    let last = filter.rsplit('.').next().unwrap_or(filter);
-    let words = last.split('_').filter(|word| !word.is_empty()).map(|word| match word {
+    let last_part = filter.rsplit('.').next().unwrap_or(filter);
+    let words: Vec<String> = last_part
+        .split('_')
+        .filter(|word| !word.is_empty())
+        .map(title_word)
+        .collect();
+    words.join(" ")
+}
+
+fn title_word(word: &str) -> String {
+    match word {
         "id" => "ID".to_owned(),
         "ids" => "IDs".to_owned(),
         "ms" => "(ms)".to_owned(),
@@ -563,7 +660,6 @@ fn title(filter: &str) -> String {
         "batche" => "Batch".to_owned(),
         "enable2" => "Enable".to_owned(),
         "pc" => "2PC".to_owned(),
-        word => word[..1].to_uppercase() + &word[1..],
-    });
-    words.collect::<Vec<_>>().join(" ")
+        word => capitalize(word),
+    }
 }

@@ -1,4 +1,4 @@
-//! Reads the facts files: Kafka's definitions of each message, and the structures that surround messages.
+//! Parses the JSON files with Kafka's definition of each message, and with the framing structures around messages.
 //!
 //! If a file contradicts itself, the build fails with the name of the message and field.
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 pub type VersionRange = Option<(i16, i16)>;
 
 /// One message, record or structure.
-pub struct MessageFacts {
+pub struct MessageDef {
     /// Kafka's name, `FetchRequest`.
     pub name: String,
     /// `request`, `response`, `metadata`, `data`, `header` or `around`.
@@ -21,19 +21,19 @@ pub struct MessageFacts {
     pub versions: VersionRange,
     /// The flexible versions, with compact lengths and tagged field sections.
     pub flexible: VersionRange,
-    /// In wire order.
-    pub fields: Vec<FieldFacts>,
+    /// The top-level fields, in wire order.
+    pub fields: Vec<FieldDef>,
 }
 
 /// One field.
-pub struct FieldFacts {
+pub struct FieldDef {
     /// Kafka's name, `BrokerId`.
     pub name: String,
     /// Kafka's type: `int32`, `[]int32`, `[]Listener`, `Cursor`.
     pub kind: String,
     /// The versions of the message that contain the field.
     pub versions: VersionRange,
-    /// The versions in which it is nullable.
+    /// The versions in which the field is nullable.
     pub nullable: VersionRange,
     /// The tag, if the field is in the tagged field section.
     pub tag: Option<u32>,
@@ -44,53 +44,58 @@ pub struct FieldFacts {
     /// The name of an element, if it does not follow the general rule.
     pub element_name: Option<String>,
     /// The fields of a struct, or of the structs in an array.
-    pub fields: Vec<FieldFacts>,
+    pub fields: Vec<FieldDef>,
 }
 
-impl FieldFacts {
-    /// The type of an element, if it is an array.
-    pub fn element(&self) -> Option<&str> {
+impl FieldDef {
+    /// The type of the elements, or `None` if the field is not an array.
+    pub fn element_type(&self) -> Option<&str> {
         self.kind.strip_prefix("[]")
+    }
+
+    /// The type of the elements of an array, or else that of the field itself.
+    pub fn base_type(&self) -> &str {
+        self.element_type().unwrap_or(&self.kind)
     }
 }
 
 /// All types except structs.
-const PLAIN: [&str; 19] = [
+const PRIMITIVE_TYPES: [&str; 19] = [
     "bool", "int8", "int16", "uint16", "int32", "uint32", "int64", "float64", "uuid", "string", "bytes", "records",
     "rest", "tags", "uvarint", "varint", "varlong", "none", "crc",
 ];
 
 /// Whether a type is not a struct.
-pub fn is_plain(kind: &str) -> bool {
-    PLAIN.contains(&kind)
+pub fn is_primitive(kind: &str) -> bool {
+    PRIMITIVE_TYPES.contains(&kind)
 }
 
-/// Reads a facts file.
-pub fn read(text: &str, file: &str) -> Vec<MessageFacts> {
-    let value: Value = serde_json::from_str(text).unwrap_or_else(|error| panic!("{file}: {error}"));
-    let messages = value
+/// Parses a file of definitions. `file` is its name, for error messages.
+pub fn parse(text: &str, file: &str) -> Vec<MessageDef> {
+    let json: Value = serde_json::from_str(text).unwrap_or_else(|error| panic!("{file}: {error}"));
+    let list = json
         .as_array()
-        .unwrap_or_else(|| panic!("{file} is no list of messages"));
-    let messages: Vec<MessageFacts> = messages.iter().map(|message| self::message(message, file)).collect();
-    for (i, message) in messages.iter().enumerate() {
-        let is_same = |before: &&MessageFacts| {
-            before.name == message.name
-                || message.key.is_some() && (&before.kind, before.key) == (&message.kind, message.key)
-        };
-        let before = messages[..i].iter().find(is_same);
-        assert!(
-            before.is_none(),
-            "{file}, {}: it is there twice, or its key is taken",
-            message.name
-        );
+        .unwrap_or_else(|| panic!("{file} is not a list of messages"));
+    let messages: Vec<MessageDef> = list.iter().map(|message| parse_message(message, file)).collect();
+
+    for (index, message) in messages.iter().enumerate() {
+        for earlier in &messages[..index] {
+            let has_same_key = message.key.is_some() && earlier.key == message.key && earlier.kind == message.kind;
+            assert!(
+                earlier.name != message.name && !has_same_key,
+                "{file}, {}: it is there twice, or its key is taken",
+                message.name
+            );
+        }
     }
     messages
 }
 
-/// The allowed keys of a message and of a field. `default` and `entityType` are only for readers; `tagged` repeats `versions`.
-const OF_MESSAGE: &[&str] = &["type", "name", "apiKey", "listeners", "versions", "flexible", "fields"];
-/// See [`OF_MESSAGE`].
-const OF_FIELD: &[&str] = &[
+/// The JSON keys that a message may have.
+const MESSAGE_KEYS: &[&str] = &["type", "name", "apiKey", "listeners", "versions", "flexible", "fields"];
+/// The JSON keys that a field may have. `default` and `entityType` are only for human readers; `tagged` repeats
+/// `versions`.
+const FIELD_KEYS: &[&str] = &[
     "name",
     "type",
     "versions",
@@ -106,158 +111,174 @@ const OF_FIELD: &[&str] = &[
 ];
 
 /// Fails if there is an unknown key, because it would be ignored.
-fn check_words(object: &Map<String, Value>, known: &[&str], place: &str) {
-    if let Some(word) = object.keys().find(|word| !known.contains(&word.as_str())) {
-        panic!("{place}: nobody knows what {word} is");
+fn check_keys(object: &Map<String, Value>, known: &[&str], location: &str) {
+    for key in object.keys() {
+        assert!(known.contains(&key.as_str()), "{location}: unknown key {key}");
     }
 }
 
-fn message(value: &Value, file: &str) -> MessageFacts {
+fn parse_message(value: &Value, file: &str) -> MessageDef {
     let object = value
         .as_object()
-        .unwrap_or_else(|| panic!("{file}: a message is no object"));
-    let name = text(object, "name", file);
-    let place = format!("{file}, {name}");
-    check_words(object, OF_MESSAGE, &place);
-    let versions = versions(object, "versions", &place);
-    let message = MessageFacts {
-        kind: text(object, "type", &place),
-        key: object.get("apiKey").map(|key| number(key, &place)),
-        listeners: list(object, "listeners")
+        .unwrap_or_else(|| panic!("{file}: a message is not an object"));
+    let name = required_string(object, "name", file);
+    let location = format!("{file}, {name}");
+    check_keys(object, MESSAGE_KEYS, &location);
+
+    let message = MessageDef {
+        name,
+        versions: parse_versions(object, "versions", &location),
+        kind: required_string(object, "type", &location),
+        key: object.get("apiKey").map(|key| parse_api_key(key, &location)),
+        listeners: array(object, "listeners")
             .iter()
             .filter_map(Value::as_str)
             .map(str::to_owned)
             .collect(),
-        versions,
-        flexible: self::versions(object, "flexible", &place),
-        fields: fields(object, &place),
-        name,
+        flexible: parse_versions(object, "flexible", &location),
+        fields: parse_fields(object, &location),
     };
-    check(&message.fields, &message, &place);
+    check_fields(&message.fields, &message, &location);
     message
 }
 
-fn fields(object: &Map<String, Value>, place: &str) -> Vec<FieldFacts> {
-    list(object, "fields").iter().map(|value| field(value, place)).collect()
+fn parse_fields(object: &Map<String, Value>, location: &str) -> Vec<FieldDef> {
+    array(object, "fields")
+        .iter()
+        .map(|value| parse_field(value, location))
+        .collect()
 }
 
-fn field(value: &Value, place: &str) -> FieldFacts {
+fn parse_field(value: &Value, parent: &str) -> FieldDef {
     let object = value
         .as_object()
-        .unwrap_or_else(|| panic!("{place}: a field is no object"));
-    let name = text(object, "name", place);
-    let place = format!("{place}.{name}");
-    check_words(object, OF_FIELD, &place);
+        .unwrap_or_else(|| panic!("{parent}: a field is not an object"));
+    let name = required_string(object, "name", parent);
+    let location = format!("{parent}.{name}");
+    check_keys(object, FIELD_KEYS, &location);
+
     let flexible = object.get("flexible");
     assert!(
         flexible.is_none_or(|flexible| flexible == "none"),
-        "{place}: flexible is {flexible:?}"
+        "{location}: flexible is {flexible:?}"
     );
-    let tagged = object.get("tag").and(object.get("versions"));
+    let tagged_versions = if object.contains_key("tag") {
+        object.get("versions")
+    } else {
+        None
+    };
     assert_eq!(
         object.get("tagged"),
-        tagged,
-        "{place} is tagged in other versions than it is there"
+        tagged_versions,
+        "{location} must be tagged in exactly the versions that have it"
     );
-    FieldFacts {
-        kind: text(object, "type", &place),
-        versions: versions(object, "versions", &place),
-        nullable: object
-            .get("nullable")
-            .and_then(|_| versions(object, "nullable", &place)),
-        tag: object.get("tag").map(|tag| tag_of(tag, &place)),
+
+    FieldDef {
+        name,
+        kind: required_string(object, "type", &location),
+        versions: parse_versions(object, "versions", &location),
+        nullable: if object.contains_key("nullable") {
+            parse_versions(object, "nullable", &location)
+        } else {
+            None
+        },
+        tag: object.get("tag").map(|tag| parse_tag(tag, &location)),
         classic: flexible.is_some(),
         filter: object.get("filter").and_then(Value::as_str).map(str::to_owned),
         element_name: object.get("element").and_then(Value::as_str).map(str::to_owned),
-        fields: fields(object, &place),
-        name,
+        fields: parse_fields(object, &location),
     }
 }
 
-/// Checks the fields of a struct.
-fn check(fields: &[FieldFacts], message: &MessageFacts, place: &str) {
-    for (i, field) in fields.iter().enumerate() {
-        let place = format!("{place}.{}", field.name);
-        let kind = field.element().unwrap_or(&field.kind);
-        assert!(field.versions.is_some(), "{place} is in no version");
+/// Checks that the fields of a struct, and all fields below them, are consistent.
+fn check_fields(fields: &[FieldDef], message: &MessageDef, parent: &str) {
+    for (index, field) in fields.iter().enumerate() {
+        let location = format!("{parent}.{}", field.name);
+        let earlier = &fields[..index];
+        let kind = field.base_type();
+
+        assert!(field.versions.is_some(), "{location} is in no version");
         assert!(
-            is_plain(kind) == field.fields.is_empty(),
-            "{place}: {kind} is no type that is known, or a struct without fields"
+            is_primitive(kind) == field.fields.is_empty(),
+            "{location}: {kind} is an unknown type, or a struct without fields"
         );
         assert!(
-            !fields[..i].iter().any(|before| before.name == field.name),
-            "{place} is there twice"
+            earlier.iter().all(|other| other.name != field.name),
+            "{location} is there twice"
         );
-        let tag = field
-            .tag
-            .filter(|tag| fields[..i].iter().any(|before| before.tag == Some(*tag)));
-        assert!(tag.is_none(), "{place}: its tag is taken");
-        assert!(
-            field.tag.is_none() || is_within(field.versions, message.flexible),
-            "{place} has a tag in versions in which its message is not flexible"
-        );
+
+        if field.tag.is_some() {
+            assert!(
+                earlier.iter().all(|other| other.tag != field.tag),
+                "{location}: its tag is taken"
+            );
+            assert!(
+                is_within(field.versions, message.flexible),
+                "{location} has a tag in versions in which its message is not flexible"
+            );
+        }
+
         let may_be_null = message.kind == "around"
-            || field.element().is_some()
+            || field.element_type().is_some()
             || matches!(kind, "string" | "bytes" | "records")
-            || !is_plain(kind);
+            || !is_primitive(kind);
         assert!(
             field.nullable.is_none() || may_be_null,
-            "{place}: {kind} cannot be null"
+            "{location}: {kind} cannot be null"
         );
         assert!(
             !field.classic || kind == "string",
-            "{place}: only strings have a classic form"
+            "{location}: only strings have a classic form"
         );
-        check(&field.fields, message, &place);
+
+        check_fields(&field.fields, message, &location);
     }
 }
 
-/// Whether a field exists only in the given versions of its message.
-fn is_within(field: VersionRange, of_message: VersionRange) -> bool {
-    let (Some((first, last)), Some((from, to))) = (field, of_message) else {
-        return false;
-    };
-    from <= first && last <= to
+/// Whether both ranges have versions, and all those of `inner` are in `outer`.
+fn is_within(inner: VersionRange, outer: VersionRange) -> bool {
+    let Some((first, last)) = inner else { return false };
+    outer.is_some_and(|(outer_first, outer_last)| outer_first <= first && last <= outer_last)
 }
 
-fn list<'a>(object: &'a Map<String, Value>, key: &str) -> &'a [Value] {
+/// The array under `key`; empty if there is none.
+fn array<'a>(object: &'a Map<String, Value>, key: &str) -> &'a [Value] {
     object.get(key).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-fn text(object: &Map<String, Value>, key: &str, place: &str) -> String {
+fn required_string(object: &Map<String, Value>, key: &str, location: &str) -> String {
     let text = object.get(key).and_then(Value::as_str);
-    text.unwrap_or_else(|| panic!("{place}: {key} is missing")).to_owned()
+    text.unwrap_or_else(|| panic!("{location}: {key} is missing"))
+        .to_owned()
 }
 
-fn number(value: &Value, place: &str) -> i16 {
-    value
-        .as_i64()
-        .and_then(|n| n.try_into().ok())
-        .unwrap_or_else(|| panic!("{place}: {value} is no number of 16 bits"))
+fn parse_api_key(value: &Value, location: &str) -> i16 {
+    let key = value.as_i64().and_then(|number| number.try_into().ok());
+    key.unwrap_or_else(|| panic!("{location}: {value} is not a 16-bit number"))
 }
 
-fn tag_of(value: &Value, place: &str) -> u32 {
-    value
-        .as_u64()
-        .and_then(|n| n.try_into().ok())
-        .unwrap_or_else(|| panic!("{place}: {value} is no tag"))
+fn parse_tag(value: &Value, location: &str) -> u32 {
+    let tag = value.as_u64().and_then(|number| number.try_into().ok());
+    tag.unwrap_or_else(|| panic!("{location}: {value} is not a tag"))
 }
 
-/// `0-3`, `2+`, `4`, `none`.
-fn versions(object: &Map<String, Value>, key: &str, place: &str) -> VersionRange {
-    let text = text(object, key, place);
+/// Parses the version range under `key`: `0-3`, `2+`, `4` or `none`.
+fn parse_versions(object: &Map<String, Value>, key: &str, location: &str) -> VersionRange {
+    let text = required_string(object, key, location);
     if text == "none" {
         return None;
     }
-    let parse = |part: &str| {
+
+    let number = |part: &str| {
         part.parse::<i16>()
-            .unwrap_or_else(|_| panic!("{place}: {key} is {text}"))
+            .unwrap_or_else(|_| panic!("{location}: {key} is {text}"))
     };
-    let (first, last) = match (text.strip_suffix('+'), text.split_once('-')) {
-        (Some(first), _) => (parse(first), i16::MAX),
-        (None, Some((first, last))) => (parse(first), parse(last)),
-        (None, None) => (parse(&text), parse(&text)),
-    };
-    assert!(first <= last, "{place}: {key} is {text}");
+    if let Some(first) = text.strip_suffix('+') {
+        return Some((number(first), i16::MAX));
+    }
+    let (first, last) = text.split_once('-').unwrap_or((&text, &text));
+    let first = number(first);
+    let last = number(last);
+    assert!(first <= last, "{location}: {key} is {text}");
     Some((first, last))
 }

@@ -1,4 +1,4 @@
-//! Generates const tables from the facts files. Part of `build.rs`, not of the crate.
+//! Generates const tables from the message definitions in `src/schema/*.json`. Part of `build.rs`, not of the crate.
 
 mod emit;
 mod facts;
@@ -6,9 +6,12 @@ mod naming;
 mod overlay;
 mod words;
 
-/// Returns the tables as Rust code. The arguments are the contents of the facts files.
-pub fn tables(around: &str, messages: &str) -> String {
-    let mut all = facts::read(around, "around.json");
-    all.extend(facts::read(messages, "messages.json"));
-    emit::tables(all)
+/// Returns the tables as Rust code. The arguments are the contents of `around.json` and `messages.json`.
+///
+/// # Panics
+/// If the definitions contradict themselves or the overlay. That fails the build.
+pub fn tables(framing_json: &str, messages_json: &str) -> String {
+    let mut messages = facts::parse(framing_json, "around.json");
+    messages.extend(facts::parse(messages_json, "messages.json"));
+    emit::tables(messages)
 }

@@ -1,12 +1,16 @@
 //! Derives filter names from Kafka's field names.
 //!
-//! A top-level field is named `field`, a field of a struct or array element `element.field`, and an element has the singular of
-//! its array. If messages use the same name for different types, the type in [`KEEPERS`] has the short name, and the others get
-//! the name of their message as a prefix.
+//! A top-level field is named `field`, a field of a struct or array element `element.field`, and an element has the
+//! singular of its array. If messages use the same name for different types, the type in [`KEEPERS`] has the short
+//! name, and the others get the name of their message as a prefix.
 
-use super::facts::{FieldFacts, MessageFacts, is_plain};
+use std::collections::HashMap;
 
-/// Short names with several types, and the type that has the name. This table keeps names stable when Kafka adds new fields.
+use super::facts::{FieldDef, MessageDef, is_primitive};
+use super::overlay;
+
+/// Short names that are used for several types, each with the type that keeps the name. This table keeps filter names
+/// stable when Kafka adds fields.
 const KEEPERS: &[(&str, &str)] = &[
     ("assignment", "struct"),
     ("directory", "struct"),
@@ -25,95 +29,95 @@ const KEEPERS: &[(&str, &str)] = &[
     ("value", "struct"),
 ];
 
-/// The names of all fields.
-#[derive(Default)]
-pub struct FilterNames;
-
-impl FilterNames {
-    /// Checks the names of all fields. The build fails if a short name has two types and is not in [`KEEPERS`].
-    pub fn of(messages: &[MessageFacts]) -> FilterNames {
-        let mut seen = std::collections::HashMap::new();
-        for message in messages
-            .iter()
-            .filter(|message| message.kind != "around" && message.kind != "header")
-        {
-            each(&message.fields, &[], &mut |short, class| {
-                let kept = KEEPERS.iter().any(|(name, _)| *name == short);
-                let first = *seen.entry(short.to_owned()).or_insert(class);
-                assert!(
-                    kept || first == class,
-                    "{}: {short} is {class} here and {first} elsewhere: add it to KEEPERS",
-                    message.name
-                );
-            });
+/// Fails the build if a short name is used for two types and is not in [`KEEPERS`].
+pub fn check_for_conflicts(messages: &[MessageDef]) {
+    let mut classes = HashMap::new();
+    for message in messages {
+        if matches!(message.kind.as_str(), "around" | "header") {
+            continue;
         }
-        FilterNames
-    }
-
-    /// The name of a field, without `kraft.`. `path` contains the names of the surrounding elements and structs.
-    pub fn field(&self, message: &MessageFacts, path: &[String], field: &FieldFacts) -> String {
-        let given = super::overlay::FILTERS
-            .iter()
-            .find(|(rule, _)| super::overlay::follows(rule, &message.name, &field.name));
-        if let Some(filter) = given
-            .map(|(_, filter)| (*filter).to_owned())
-            .or_else(|| field.filter.clone())
-        {
-            return filter;
-        }
-        long(message, below(path, &snake(&field.name)), class(&field.kind))
-    }
-
-    /// The name of an array's element. `path` contains the names of the elements and structs around the array.
-    pub fn element_of(&self, message: &MessageFacts, path: &[String], field: &FieldFacts) -> String {
-        let kind = field.element().unwrap_or_default();
-        long(message, short_of_element(path, field), class(kind))
+        visit_short_names(&message.fields, &[], &mut |short, class| {
+            let has_keeper = KEEPERS.iter().any(|(name, _)| *name == short);
+            let first = *classes.entry(short.to_owned()).or_insert(class);
+            assert!(
+                has_keeper || first == class,
+                "{}: {short} is {class} here and {first} elsewhere: add it to KEEPERS",
+                message.name
+            );
+        });
     }
 }
 
-/// Adds the name of the message as a prefix if another type has the short name.
-fn long(message: &MessageFacts, short: String, class: &str) -> String {
+/// The filter name of a field, without `kraft.`. `path` contains the names of the surrounding elements and structs.
+pub fn field_filter(message: &MessageDef, path: &[String], field: &FieldDef) -> String {
+    for (rule, filter) in overlay::FILTERS {
+        if overlay::rule_matches(rule, &message.name, &field.name) {
+            return (*filter).to_owned();
+        }
+    }
+    if let Some(filter) = &field.filter {
+        return filter.clone();
+    }
+    disambiguate(message, short_field_name(path, field), type_class(&field.kind))
+}
+
+/// The filter name of an array's elements, without `kraft.`. `path` contains the names of the elements and structs
+/// around the array.
+pub fn element_filter(message: &MessageDef, path: &[String], array: &FieldDef) -> String {
+    disambiguate(message, short_element_name(path, array), type_class(array.base_type()))
+}
+
+/// Adds the name of the message as a prefix if another type keeps the short name.
+fn disambiguate(message: &MessageDef, short: String, class: &str) -> String {
     match KEEPERS.iter().find(|(name, _)| *name == short) {
-        Some((_, keeper)) if *keeper != class => format!("{}.{short}", snake(stem(&message.name))),
+        Some((_, keeper)) if *keeper != class => format!("{}.{short}", snake_case(strip_message_suffix(&message.name))),
         _ => short,
     }
 }
 
-fn stem(name: &str) -> &str {
-    ["Request", "Response", "Record", "Data", "Message"]
+fn strip_message_suffix(name: &str) -> &str {
+    const SUFFIXES: [&str; 5] = ["Request", "Response", "Record", "Data", "Message"];
+    SUFFIXES
         .iter()
-        .find_map(|end| name.strip_suffix(end))
+        .find_map(|suffix| name.strip_suffix(suffix))
         .unwrap_or(name)
 }
 
-fn each(fields: &[FieldFacts], path: &[String], visit: &mut dyn FnMut(&str, &'static str)) {
+/// Calls `visit` with the short name and the type class of each field and array element, at any depth.
+fn visit_short_names(fields: &[FieldDef], path: &[String], visit: &mut dyn FnMut(&str, &'static str)) {
     for field in fields {
-        visit(&below(path, &snake(&field.name)), class(&field.kind));
-        let mut name = field.name.clone();
-        if let Some(kind) = field.element() {
-            visit(&short_of_element(path, field), class(kind));
-            name = element(field);
+        visit(&short_field_name(path, field), type_class(&field.kind));
+        let mut parent = field.name.clone();
+        if let Some(element_type) = field.element_type() {
+            visit(&short_element_name(path, field), type_class(element_type));
+            parent = element_name(field);
         }
-        each(&field.fields, &[path, &[name]].concat(), visit);
+        visit_short_names(&field.fields, &[path, &[parent]].concat(), visit);
     }
 }
 
-fn short_of_element(path: &[String], field: &FieldFacts) -> String {
-    let name = snake(&element(field));
-    if field.element().is_some_and(is_plain) {
-        below(path, &name)
+fn short_field_name(path: &[String], field: &FieldDef) -> String {
+    prefix_with_parent(path, &snake_case(&field.name))
+}
+
+fn short_element_name(path: &[String], array: &FieldDef) -> String {
+    let name = snake_case(&element_name(array));
+    if is_primitive(array.base_type()) {
+        prefix_with_parent(path, &name)
     } else {
         name
     }
 }
 
-fn below(path: &[String], name: &str) -> String {
-    path.last()
-        .map_or_else(|| name.to_owned(), |parent| format!("{}.{name}", snake(parent)))
+fn prefix_with_parent(path: &[String], name: &str) -> String {
+    match path.last() {
+        Some(parent) => format!("{}.{name}", snake_case(parent)),
+        None => name.to_owned(),
+    }
 }
 
 /// The class of a type. Two fields can share a name if their types have the same class.
-fn class(kind: &str) -> &'static str {
+fn type_class(kind: &str) -> &'static str {
     match kind {
         "int8" | "int16" | "int32" => "int",
         "uint16" | "uint32" => "uint",
@@ -129,24 +133,24 @@ fn class(kind: &str) -> &'static str {
     }
 }
 
-/// The names of elements that do not follow from their arrays: `kraft.api_key` is the field of the header, and `Status` has no
-/// plural form.
+/// The names of elements that do not follow from their arrays: `kraft.api_key` is the field of the header, and `Status`
+/// has no plural form.
 const ELEMENTS: &[(&str, &str)] = &[("ApiKeys", "SupportedApi"), ("Status", "GroupStatus")];
 
-/// The name of an array's element, such as `Partition` for `Partitions`. If the array has no plural form, structs use the name
-/// of their type, and plain values use the name of the array with `Element`. [`ELEMENTS`] contains the exceptions.
-pub fn element(field: &FieldFacts) -> String {
-    let kind = field.element().unwrap_or_default();
-    if let Some(name) = &field.element_name {
+/// The name of an array's element, such as `Partition` for `Partitions`. If the array has no plural form, structs use
+/// the name of their type, and primitive values use the name of the array with `Element`. [`ELEMENTS`] contains the
+/// exceptions.
+pub fn element_name(array: &FieldDef) -> String {
+    if let Some(name) = &array.element_name {
         return name.clone();
     }
-    if let Some((_, name)) = ELEMENTS.iter().find(|(array, _)| *array == field.name) {
+    if let Some((_, name)) = ELEMENTS.iter().find(|(array_name, _)| *array_name == array.name) {
         return (*name).to_owned();
     }
-    match singular(&field.name) {
-        Some(one) => one,
-        None if is_plain(kind) => format!("{}Element", field.name),
-        None => kind.to_owned(),
+    match singular(&array.name) {
+        Some(name) => name,
+        None if is_primitive(array.base_type()) => format!("{}Element", array.name),
+        None => array.base_type().to_owned(),
     }
 }
 
@@ -163,8 +167,8 @@ fn singular(name: &str) -> Option<String> {
     name.strip_suffix('s').map(str::to_owned)
 }
 
-/// `BrokerId` as `broker_id`; `KRaft` is one word.
-pub fn snake(name: &str) -> String {
+/// Converts `BrokerId` to `broker_id`; `KRaft` is one word.
+pub fn snake_case(name: &str) -> String {
     let mut out = String::new();
     for (i, c) in name.replace("KRaft", "Kraft").char_indices() {
         if c.is_ascii_uppercase() && i > 0 {

@@ -1,8 +1,8 @@
-//! What Kafka's definitions do not say about fields: names and meaning of their values, units of arrays, and exceptions of
-//! APIs. If no field matches a rule, the build fails.
+//! Additions to Kafka's definitions: names and meaning of values, secrets, units of arrays, and quirks of APIs. If a
+//! rule matches no field, the build fails.
 
-/// The names of values: fields, and the Rust expression of their names. A field is given as `Field` or `Message.Field`, where
-/// the message includes its suffix (Request, Response, Record). The first matching rule applies.
+/// The names of values: fields, and the Rust expression of their names. A field is given as `Field` or `Message.Field`,
+/// where the message includes its suffix (Request, Response, Record). The first matching rule applies.
 pub const NAMES: &[(&[&str], &str)] = &[
     (&["*ErrorCode"], "ValueNames::ErrorCodes"),
     (
@@ -174,7 +174,7 @@ pub const SECRETS: &[&str] = &[
     "UserScramCredentialRecord.ServerKey",
 ];
 
-/// Fields that look like secrets by their names, but are none. The build fails if such a field is neither here nor in
+/// Fields whose names suggest a secret, but that are not secret. The build fails if such a field is neither here nor in
 /// [`SECRETS`]. See [`looks_secret`].
 pub const HARMLESS: &[&str] = &[
     "TokenId",
@@ -208,8 +208,8 @@ pub const TIMES: &[&str] = &[
 /// Sets of ACL operations.
 pub const OPERATIONS: &[&str] = &["*AuthorizedOperations"];
 
-/// What the bytes of a field contain, as a `FieldContent`.
-pub const HOLDS: &[(&[&str], &str)] = &[
+/// The content of fields, each as a variant of `FieldContent`.
+pub const CONTENTS: &[(&[&str], &str)] = &[
     (
         &[
             "FetchResponse.Topic",
@@ -282,8 +282,8 @@ pub const FILTERS: &[(&str, &str)] = &[
     ("RequestHeader.RequestApiVersion", "api_version"),
 ];
 
-/// The exceptions of APIs on the wire, see `ApiQuirks`.
-pub const EXCEPTIONS: &[(&str, &str)] = &[
+/// The APIs that differ from the others on the wire, each with its fields of `ApiQuirks`.
+pub const QUIRKS: &[(&str, &str)] = &[
     ("ControlledShutdown", "header_without_client_id: Versions::range(0, 0)"),
     ("SaslHandshake", "raw_tokens_follow: Versions::range(0, 0)"),
     (
@@ -292,18 +292,21 @@ pub const EXCEPTIONS: &[(&str, &str)] = &[
     ),
 ];
 
-/// Whether the name of a field says that its value may be secret. A key is only secret if it consists of bytes.
+/// Whether the name of a field suggests that its value is secret. A key only counts if it consists of bytes.
 pub fn looks_secret(field: &str, kind: &str) -> bool {
-    const PARTS: [&str; 6] = ["password", "secret", "salt", "hmac", "token", "authbytes"];
+    const SECRET_WORDS: [&str; 6] = ["password", "secret", "salt", "hmac", "token", "authbytes"];
     let name = field.to_lowercase();
-    PARTS.iter().any(|part| name.contains(part)) || kind.ends_with("bytes") && name.contains("key")
+    let is_binary_key = kind.ends_with("bytes") && name.contains("key");
+    is_binary_key || SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
-/// Whether a rule matches a field: `Name`, `*End` or `Message.Name`.
-pub fn follows(rule: &str, message: &str, field: &str) -> bool {
-    match (rule.strip_prefix('*'), rule.split_once('.')) {
-        (Some(end), _) => field.ends_with(end),
-        (None, Some((of, name))) => of == message && name == field,
-        (None, None) => rule == field,
+/// Whether a rule matches a field. A rule is `Field`, `*Suffix` or `Message.Field`.
+pub fn rule_matches(rule: &str, message: &str, field: &str) -> bool {
+    if let Some(suffix) = rule.strip_prefix('*') {
+        return field.ends_with(suffix);
+    }
+    match rule.split_once('.') {
+        Some((rule_message, rule_field)) => rule_message == message && rule_field == field,
+        None => rule == field,
     }
 }

@@ -1,11 +1,12 @@
-//! What fields mean, for Wireshark's status bar. The tree shows the name of a field, so a text says more than that: what a number counts,
-//! or what a special value means.
+//! Descriptions of fields for Wireshark's status bar. The tree already shows the name of a field, so a description says
+//! more than that: what a number counts, or what a special value means.
 //!
-//! A name stands for all filters that end with it. If one of them means something else, it has an entry of its own, above the general one.
-//! Fields without an entry are shown with their names; arrays with what they count. If no filter matches an entry, the build fails.
+//! A suffix stands for all filters that end with it. If one of them means something else, it has an entry of its own,
+//! above the general one. Fields without an entry are shown with their names, and arrays with what they count. If an
+//! entry matches no filter, the build fails.
 
-/// The first entry that matches a filter applies.
-const WORDS: &[(&[&str], &str)] = &[
+/// Suffixes of filter names, with their description. The first entry that matches a filter applies.
+const DESCRIPTIONS: &[(&[&str], &str)] = &[
     // Around messages.
     (&["length"], "Number of bytes that follow"),
     (
@@ -528,7 +529,7 @@ const WORDS: &[(&[&str], &str)] = &[
         &["retention_time_ms"],
         "How long the offset is kept; -1 for the broker's default",
     ),
-    // Logins and permissions.
+    // Authentication and authorization.
     (&["mechanism"], "The SASL mechanism, such as PLAIN or SCRAM-SHA-512"),
     (
         &["auth_bytes"],
@@ -608,19 +609,30 @@ const WORDS: &[(&[&str], &str)] = &[
     ),
 ];
 
-/// The name that applies to a filter (without `kraft.`), and its text.
-pub fn meaning(filter: &str) -> Option<(&'static str, &'static str)> {
-    let is_end = |name: &&&str| {
-        filter
-            .strip_suffix(**name)
-            .is_some_and(|before| before.is_empty() || before.ends_with('.'))
-    };
-    WORDS
-        .iter()
-        .find_map(|(names, text)| Some((*names.iter().find(is_end)?, *text)))
+/// The entry that describes a filter.
+pub struct Description {
+    /// The suffix that matched.
+    pub suffix: &'static str,
+    /// The text for the status bar.
+    pub text: &'static str,
 }
 
-/// All names.
-pub fn names() -> impl Iterator<Item = &'static str> {
-    WORDS.iter().flat_map(|(names, _)| names.iter().copied())
+/// Finds the description of a filter, whose name is given without `kraft.`. Returns `None` if no entry matches.
+pub fn find(filter: &str) -> Option<Description> {
+    for (suffixes, text) in DESCRIPTIONS {
+        for suffix in *suffixes {
+            let Some(before) = filter.strip_suffix(suffix) else {
+                continue;
+            };
+            if before.is_empty() || before.ends_with('.') {
+                return Some(Description { suffix, text });
+            }
+        }
+    }
+    None
+}
+
+/// Iterates over the suffixes of all entries.
+pub fn all_suffixes() -> impl Iterator<Item = &'static str> {
+    DESCRIPTIONS.iter().flat_map(|(suffixes, _)| suffixes.iter().copied())
 }
