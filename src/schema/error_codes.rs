@@ -1,36 +1,38 @@
-//! Kafka's error codes (its class `Errors`): what each means for a user, where to look, and what clients do when they get it.
+//! Kafka's error codes (its class `Errors`): the meaning of each for a user, where to look, and how clients react to
+//! it.
 
 use self::ClientReaction::{Expected, Fatal, Retriable, Routine};
 use crate::bytes::text::bytes_equal;
 
-/// What a client does about an error.
+/// How a client reacts to an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientReaction {
-    /// It passes the error on to the application. To ask again would not help.
+    /// The client passes the error on to the application. Retrying would not help.
     Fatal,
-    /// It asks again, maybe at another broker or after it has joined its group again.
+    /// The client retries, possibly at another broker or after rejoining its group.
     Retriable,
-    /// It has reckoned with this answer, and goes on: the topic that it wants to create exists.
+    /// The client anticipates this error and carries on, for example if the topic that it wants to create exists.
     Expected,
-    /// The error is a step of the protocol. It is not even counted as one.
+    /// The error is a normal step of the protocol, and is not counted as an error.
     Routine,
 }
 
-/// What is known of an error code.
+/// The description of an error code.
 #[derive(Clone, Copy, Debug)]
 pub struct ErrorCode {
-    /// Kafka's name.
+    /// Kafka's name, such as `NOT_LEADER_OR_FOLLOWER`.
     pub name: &'static str,
-    /// What clients do about it, unless the API has an [exception](super::errors::reaction).
+    /// How clients react, unless the API [overrides](super::errors::client_reaction) it.
     pub(crate) reaction: ClientReaction,
-    /// Why a request fails. It follows a colon.
+    /// Why a request fails, as a clause that can follow a colon.
     pub meaning: &'static str,
-    /// The setting or the place to look at; empty if there is none. Settings of clients are in backticks, with their names in Java.
+    /// The config or the place to check; empty if there is none. Client configs are in backticks, with their Java
+    /// names.
     pub remedy: &'static str,
 }
 
 impl ErrorCode {
-    /// What stands for a code that is newer than this table. Clients take it for `UNKNOWN_SERVER_ERROR`.
+    /// The placeholder for a code that is newer than this table. Clients treat it as `UNKNOWN_SERVER_ERROR`.
     pub const UNKNOWN: ErrorCode = row(
         "",
         Fatal,
@@ -38,20 +40,21 @@ impl ErrorCode {
         "See the logs of client and server",
     );
 
-    /// The code with this number.
+    /// The description of this error code, or `None` if the table does not have it.
     pub fn from_code(code: i64) -> Option<&'static ErrorCode> {
-        ERROR_CODES.get(usize::try_from(code.checked_add(1)?).ok()?)
+        let index = usize::try_from(code.checked_add(1)?).ok()?;
+        ERROR_CODES.get(index)
     }
 }
 
 /// The error code with this name, at compile time. The build fails if the name does not exist.
 pub(crate) const fn code(name: &str) -> i64 {
-    let mut place = 0;
-    while place < ERROR_CODES.len() {
-        if bytes_equal(ERROR_CODES[place].name.as_bytes(), name.as_bytes()) {
-            return place as i64 - 1;
+    let mut index = 0;
+    while index < ERROR_CODES.len() {
+        if bytes_equal(ERROR_CODES[index].name.as_bytes(), name.as_bytes()) {
+            return index as i64 - 1;
         }
-        place += 1;
+        index += 1;
     }
     panic!("no error code has this name")
 }

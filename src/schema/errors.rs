@@ -1,4 +1,4 @@
-//! The error codes in a message, at any depth, and what clients do about them.
+//! Finds the error codes in a message, at any depth, and says how clients react to them.
 
 use super::error_codes::{ClientReaction, ErrorCode, code};
 use super::messages::*;
@@ -9,13 +9,14 @@ use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
 /// An error code in a message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ErrorCodeField {
-    /// Its field.
+    /// The ordinal of the field.
     pub(crate) ord: u16,
     /// The code. 0 means success.
     pub(crate) code: i64,
 }
 
-/// The error codes in a message, also those that mean success. If all of them do, there are none here, and nothing is searched.
+/// Iterates over the error codes in a message, including those that mean success. A message with neither an error nor a
+/// throttle time is not searched, and yields nothing.
 pub(crate) fn error_codes<'a>(
     message: &'static MessageSpec,
     view: &StructView<'a>,
@@ -26,22 +27,25 @@ pub(crate) fn error_codes<'a>(
     } else {
         &[]
     };
-    events.iter().filter_map(move |event| match *event {
-        TapeEvent::Leaf {
+    events.iter().filter_map(move |event| {
+        let TapeEvent::Leaf {
             field,
             value: FieldValue::Int(code),
             ..
-        } if field.message == message.id => {
-            let is_code = fields.get(usize::from(field.ord))?.names == ValueNames::ErrorCodes;
-            is_code.then_some(ErrorCodeField { ord: field.ord, code })
+        } = *event
+        else {
+            return None;
+        };
+        if field.message != message.id || fields.get(usize::from(field.ord))?.names != ValueNames::ErrorCodes {
+            return None;
         }
-        _ => None,
+        Some(ErrorCodeField { ord: field.ord, code })
     })
 }
 
-/// The errors about which clients do something else than usual, with the APIs for which that is so.
+/// Errors to which clients react differently in some APIs: the error code, the reaction, and the API keys.
 const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
-    // The first JoinGroup gets its member id like this, and a heartbeat the call to join again.
+    // This is how the first JoinGroup gets its member id, and how a heartbeat announces a rebalance.
     (
         code("MEMBER_ID_REQUIRED"),
         ClientReaction::Routine,
@@ -52,7 +56,7 @@ const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
         ClientReaction::Routine,
         &[HEARTBEAT_REQUEST.key],
     ),
-    // Clients then ask in an older way.
+    // Clients then fall back to an older version or API.
     (
         code("UNSUPPORTED_VERSION"),
         ClientReaction::Routine,
@@ -63,7 +67,7 @@ const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
         ClientReaction::Routine,
         &[CONSUMER_GROUP_DESCRIBE_REQUEST.key],
     ),
-    // Tools ask for all that a cluster may have, and remove what may be gone already.
+    // Tools query everything that a cluster may have, and delete what may be gone already.
     (
         code("GROUP_ID_NOT_FOUND"),
         ClientReaction::Expected,
@@ -114,13 +118,13 @@ const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
             OFFSET_DELETE_REQUEST.key,
         ],
     ),
-    // A follower learns like this where the log begins.
+    // This is how a follower learns the log start offset.
     (
         code("OFFSET_OUT_OF_RANGE"),
         ClientReaction::Retriable,
         &[FETCH_REQUEST.key],
     ),
-    // A leader that was a moment too late asks again with what it has learned since.
+    // A leader with a stale partition epoch retries with the state that it has learned since.
     (
         code("INVALID_UPDATE_VERSION"),
         ClientReaction::Retriable,
@@ -138,18 +142,17 @@ const REACTION_OVERRIDES: [(i64, ClientReaction, &[i16]); 15] = [
     ),
 ];
 
-/// What clients do about an error in a response of this API.
+/// How clients react to an error code in a response of the API `key`. Unknown codes count as fatal.
 pub fn client_reaction(key: i16, code: i64) -> ClientReaction {
-    let exception = REACTION_OVERRIDES
-        .iter()
-        .find(|(of, _, keys)| *of == code && keys.contains(&key));
-    exception.map_or_else(
-        || ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).reaction,
-        |(_, reaction, _)| *reaction,
-    )
+    for (error, reaction, keys) in &REACTION_OVERRIDES {
+        if *error == code && keys.contains(&key) {
+            return *reaction;
+        }
+    }
+    ErrorCode::from_code(code).unwrap_or(&ErrorCode::UNKNOWN).reaction
 }
 
-/// Whether a code in a response of this API belongs to the normal course.
+/// Whether an error code in a response of the API `key` is a normal step of the protocol.
 pub fn is_routine(key: i16, code: i64) -> bool {
     client_reaction(key, code) == ClientReaction::Routine
 }

@@ -1,11 +1,11 @@
-//! The filter names that no definition of a message has. Wireshark shows them as generated fields.
+//! The names of the filters that are not in any message definition. Wireshark shows them as generated fields.
 
 use super::model::{FieldSpec, FieldStyle, FieldType};
 use crate::bytes::tape::FieldValue;
 
-/// In the place of a value that is null.
+/// Replaces a value that is null.
 pub(crate) const NULL: &str = "kraft.null";
-/// In the place of a text that is never shown.
+/// Replaces a string that is never shown.
 pub(crate) const SECRET: &str = "kraft.secret";
 /// Kafka's text form of a UUID.
 pub(crate) const UUID: &str = "kraft.uuid";
@@ -19,26 +19,27 @@ pub(crate) const RETRY_OF: &str = "kraft.retry_of";
 pub(crate) const PREVIOUS_REGISTRATION: &str = "kraft.previous_registration";
 /// The frame that proves a finding, or that has the name of a topic id.
 pub(crate) const EVIDENCE: &str = "kraft.evidence";
-/// How often the same was found.
+/// How often a finding occurred.
 pub(crate) const OCCURRENCES: &str = "kraft.occurrences";
-/// The last frame in which the same was found.
+/// The last frame in which a finding occurred.
 pub(crate) const LAST_OCCURRENCE: &str = "kraft.last_occurrence";
 /// The time from request to response.
 pub(crate) const TIME: &str = "kraft.time";
-/// The same in milliseconds.
+/// The time from request to response, in milliseconds.
 pub(crate) const TIME_MS: &str = "kraft.time_ms";
-/// The part of that in which the request has waited behind earlier ones on its connection.
+/// The part of the response time in which the request waited behind earlier ones on its connection.
 pub(crate) const QUEUE_TIME: &str = "kraft.queue_time";
-/// The part from then on to the first byte of the response, without the way to the broker and back.
+/// The time from the end of queueing to the first byte of the response, without the network round trip.
 pub(crate) const SERVICE_TIME: &str = "kraft.service_time";
 /// An error code other than 0, in whatever field it is.
 pub(crate) const ERROR: &str = "kraft.error";
-/// How far a reader is behind in a partition.
+/// How far a consumer or follower is behind the high watermark of a partition.
 pub(crate) const LAG: &str = "kraft.lag";
-/// The start of the name of each finding and fault.
+/// The prefix of the filter names of all findings and faults.
 pub(crate) const EXPERT: &str = "kraft.expert.";
 
-/// Whether a value is shown as [`SECRET`], not under the name of its field. For filters and exports, an empty text would be a value.
+/// Whether a value is shown as [`SECRET`] instead of under the name of its field. An empty string in its own field
+/// would look like a real value to filters and exports.
 #[inline]
 pub(crate) fn is_secret_text(field: &FieldSpec, value: FieldValue) -> bool {
     matches!(value, FieldValue::Hidden { .. })

@@ -1,7 +1,8 @@
-//! What surrounds a message: the size prefix, the headers and tagged field sections. Also, which version of an API has which
-//! header version.
+//! The framing around a message: the size prefix, the headers and tagged field sections. Also says which header version
+//! each version of an API uses.
 //!
-//! Source: Kafka's `RequestHeader.json`, `ResponseHeader.json` and `ApiMessageTypeGenerator`; KIP-482 for tagged fields.
+//! Source: Kafka's `RequestHeader.json`, `ResponseHeader.json` and `ApiMessageTypeGenerator`; KIP-482 for tagged
+//! fields.
 
 use super::messages::{BATCHES, CONTROL_RECORDS, FRAME, REQUEST_HEADER, RESPONSE_HEADER, TAGS};
 use super::{Api, Versions};
@@ -15,11 +16,11 @@ pub const UNDECODED: FieldId = FRAME.id_of("Undecoded");
 pub const TAGGED_FIELDS: FieldId = TAGS.id_of("TaggedFields");
 /// A tagged field that the schema does not contain.
 pub const TAGGED_FIELD: FieldId = TAGS.id_of("TaggedField");
-/// Its tag.
+/// The tag of a tagged field.
 pub const TAG: FieldId = TAGS.id_of("TaggedField.Tag");
-/// Its size.
+/// The size of a tagged field.
 pub const TAG_SIZE: FieldId = TAGS.id_of("TaggedField.Size");
-/// Its value.
+/// The undecoded value of an unknown tagged field.
 pub(crate) const TAG_DATA: FieldId = TAGS.id_of("TaggedField.Data");
 /// The API key in the request header.
 pub(crate) const API_KEY: FieldId = REQUEST_HEADER.id_of("RequestApiKey");
@@ -28,17 +29,18 @@ pub(crate) const API_VERSION: FieldId = REQUEST_HEADER.id_of("RequestApiVersion"
 /// The client id in the request header.
 pub(crate) const CLIENT_ID: FieldId = REQUEST_HEADER.id_of("ClientId");
 
-/// Whether a message is one of the surrounding structures. They have the lowest ids.
+/// Whether a message id is that of a header or of a structure from `around.json`. These have the lowest ids.
 pub const fn is_framing(message: u16) -> bool {
     message <= RESPONSE_HEADER.id
 }
 
-/// Whether a message is one of the structures for records.
+/// Whether a message id is that of a batch, a message set, or the frame of a metadata or control record.
 pub const fn is_record_structure(message: u16) -> bool {
     BATCHES.id <= message && message <= CONTROL_RECORDS.id
 }
 
-/// The header version of a request. For an unknown API key it is 1, because all later headers start with the same fields.
+/// The header version of a request. For an unknown API key it is 1, because all later headers start with the same
+/// fields.
 pub fn request_version(key: i16, version: i16) -> i16 {
     match super::api(key) {
         Some(api) if api.quirks.header_without_client_id.contains(version) => 0,

@@ -1,8 +1,9 @@
 //! The definitions of Kafka's messages.
 //!
-//! `messages.json` contains the facts from Kafka's own definitions. `around.json` describes what surrounds messages, such as
-//! the size prefix. `build/overlay.rs` adds what the definitions do not say: names of values, secrets, times. From these,
-//! `build.rs` generates const tables, and they drive the decoder, Wireshark's fields and the filter reference.
+//! `messages.json` contains Kafka's own definitions. `around.json` describes the framing around messages, such as the
+//! size prefix and record batches. `build/overlay.rs` adds what the definitions do not say: names of values, secrets,
+//! times. From these, `build.rs` generates const tables, which drive the decoder, Wireshark's fields and the filter
+//! reference.
 
 pub mod error_codes;
 pub mod errors;
@@ -28,19 +29,19 @@ mod tables {
     include!(concat!(env!("OUT_DIR"), "/tables.rs"));
 }
 
-static BROKER_IDS: [Option<u16>; MESSAGES.len()] = top_level("BrokerId");
-static ERROR_CODES: [Option<u16>; MESSAGES.len()] = top_level("ErrorCode");
-static THROTTLE_TIMES: [Option<u16>; MESSAGES.len()] = top_level("ThrottleTimeMs");
+static BROKER_IDS: [Option<u16>; MESSAGES.len()] = top_level_ords("BrokerId");
+static ERROR_CODES: [Option<u16>; MESSAGES.len()] = top_level_ords("ErrorCode");
+static THROTTLE_TIMES: [Option<u16>; MESSAGES.len()] = top_level_ords("ThrottleTimeMs");
 
 /// For each message id, the `ord` of its top-level field with this name.
-const fn top_level(name: &str) -> [Option<u16>; MESSAGES.len()] {
-    let mut all = [None; MESSAGES.len()];
+const fn top_level_ords(name: &str) -> [Option<u16>; MESSAGES.len()] {
+    let mut ords = [None; MESSAGES.len()];
     let mut id = 0;
-    while id < all.len() {
-        all[id] = MESSAGES[id].top_level(name);
+    while id < ords.len() {
+        ords[id] = MESSAGES[id].top_level(name);
         id += 1;
     }
-    all
+    ords
 }
 
 /// The `ord` of the top-level field `BrokerId`, if the message has one.
@@ -61,47 +62,62 @@ pub(crate) fn throttle_time_ord(message: &MessageSpec) -> Option<u16> {
     THROTTLE_TIMES[usize::from(message.id)]
 }
 
-/// The names of [`FILTERS`] as text, so that they are not checked again at each use.
-pub(crate) static FILTER_NAMES: [&str; FILTERS.len()] = TEXTS.0;
-/// The same for their titles.
-static TITLES: [&str; FILTERS.len()] = TEXTS.1;
+/// The names of [`FILTERS`] as `str`, so that their UTF-8 is not validated again at each use.
+pub(crate) static FILTER_NAMES: [&str; FILTERS.len()] = FILTER_TEXTS.names;
+/// The titles of [`FILTERS`] as `str`.
+static TITLES: [&str; FILTERS.len()] = FILTER_TEXTS.titles;
 
-const TEXTS: ([&str; FILTERS.len()], [&str; FILTERS.len()]) = {
-    let mut names = [""; FILTERS.len()];
-    let mut titles = [""; FILTERS.len()];
+struct FilterTexts {
+    names: [&'static str; FILTERS.len()],
+    titles: [&'static str; FILTERS.len()],
+}
+
+const FILTER_TEXTS: FilterTexts = {
+    let mut texts = FilterTexts {
+        names: [""; FILTERS.len()],
+        titles: [""; FILTERS.len()],
+    };
     let mut i = 0;
     while i < FILTERS.len() {
-        (names[i], titles[i]) = match (FILTERS[i].name.to_str(), FILTERS[i].title.to_str()) {
-            (Ok(name), Ok(title)) => (name, title),
-            _ => panic!("names and titles are text"),
-        };
+        texts.names[i] = expect_utf8(FILTERS[i].name);
+        texts.titles[i] = expect_utf8(FILTERS[i].title);
         i += 1;
     }
-    (names, titles)
+    texts
 };
 
-/// The API with this key.
+const fn expect_utf8(text: &std::ffi::CStr) -> &str {
+    match text.to_str() {
+        Ok(text) => text,
+        Err(_) => panic!("filter names and titles are UTF-8"),
+    }
+}
+
+/// The API with this key, or `None` if the schema does not have it.
 #[inline]
 pub fn api(key: i16) -> Option<&'static Api> {
     APIS.get(usize::try_from(key).ok()?)
 }
 
-/// The metadata record with this number.
+/// The metadata record with this type number, or `None` if the schema does not have it.
 pub fn metadata_record(number: i16) -> Option<&'static MessageSpec> {
     *METADATA_RECORDS.get(usize::try_from(number).ok()?)?
 }
 
-/// The message with this id.
+/// The message with this [id](MessageSpec::id), or `None` if there is none.
 #[inline]
 pub fn message(id: u16) -> Option<&'static MessageSpec> {
     MESSAGES.get(usize::from(id)).copied()
 }
 
-/// The field with this id.
+/// The field with this id, or `None` if there is none.
 #[inline]
 pub fn field(id: FieldId) -> Option<&'static FieldSpec> {
     let message = message(id.message)?;
-    (id.ord < message.root.span).then(|| FIELDS[usize::from(message.first + id.ord)])
+    if id.ord >= message.root.span {
+        return None;
+    }
+    Some(FIELDS[usize::from(message.first + id.ord)])
 }
 
 /// Whether a field contains batches of records.
@@ -118,11 +134,11 @@ pub(crate) const fn field_index(id: FieldId) -> usize {
 
 /// The ids of the responses of all APIs.
 pub(crate) const RESPONSE_IDS: [u16; APIS.len()] = {
-    let mut all = [0; APIS.len()];
+    let mut ids = [0; APIS.len()];
     let mut i = 0;
-    while i < all.len() {
-        all[i] = APIS[i].response.id;
+    while i < ids.len() {
+        ids[i] = APIS[i].response.id;
         i += 1;
     }
-    all
+    ids
 };

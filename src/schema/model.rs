@@ -76,8 +76,8 @@ pub enum FieldType {
     Records,
     /// All bytes up to the end of the surrounding struct.
     Rest,
-    /// Fields in order, followed by a tagged field section in flexible versions. If the struct is nullable, it starts with an
-    /// extra byte: 1, or -1 for null.
+    /// Fields in order, followed by a tagged field section in flexible versions. If the struct is nullable, it starts
+    /// with an extra byte: 1, or -1 for null.
     Struct(&'static [FieldSpec]),
     /// A count and that many elements. The count is an int32, or in flexible versions an unsigned varint of count + 1.
     Array(&'static FieldSpec),
@@ -96,7 +96,7 @@ pub enum FieldStyle {
     Config,
     /// Milliseconds since 1970 (UTC). A negative value means that there is no time.
     Time,
-    /// An aspect of the previous value: some of its bits, or the result of a check. It has no bytes of its own.
+    /// A detail of the previous value: some of its bits, or the result of a check. The field has no bytes of its own.
     Aspect,
     /// Derived from other values. It has no bytes of its own.
     Derived,
@@ -104,7 +104,7 @@ pub enum FieldStyle {
     Operations,
 }
 
-/// What the bytes of a field contain, or what its text says about other fields.
+/// The nested content of a bytes field, or the role of a field that determines how others are decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldContent {
     /// Nothing special.
@@ -115,9 +115,9 @@ pub enum FieldContent {
     Response,
     /// An int16 version and a structure of that version.
     Versioned(&'static MessageSpec),
-    /// The same, unless the message names another protocol type than `consumer`.
+    /// Like `Versioned`, unless the message has a protocol type other than `consumer`.
     OfConsumer(&'static MessageSpec),
-    /// The protocol type itself.
+    /// The protocol type of a group.
     ProtocolType,
     /// The name of the topic that the following batches belong to.
     TopicName,
@@ -142,7 +142,7 @@ pub struct FieldSpec {
     pub names: ValueNames,
     /// The meaning of its values.
     pub style: FieldStyle,
-    /// What its bytes contain.
+    /// The nested content of the field, if any.
     pub content: FieldContent,
     /// True for strings that keep their int16 length in flexible versions.
     pub classic: bool,
@@ -162,36 +162,34 @@ impl FieldSpec {
         }
     }
 
-    /// Its filter.
+    /// The display filter field; `None` for the message itself.
     #[inline]
     pub fn filter(&self) -> Option<&'static FilterSpec> {
         super::FILTERS.get(usize::from(self.filter?))
     }
 
-    /// The name of its filter: `kraft.broker_id`.
+    /// The filter name, such as `kraft.broker_id`; `None` for the message itself.
     pub(crate) fn filter_name(&self) -> Option<&'static str> {
         super::FILTER_NAMES.get(usize::from(self.filter?)).copied()
     }
 
-    /// The name in Wireshark: `Broker ID`.
+    /// The name that Wireshark shows, such as `Broker ID`. For the message itself, this is Kafka's name.
     pub fn title(&self) -> &'static str {
-        self.filter
-            .and_then(|place| super::TITLES.get(usize::from(place)))
-            .copied()
-            .unwrap_or(self.name)
+        let title = self.filter.and_then(|index| super::TITLES.get(usize::from(index)));
+        title.copied().unwrap_or(self.name)
     }
 }
 
-/// A filter name. All fields with the same name and type share it.
+/// A display filter field. All message fields with the same name and type share one.
 #[derive(Debug)]
 pub struct FilterSpec {
-    /// For example `kraft.broker_id`.
+    /// The filter name, such as `kraft.broker_id`.
     pub name: &'static CStr,
-    /// For example `Broker ID`.
+    /// The name in the tree, such as `Broker ID`.
     pub(crate) title: &'static CStr,
-    /// What it means, for the status bar. Empty if the title says enough.
+    /// The description for the status bar. Empty if the title says enough.
     pub(crate) description: &'static CStr,
-    /// Its type.
+    /// The type of the values.
     pub filter_type: FilterType,
     /// Names of its values.
     pub names: ValueNames,
@@ -212,9 +210,9 @@ pub enum FilterType {
     Int16,
     /// Unsigned 16 bits.
     Uint16,
-    /// Unsigned 32 bits, also for counts.
+    /// Signed 32 bits.
     Int32,
-    /// Unsigned 32 bits, counts among them.
+    /// Unsigned 32 bits, also for the counts of arrays.
     Uint32,
     /// A 32-bit checksum, shown in hex.
     Crc,
@@ -233,7 +231,7 @@ pub enum FilterType {
 /// A message, or a structure that surrounds messages ([`super::messages::FRAME`] and similar).
 #[derive(Debug)]
 pub struct MessageSpec {
-    /// Its number in [`FieldId::message`], and its index in [`super::MESSAGES`].
+    /// The value of [`FieldId::message`] for this message, and its index in [`super::MESSAGES`].
     pub id: u16,
     /// The API key of a request or response, or the number of a metadata record; otherwise -1.
     pub key: i16,
@@ -247,7 +245,7 @@ pub struct MessageSpec {
     pub(crate) first: u16,
     /// Whether the message may contain secrets. If so, bytes that cannot be decoded are not shown.
     pub(crate) secret: bool,
-    /// Whether it contains values of configs.
+    /// Whether the message contains config values, which may be secret.
     pub(crate) configs: bool,
 }
 
@@ -260,27 +258,27 @@ impl PartialEq for MessageSpec {
 impl Eq for MessageSpec {}
 
 impl MessageSpec {
-    /// The `ord` of the field at `path` (`"Listeners.Listener.Port"`), at compile time. The build fails if the path does not
-    /// exist.
+    /// The `ord` of the field at `path` (`"Listeners.Listener.Port"`), at compile time. The build fails if the path
+    /// does not exist.
     ///
     /// ```compile_fail
     /// use kraft::internals::schema::messages::BROKER_REGISTRATION_REQUEST as REQUEST;
     /// const NO_SUCH_FIELD: u16 = REQUEST.ord("BrokerName");
     /// ```
     pub const fn ord(&self, path: &str) -> u16 {
-        find(&self.root, path.as_bytes(), 0)
+        resolve_path(&self.root, path.as_bytes(), 0)
     }
 
     /// The `ord` of the top-level field with this name, if there is one.
     pub const fn top_level(&self, name: &str) -> Option<u16> {
         let fields = self.root.children();
-        let mut next = 1;
+        let mut ord = 1;
         let mut i = 0;
         while i < fields.len() {
             if bytes_equal(fields[i].name.as_bytes(), name.as_bytes()) {
-                return Some(next);
+                return Some(ord);
             }
-            next += fields[i].span;
+            ord += fields[i].span;
             i += 1;
         }
         None
@@ -297,7 +295,7 @@ impl MessageSpec {
         self.field_id(self.ord(path))
     }
 
-    /// Kafka's name.
+    /// Kafka's name of the message, such as `FetchRequest`.
     pub const fn name(&self) -> &'static str {
         self.root.name
     }
@@ -318,42 +316,44 @@ impl MessageSpec {
 fn walk(
     field: &'static FieldSpec,
     ord: u16,
-    above: &mut Vec<&'static FieldSpec>,
+    ancestors: &mut Vec<&'static FieldSpec>,
     visit: &mut dyn FnMut(u16, &[&'static FieldSpec], &'static FieldSpec),
 ) {
-    visit(ord, above, field);
-    above.push(field);
-    let mut next = ord + 1;
+    visit(ord, ancestors, field);
+    ancestors.push(field);
+    let mut child_ord = ord + 1;
     for child in field.children() {
-        walk(child, next, above, visit);
-        next += child.span;
+        walk(child, child_ord, ancestors, visit);
+        child_ord += child.span;
     }
-    above.pop();
+    ancestors.pop();
 }
 
-const fn find(parent: &FieldSpec, path: &[u8], ord: u16) -> u16 {
-    let mut end = 0;
-    while end < path.len() && path[end] != b'.' {
-        end += 1;
+/// The `ord` of the field at a dotted path below `parent`. Panics if there is none.
+const fn resolve_path(parent: &FieldSpec, path: &[u8], parent_ord: u16) -> u16 {
+    let mut name_len = 0;
+    while name_len < path.len() && path[name_len] != b'.' {
+        name_len += 1;
     }
-    let (head, rest) = path.split_at(end);
-    let below = parent.children();
-    let mut next = ord + 1;
+    let (name, rest) = path.split_at(name_len);
+
+    let children = parent.children();
+    let mut ord = parent_ord + 1;
     let mut i = 0;
-    while i < below.len() {
-        if bytes_equal(below[i].name.as_bytes(), head) {
+    while i < children.len() {
+        if bytes_equal(children[i].name.as_bytes(), name) {
             return match rest.split_first() {
-                None => next,
-                Some((_, rest)) => find(&below[i], rest, next),
+                None => ord,
+                Some((_dot, rest)) => resolve_path(&children[i], rest, ord),
             };
         }
-        next += below[i].span;
+        ord += children[i].span;
         i += 1;
     }
     panic!("no field has this path")
 }
 
-/// A Kafka API: its messages, and exceptions in its headers.
+/// A Kafka API: its request, its response and its quirks.
 #[derive(Debug)]
 pub struct Api {
     /// Kafka's name (`ApiKeys.name`).
@@ -362,7 +362,7 @@ pub struct Api {
     pub request: &'static MessageSpec,
     /// The response.
     pub response: &'static MessageSpec,
-    /// Whether controllers support it. If so, a connection to a controller may start with it.
+    /// Whether controllers support the API. If so, a connection to a controller may start with it.
     pub(crate) on_controllers: bool,
     /// Differences from other APIs.
     pub(crate) quirks: ApiQuirks,
@@ -373,11 +373,13 @@ pub struct Api {
 pub(crate) struct ApiQuirks {
     /// Responses always have header v0 (ApiVersions, because the client may not know the version yet; KIP-511).
     pub(crate) always_response_header_v0: bool,
-    /// If the server does not know the version of the request, it responds in the oldest version with error 35 (ApiVersions).
+    /// If the server does not know the version of the request, it responds in the oldest version with error 35
+    /// (ApiVersions).
     pub(crate) error_response_in_v0: bool,
     /// Versions whose request header has no client id (ControlledShutdown v0).
     pub(crate) header_without_client_id: Versions,
-    /// After a successful response in these versions, raw SASL tokens without a Kafka header follow (SaslHandshake v0, KIP-43).
+    /// After a successful response in these versions, raw SASL tokens without a Kafka header follow (SaslHandshake v0,
+    /// KIP-43).
     pub(crate) raw_tokens_follow: Versions,
 }
 

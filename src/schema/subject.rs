@@ -1,7 +1,8 @@
-//! What a field is about, whatever its message calls it.
+//! Maps fields to their subject: an error, a topic, a partition, a group or an offset.
 //!
-//! Kafka's definitions have many names for the same thing: the topic of a Produce request is its `TopicData.Name`, that of a Fetch
-//! request its `Topics.Topic`. People look for all messages about a topic, so the subject has one filter name in all of them.
+//! Kafka's definitions have many names for the same thing: the topic of a Produce request is its `TopicData.Name`, that
+//! of a Fetch request its `Topics.Topic`. Users look for all messages about a topic, so each subject has one filter
+//! name in all messages.
 
 use std::iter;
 
@@ -12,7 +13,7 @@ use super::values::ValueNames;
 use crate::bytes::tape::{FieldId, FieldValue, TapeEvent};
 use crate::bytes::text::bytes_equal;
 
-/// What a field is about.
+/// The thing that a field identifies, regardless of its name in the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FieldSubject {
     /// An error code.
@@ -31,7 +32,8 @@ impl FieldSubject {
     /// The filter name of every topic.
     pub(crate) const TOPIC_NAME: &str = "kraft.topic.name";
 
-    /// The filter name that it has in all messages. An offset only has one of Wireshark's own dissector.
+    /// The filter name that the subject has in all messages. `None` for an offset, which only has a name in Wireshark's
+    /// built-in Kafka dissector.
     pub(crate) const fn filter_name(self) -> Option<&'static str> {
         match self {
             FieldSubject::Error => Some(generated::ERROR),
@@ -43,22 +45,25 @@ impl FieldSubject {
     }
 }
 
-/// The error codes of a message, as a set of bits. The last one stands for all codes that Kafka does not have.
+/// A set of error codes, as a bitmap. The last bit stands for all codes outside the range that Kafka uses.
 #[derive(Debug, Default)]
 pub(crate) struct ErrorCodeSet([u64; 4]);
 
 impl ErrorCodeSet {
-    /// Adds a code. Returns whether it is an error, and a new one.
+    /// Adds a code. Returns whether it is an error (not 0) that was not yet in the set.
     #[inline]
     pub(crate) fn insert(&mut self, code: i64) -> bool {
+        // Codes start at -1.
         let bit = usize::try_from(code + 1).unwrap_or(usize::MAX).min(255);
-        let is_new = code != 0 && self.0[bit / 64] & 1 << (bit % 64) == 0;
-        self.0[bit / 64] |= 1 << (bit % 64);
-        is_new
+        let word = &mut self.0[bit / 64];
+        let mask = 1 << (bit % 64);
+        let is_new = *word & mask == 0;
+        *word |= mask;
+        is_new && code != 0
     }
 }
 
-/// The values that can say what a message is about, with their offsets and lengths in the PDU. Records are only its contents.
+/// Iterates over the values that can have a subject. Records are skipped, because they are only the payload.
 #[inline]
 pub(crate) fn values_outside_records(
     mut events: &[TapeEvent],
@@ -66,20 +71,25 @@ pub(crate) fn values_outside_records(
     iter::from_fn(move || {
         loop {
             let (first, rest) = events.split_first()?;
-            events = match *first {
+            match *first {
                 TapeEvent::Open {
-                    field, events: count, ..
-                } if super::holds_records(field) => events.get(count as usize..)?,
-                _ => rest,
-            };
-            if let TapeEvent::Leaf { field, at, len, value } = *first {
-                return Some((field, at, len, value));
+                    field,
+                    events: event_count,
+                    ..
+                } if super::holds_records(field) => {
+                    events = events.get(event_count as usize..)?;
+                }
+                TapeEvent::Leaf { field, at, len, value } => {
+                    events = rest;
+                    return Some((field, at, len, value));
+                }
+                _ => events = rest,
             }
         }
     })
 }
 
-/// Filters whose last part says what they are about, by type.
+/// The subjects of filters with a given type and a given last part of the name.
 const BY_LAST_PART: &[(FilterType, &str, FieldSubject)] = &[
     (FilterType::String, "topic", FieldSubject::Topic),
     (FilterType::String, "topic_name", FieldSubject::Topic),
@@ -90,7 +100,7 @@ const BY_LAST_PART: &[(FilterType, &str, FieldSubject)] = &[
     (FilterType::Int32, "partition_id", FieldSubject::Partition),
 ];
 
-/// Others, by their whole name.
+/// The subjects of other filters, by their full name.
 const BY_FULL_NAME: &[(&str, FieldSubject)] = &[
     (FieldSubject::TOPIC_NAME, FieldSubject::Topic),
     ("kraft.topic_produce_data.name", FieldSubject::Topic),
@@ -112,13 +122,13 @@ const BY_FULL_NAME: &[(&str, FieldSubject)] = &[
 
 /// The subject of each filter in [`FILTERS`].
 static SUBJECTS: [Option<FieldSubject>; FILTERS.len()] = {
-    let mut all = [None; FILTERS.len()];
+    let mut subjects = [None; FILTERS.len()];
     let mut i = 0;
-    while i < all.len() {
-        all[i] = subject_of_filter(&FILTERS[i]);
+    while i < subjects.len() {
+        subjects[i] = subject_of_filter(&FILTERS[i]);
         i += 1;
     }
-    all
+    subjects
 };
 
 const fn subject_of_filter(filter: &FilterSpec) -> Option<FieldSubject> {
@@ -131,8 +141,8 @@ const fn subject_of_filter(filter: &FilterSpec) -> Option<FieldSubject> {
     let name = filter.name.to_bytes();
     let mut i = 0;
     while i < BY_LAST_PART.len() {
-        let (class, ending, subject) = BY_LAST_PART[i];
-        if class as u8 == filter.filter_type as u8 && bytes_equal(last_part(name), ending.as_bytes()) {
+        let (filter_type, ending, subject) = BY_LAST_PART[i];
+        if filter_type as u8 == filter.filter_type as u8 && bytes_equal(last_part(name), ending.as_bytes()) {
             return Some(subject);
         }
         i += 1;
@@ -156,7 +166,7 @@ const fn last_part(name: &[u8]) -> &[u8] {
     name.split_at(at).1
 }
 
-/// What a field is about, if it is one of these.
+/// The subject of a field, or `None` if it has none.
 #[inline]
 pub(crate) fn subject_of(field: &FieldSpec) -> Option<FieldSubject> {
     *SUBJECTS.get(usize::from(field.filter?))?
@@ -168,7 +178,7 @@ mod tests {
     use crate::schema::messages::*;
     use crate::schema::{self, MessageSpec};
 
-    fn of(message: &'static MessageSpec, path: &str) -> Option<FieldSubject> {
+    fn subject_at(message: &'static MessageSpec, path: &str) -> Option<FieldSubject> {
         subject_of(schema::field(message.id_of(path)).expect("a field of the schema"))
     }
 
@@ -183,42 +193,48 @@ mod tests {
     }
 
     #[test]
-    fn the_topic_of_each_message_is_known_by_whatever_name() {
+    fn topic_fields_are_recognized_under_any_name() {
         assert_eq!(
-            of(&PRODUCE_REQUEST, "TopicData.TopicProduceData.Name"),
+            subject_at(&PRODUCE_REQUEST, "TopicData.TopicProduceData.Name"),
             Some(FieldSubject::Topic)
         );
-        assert_eq!(of(&FETCH_REQUEST, "Topics.Topic.Topic"), Some(FieldSubject::Topic));
         assert_eq!(
-            of(&FETCH_RESPONSE, "Responses.Response.TopicId"),
+            subject_at(&FETCH_REQUEST, "Topics.Topic.Topic"),
             Some(FieldSubject::Topic)
         );
-        assert_eq!(of(&CREATE_TOPICS_REQUEST, "Topics.Topic.Configs.Config.Name"), None);
-        assert_eq!(of(&JOIN_GROUP_REQUEST, "Protocols.Protocol.Name"), None);
+        assert_eq!(
+            subject_at(&FETCH_RESPONSE, "Responses.Response.TopicId"),
+            Some(FieldSubject::Topic)
+        );
+        assert_eq!(
+            subject_at(&CREATE_TOPICS_REQUEST, "Topics.Topic.Configs.Config.Name"),
+            None
+        );
+        assert_eq!(subject_at(&JOIN_GROUP_REQUEST, "Protocols.Protocol.Name"), None);
     }
 
     #[test]
-    fn errors_partitions_and_groups_are_known_too() {
+    fn errors_partitions_and_groups_are_recognized() {
         assert_eq!(
-            of(
+            subject_at(
                 &PRODUCE_RESPONSE,
                 "Responses.Response.PartitionResponses.PartitionResponse.ErrorCode"
             ),
             Some(FieldSubject::Error)
         );
         assert_eq!(
-            of(
+            subject_at(
                 &PRODUCE_REQUEST,
                 "TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index"
             ),
             Some(FieldSubject::Partition)
         );
         assert_eq!(
-            of(&OFFSET_FETCH_REQUEST, "Groups.Group.GroupId"),
+            subject_at(&OFFSET_FETCH_REQUEST, "Groups.Group.GroupId"),
             Some(FieldSubject::Group)
         );
         assert_eq!(
-            of(
+            subject_at(
                 &STREAMS_GROUP_HEARTBEAT_REQUEST,
                 "Topology.Subtopologies.Subtopology.StateChangelogTopics.StateChangelogTopic.Partitions"
             ),

@@ -1,5 +1,5 @@
-//! Names of values as Kafka writes them: API keys, error codes, security protocols, metadata.version levels, ACLs and other
-//! enumerations. `build/overlay.rs` assigns them to fields.
+//! Names of values as Kafka writes them: API keys, error codes, security protocols, metadata.version levels, ACLs and
+//! other enumerations. `build/overlay.rs` assigns them to fields.
 //!
 //! The comment of each table names the Kafka class that it comes from.
 
@@ -13,9 +13,9 @@ pub enum ValueNames {
     None,
     /// API keys (`ApiKeys`).
     ApiKeys,
-    /// [`error_name`].
+    /// Error codes, see [`error_name`].
     ErrorCodes,
-    /// [`reserved_directory`].
+    /// Log directory ids, see [`reserved_directory`].
     DirectoryIds,
     /// Topic ids. Their names may be known from other messages of the capture.
     TopicIds,
@@ -35,7 +35,7 @@ pub(crate) static SECURITY_PROTOCOLS: &Enumeration =
     &[(0, "PLAINTEXT"), (1, "SSL"), (2, "SASL_PLAINTEXT"), (3, "SASL_SSL")];
 /// Kafka's `IsolationLevel`.
 pub(crate) static ISOLATION_LEVELS: &Enumeration = &[(0, "READ_UNCOMMITTED"), (1, "READ_COMMITTED")];
-/// Kafka's `ResourceType`, that of ACLs.
+/// Kafka's `ResourceType`, for ACLs.
 pub(crate) static RESOURCE_TYPES: &Enumeration = &[
     (0, "UNKNOWN"),
     (1, "ANY"),
@@ -172,7 +172,7 @@ pub(crate) static COMPRESSION_TYPES: &Enumeration = &[(0, "none"), (1, "gzip"), 
 /// Kafka's `AcknowledgeType`.
 pub(crate) static ACKNOWLEDGE_TYPES: &Enumeration =
     &[(0, "GAP"), (1, "ACCEPT"), (2, "RELEASE"), (3, "REJECT"), (4, "RENEW")];
-/// Kafka's `RecordState`, that of share groups.
+/// Kafka's `RecordState`, for share groups.
 pub(crate) static DELIVERY_STATES: &Enumeration = &[
     (0, "AVAILABLE"),
     (1, "ACQUIRED"),
@@ -222,35 +222,36 @@ pub(crate) static CONTROL_RECORDS: &Enumeration = &[
     (5, "KRAFT_VERSION"),
     (6, "KRAFT_VOTERS"),
 ];
-/// The result of a checksum test, in Wireshark's words (`proto_checksum_vals`).
+/// The result of a checksum test, as Wireshark names it (`proto_checksum_vals`).
 pub(crate) static CHECKSUMS: &Enumeration = &[(0, "Bad"), (1, "Good"), (2, "Unverified")];
 /// Kafka's `TimestampType`.
 pub(crate) static TIMESTAMP_TYPES: &Enumeration = &[(0, "CREATE_TIME"), (1, "LOG_APPEND_TIME")];
 
 impl ValueNames {
-    /// The name of a value.
+    /// The name of a value, or `None` if it has none.
     pub fn name_of(self, value: i64) -> Option<&'static str> {
         match self {
             ValueNames::ApiKeys => super::api(value.try_into().ok()?).map(|api| api.name),
             ValueNames::ErrorCodes => error_name(value.try_into().ok()?),
             ValueNames::MetadataRecords => super::metadata_record(value.try_into().ok()?).map(|record| record.name()),
             ValueNames::Enumeration(names) | ValueNames::Special(names) => {
-                names.iter().find(|(of, _)| *of == value).map(|(_, name)| *name)
+                names.iter().find(|(number, _)| *number == value).map(|(_, name)| *name)
             }
             ValueNames::None | ValueNames::DirectoryIds | ValueNames::TopicIds => None,
         }
     }
 
-    /// All values with a name, in ascending order.
+    /// Iterates over all values that have a name, in ascending order.
     pub fn all(self) -> impl Iterator<Item = (i64, &'static str)> {
-        let (listed, numbered) = match self {
-            ValueNames::Enumeration(names) | ValueNames::Special(names) => (names, 0..0),
-            _ => (&[][..], -8..256),
-        };
-        listed
-            .iter()
-            .copied()
-            .chain(numbered.filter_map(move |value| Some((value, self.name_of(value)?))))
+        // An enumeration lists its values. The other tables are probed over a range that covers them.
+        let mut listed: &Enumeration = &[];
+        let mut probed = 0..0;
+        match self {
+            ValueNames::Enumeration(names) | ValueNames::Special(names) => listed = names,
+            _ => probed = -8..256,
+        }
+        let found = probed.filter_map(move |value| Some((value, self.name_of(value)?)));
+        listed.iter().copied().chain(found)
     }
 }
 
@@ -269,11 +270,10 @@ pub fn reserved_directory(id: [u8; 16]) -> Option<&'static str> {
     }
 }
 
-/// The Kafka release of a metadata.version level (Kafka's `MetadataVersion`).
+/// The Kafka release of a metadata.version level (Kafka's `MetadataVersion`), or `None` if the level is unknown.
 pub(crate) fn metadata_version(level: i64) -> Option<&'static str> {
-    METADATA_VERSIONS
-        .get(usize::try_from(level.checked_sub(1)?).ok()?)
-        .copied()
+    let index = usize::try_from(level.checked_sub(1)?).ok()?;
+    METADATA_VERSIONS.get(index).copied()
 }
 
 /// The releases of the metadata.version levels, starting with level 1.
@@ -287,7 +287,7 @@ static METADATA_VERSIONS: [&str; 34] = [
 /// Whether a config contains a password (Kafka's `ConfigDef.Type.PASSWORD`). The name may have a prefix such as
 /// `listener.name.internal.`. Also recognizes common names of secrets in the configs of other software.
 pub(crate) fn is_password(name: &[u8]) -> bool {
-    const PARTS: [&[u8]; 6] = [
+    const SECRET_PARTS: [&[u8]; 6] = [
         b"password",
         b"passphrase",
         b"secret",
@@ -295,20 +295,22 @@ pub(crate) fn is_password(name: &[u8]) -> bool {
         b"keystore.certificate.chain",
         b"truststore.certificates",
     ];
-    /// `ssl.keystore.key`, `delegation.token.master.key`.
-    const KEY: &[u8] = b".key";
-    name.last_chunk()
-        .is_some_and(|end: &[u8; KEY.len()]| end.eq_ignore_ascii_case(KEY))
-        || PARTS
-            .iter()
-            .any(|part| name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part)))
+    /// The end of `ssl.keystore.key` and `delegation.token.master.key`.
+    const KEY_SUFFIX: &[u8] = b".key";
+
+    let suffix: Option<&[u8; KEY_SUFFIX.len()]> = name.last_chunk();
+    if suffix.is_some_and(|suffix| suffix.eq_ignore_ascii_case(KEY_SUFFIX)) {
+        return true;
+    }
+    let contains = |part: &[u8]| name.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part));
+    SECRET_PARTS.into_iter().any(contains)
 }
 
 /// The operations in a set (`authorizedOperations`). Bit n stands for the operation with number n.
 pub(crate) fn acl_operations(set: i64) -> impl Iterator<Item = &'static str> {
     ACL_OPERATIONS
         .iter()
-        .filter(move |(bit, _)| set >> bit & 1 == 1)
+        .filter(move |(bit, _)| (set >> bit) & 1 == 1)
         .map(|(_, name)| *name)
 }
 
@@ -317,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_stand_at_their_numbers() {
+    fn values_map_to_their_names() {
         assert_eq!(ValueNames::ErrorCodes.name_of(-1), Some("UNKNOWN_SERVER_ERROR"));
         assert_eq!(
             ValueNames::ErrorCodes.name_of(101),
@@ -385,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_of_64_bits_have_only_special_names() {
+    fn int64_fields_have_only_special_names() {
         // epan has another kind of table for 64-bit values.
         let wide = crate::schema::FIELDS
             .iter()
@@ -483,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_known_by_their_names() {
+    fn passwords_are_recognized_by_their_names() {
         for name in [
             "ssl.keystore.password",
             "listener.name.internal.ssl.key.password",
