@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;
 
-use super::facts::{FieldDef, MessageDef, VersionRange, is_primitive};
-use super::{naming, overlay, words};
+use super::definitions::{FieldDef, MessageDef, VersionRange, is_primitive};
+use super::{descriptions, naming, overlay};
 
 /// A list of overlay rules, see [`overlay::rule_matches`].
 type Rules = &'static [&'static str];
@@ -393,10 +393,10 @@ impl Emitter {
         let used_suffixes: Vec<&str> = self
             .filters
             .iter()
-            .filter_map(|filter| words::find(&filter.name))
+            .filter_map(|filter| descriptions::find(&filter.name))
             .map(|description| description.suffix)
             .collect();
-        for suffix in words::all_suffixes() {
+        for suffix in descriptions::all_suffixes() {
             assert!(
                 used_suffixes.contains(&suffix),
                 "descriptions: no filter ends with {suffix}"
@@ -449,7 +449,7 @@ impl FilterEntry {
             is_array,
         } = self;
         let title = title(name);
-        let description = match words::find(name) {
+        let description = match descriptions::find(name) {
             Some(description) => description.text.to_owned(),
             None if *is_array => format!("Number of {}", lowercase_words(&title)),
             None => String::new(),

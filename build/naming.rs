@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use super::facts::{FieldDef, MessageDef, is_primitive};
+use super::definitions::{FieldDef, MessageDef, is_primitive};
 use super::overlay;
 
 /// Short names that are used for several types, each with the type that keeps the name. This table keeps filter names

@@ -6,7 +6,7 @@
 use data_encoding::BASE64URL_NOPAD;
 
 use crate::bytes::tape::FieldId;
-use crate::schema::messages::TOLD;
+use crate::schema::messages::GENERATED;
 
 /// The part of a SASL token that may be shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,8 +21,8 @@ impl<'a> TokenInfo<'a> {
     /// Returns the generated field that shows this information, and its text.
     pub(crate) fn field(self) -> (FieldId, &'a [u8]) {
         match self {
-            TokenInfo::User(name) => (const { TOLD.id_of("User") }, name),
-            TokenInfo::Error(error) => (const { TOLD.id_of("Error") }, error),
+            TokenInfo::User(name) => (const { GENERATED.id_of("User") }, name),
+            TokenInfo::Error(error) => (const { GENERATED.id_of("Error") }, error),
         }
     }
 }

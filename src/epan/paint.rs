@@ -28,14 +28,14 @@ use crate::facts::fetch::HIGH_WATERMARK;
 use crate::findings::problem::Finding;
 use crate::findings::rule::Evidence;
 use crate::schema::generated::is_secret_text;
-use crate::schema::messages::{FRAME, TAGS, TOLD};
+use crate::schema::messages::{FRAME, GENERATED, TAGS};
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, Direction, FIELDS, FieldSpec, FieldStyle, FieldType};
 use crate::state::occurrences::Occurrences;
 use crate::summary;
 
 /// The name of a topic id, which is not in the bytes.
-const TOLD_TOPIC: FieldId = TOLD.id_of("TopicName");
+const TOLD_TOPIC: FieldId = GENERATED.id_of("TopicName");
 
 /// The maximum depth of the tree. A metadata record inside a batch inside a partition needs about twenty levels.
 const DEPTH: usize = 24;

@@ -16,7 +16,7 @@ use crate::bytes::fault;
 use crate::bytes::tape::FieldId;
 use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
 use crate::rules;
-use crate::schema::messages::{TAGS, TOLD};
+use crate::schema::messages::{GENERATED, TAGS};
 use crate::schema::subject::FieldSubject;
 use crate::schema::values::ValueNames;
 use crate::schema::{
@@ -447,7 +447,7 @@ impl FieldList {
         }
         let generated = [null, secret, uuid, evidence, occurrences, last_occurrence, lag]
             .map(|place| &raw const fields[place].hfinfo.ref_type);
-        let anywhere = [TOLD.field_id(0), TAGS.field_id(0), header::UNDECODED].into_iter();
+        let anywhere = [GENERATED.field_id(0), TAGS.field_id(0), header::UNDECODED].into_iter();
         let anywhere = anywhere.flat_map(|id| &asked[inside(id, FIELDS[field_index(id)])]);
         let anywhere: BTreeSet<_> = generated.into_iter().chain(anywhere.copied()).collect();
         Registry {

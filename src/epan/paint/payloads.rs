@@ -9,7 +9,7 @@ use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_
 use crate::decode::schema_registry;
 use crate::epan::register::{HeaderField, Registry};
 use crate::epan::sys;
-use crate::schema::messages::TOLD;
+use crate::schema::messages::GENERATED;
 use crate::schema::{self, FieldSpec};
 use crate::summary::records::{as_printable_text, printable_prefix};
 
@@ -34,16 +34,16 @@ impl PayloadRole {
 
     fn text(self, registered: &Registry) -> Option<HeaderField> {
         registered.hf(schema::field(match self {
-            PayloadRole::Key => const { TOLD.id_of("KeyText") },
-            PayloadRole::Value => const { TOLD.id_of("ValueText") },
-            PayloadRole::Header => const { TOLD.id_of("HeaderText") },
+            PayloadRole::Key => const { GENERATED.id_of("KeyText") },
+            PayloadRole::Value => const { GENERATED.id_of("ValueText") },
+            PayloadRole::Header => const { GENERATED.id_of("HeaderText") },
         })?)
     }
 
     fn schema_id(self, registered: &Registry) -> Option<HeaderField> {
         registered.hf(schema::field(match self {
-            PayloadRole::Key => const { TOLD.id_of("KeySchemaId") },
-            PayloadRole::Value => const { TOLD.id_of("ValueSchemaId") },
+            PayloadRole::Key => const { GENERATED.id_of("KeySchemaId") },
+            PayloadRole::Value => const { GENERATED.id_of("ValueSchemaId") },
             PayloadRole::Header => return None,
         })?)
     }
