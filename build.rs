@@ -52,7 +52,7 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
     const C_SOURCES: [&str; 8] = [
         "src/epan/c/shim.c",
         "src/epan/c/connections.c",
-        "src/epan/c/names.c",
+        "src/epan/c/dns.c",
         "src/epan/c/ports.c",
         "src/epan/c/tables.c",
         "src/epan/c/tls.c",

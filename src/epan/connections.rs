@@ -1,4 +1,4 @@
-//! What `connections.c`, `ports.c`, `tls.c` and `names.c` tell and ask about connections. The values are only converted here.
+//! What `connections.c`, `ports.c`, `tls.c` and `dns.c` tell and ask about connections. The values are only converted here.
 
 use std::ffi::c_int;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ use crate::net::tls::starts_with_record;
 
 /// Adds a connection. Returns its number plus 1, because 0 means "no connection".
 #[unsafe(no_mangle)]
-extern "C" fn kraft_connect(sight: *const sys::kraft_sight) -> u32 {
+extern "C" fn kraft_add_connection(sight: *const sys::kraft_packet) -> u32 {
     // SAFETY: the shim passes its own struct with addresses of this packet, and no other entry point is running.
     let (route, plugin) = unsafe { ((*sight).route(), plugin()) };
     plugin.analysis.add_connection(&route).0 + 1
@@ -23,35 +23,35 @@ extern "C" fn kraft_connect(sight: *const sys::kraft_sight) -> u32 {
 
 /// Whether controllers or brokers use this port, or often do.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_may_be_kafkas_port(port: u16) -> c_int {
+extern "C" fn kraft_may_be_server_port(port: u16) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
     unsafe { plugin() }.analysis.state.ports.may_be_server_port(port).into()
 }
 
 /// Whether the value of `tcp.completeness` after a frame is news.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_moves(stream: u32, bits: u8) -> c_int {
+extern "C" fn kraft_is_completeness_relevant(stream: u32, completeness: u8) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
     unsafe { plugin() }
         .analysis
         .state
         .streams
-        .is_relevant(stream, bits)
+        .is_relevant(stream, completeness)
         .into()
 }
 
 /// Looks at the header of TCP in a frame of a connection, in the first pass.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_see_tick(tick: *const sys::kraft_tick) {
+extern "C" fn kraft_on_tcp_header(tick: *const sys::kraft_tcp_header) {
     // SAFETY: the shim passes its own struct, and no other entry point is running.
     let (
-        &sys::kraft_tick {
+        &sys::kraft_tcp_header {
             connection,
             time_ns,
             sender_is_b,
             begin,
             end,
-            acknowledges,
+            last_ack,
             window,
             scale,
         },
@@ -61,7 +61,7 @@ extern "C" fn kraft_see_tick(tick: *const sys::kraft_tick) {
         time: Timestamp(time_ns),
         sender: side(sender_is_b != 0),
         seq_range: (begin != end).then_some((begin, end)),
-        ack: (acknowledges != 0).then_some(acknowledges),
+        ack: (last_ack != 0).then_some(last_ack),
         window,
         scale: u8::try_from(scale).map_or(
             if scale == -1 {
@@ -80,8 +80,8 @@ extern "C" fn kraft_see_tick(tick: *const sys::kraft_tick) {
 
 /// Processes a frame of TCP in the first pass.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_see(sight: *const sys::kraft_sight, tcp: *const sys::kraft_tcp) {
-    // SAFETY: as in `kraft_connect`, and the lists of segments are those of TCP's analysis, which does not run now.
+extern "C" fn kraft_on_tcp_frame(sight: *const sys::kraft_packet, tcp: *const sys::kraft_tcp_state) {
+    // SAFETY: as in `kraft_add_connection`, and the lists of segments are those of TCP's analysis, which does not run now.
     let (sight, route, tcp, sides, Plugin { analysis, .. }) = unsafe {
         (
             &*sight,
@@ -92,18 +92,18 @@ extern "C" fn kraft_see(sight: *const sys::kraft_sight, tcp: *const sys::kraft_t
         )
     };
     let stream = tcp.stream;
-    let bits = tcp.bits;
+    let completeness = tcp.completeness;
     let is_tls = tcp.is_tls != 0;
     let fit = SeqAnalysis {
-        previous_not_captured: tcp.skips != 0,
-        acks_unseen: tcp.acknowledges_unseen != 0,
-        is_retransmission: tcp.goes_back != 0,
+        previous_not_captured: tcp.previous_not_captured != 0,
+        acks_unseen: tcp.acks_unseen != 0,
+        is_retransmission: tcp.is_retransmission != 0,
     };
     let values = TcpValues {
         route,
         frame_ref: sight.sighting(),
         stream,
-        completeness: bits,
+        completeness: completeness,
         is_tls,
         seq_analysis: fit,
         sides,
@@ -137,8 +137,8 @@ extern "C" fn kraft_begins_tls_record(segment: *const sys::kraft_segment) -> c_i
 
 /// Reads a segment with TLS records in the first pass. Returns whether more of the connection could tell something.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: as in `kraft_connect`, and the segment is the shim's own, too.
+extern "C" fn kraft_on_tls_segment(sight: *const sys::kraft_packet, segment: *const sys::kraft_segment) -> c_int {
+    // SAFETY: as in `kraft_add_connection`, and the segment is the shim's own, too.
     let (sight, segment, plugin) = unsafe { (&*sight, (*segment).view(), plugin()) };
     let Some(connection) = sight.connection() else { return 0 };
     let tls = TlsSegment {
@@ -155,8 +155,8 @@ extern "C" fn kraft_see_tls(sight: *const sys::kraft_sight, segment: *const sys:
 
 /// Reads a DNS message in the first pass.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_hear_name_server(sight: *const sys::kraft_sight, message: *const sys::kraft_segment) {
-    // SAFETY: as in `kraft_see_tls`.
+extern "C" fn kraft_on_dns_message(sight: *const sys::kraft_packet, message: *const sys::kraft_segment) {
+    // SAFETY: as in `kraft_on_tls_segment`.
     let (at, route, message, plugin) = unsafe { ((*sight).sighting(), (*sight).route(), (*message).view(), plugin()) };
     let asker = route.hosts.map(|hosts| hosts[route.sender.other() as usize]);
     // A panic is a bug in the plugin. It only affects this message.
@@ -165,17 +165,17 @@ extern "C" fn kraft_hear_name_server(sight: *const sys::kraft_sight, message: *c
     }));
 }
 
-/// Whether it is worth asking [`kraft_opens`] about a segment.
+/// Whether it is worth asking [`kraft_starts_kafka`] about a segment.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_may_open(captured: *const u8, length: u32) -> c_int {
+extern "C" fn kraft_may_start_kafka(captured: *const u8, length: u32) -> c_int {
     // SAFETY: the shim passes the captured bytes of this packet.
     may_start_kafka(unsafe { bytes(captured, length) }).into()
 }
 
 /// Whether a connection that nobody owns uses Kafka from this segment on.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_opens(sight: *const sys::kraft_sight, segment: *const sys::kraft_segment) -> c_int {
-    // SAFETY: as in `kraft_see_tls`.
+extern "C" fn kraft_starts_kafka(sight: *const sys::kraft_packet, segment: *const sys::kraft_segment) -> c_int {
+    // SAFETY: as in `kraft_on_tls_segment`.
     let (route, segment, Plugin { analysis, tape, .. }) = unsafe { ((*sight).route(), (*segment).view(), plugin()) };
     catch_unwind(AssertUnwindSafe(|| analysis.starts_kafka(&route, &segment, tape)))
         .unwrap_or(false)
@@ -184,7 +184,7 @@ extern "C" fn kraft_opens(sight: *const sys::kraft_sight, segment: *const sys::k
 
 /// The sender of that segment is the client.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_client_speaks(connection: u32, sender_is_b: c_int) {
+extern "C" fn kraft_set_client(connection: u32, sender_is_b: c_int) {
     // SAFETY: the shim calls this while no other entry point is running.
     unsafe { plugin() }
         .analysis
@@ -193,10 +193,10 @@ extern "C" fn kraft_client_speaks(connection: u32, sender_is_b: c_int) {
 
 /// Whose a segment is.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_owner_of(arrival: *const sys::kraft_arrival) -> sys::kraft_claim {
+extern "C" fn kraft_classify_segment(arrival: *const sys::kraft_incoming_segment) -> sys::kraft_classification {
     // SAFETY: the shim passes its own struct with the bytes of this packet, and no other entry point is running.
     let (arrival, segment, plugin) = unsafe { (&*arrival, (*arrival).segment.view(), plugin()) };
-    let (proxy_header, owner) = plugin.analysis.classify_segment(&IncomingSegment {
+    let (proxy_header, protocol) = plugin.analysis.classify_segment(&IncomingSegment {
         segment,
         connection: ConnectionId(arrival.connection - 1),
         sender: side(arrival.sender_is_b != 0),
@@ -204,17 +204,17 @@ extern "C" fn kraft_owner_of(arrival: *const sys::kraft_arrival) -> sys::kraft_c
         is_first_pass: arrival.first_pass != 0,
         found_by_port: (arrival.port != 0).then_some(arrival.port),
     });
-    let owner = match owner {
+    let protocol = match protocol {
         SegmentProtocol::Kafka => sys::KRAFT_KAFKA,
         SegmentProtocol::Tls => sys::KRAFT_TLS,
         SegmentProtocol::Other => sys::KRAFT_OTHER,
     };
-    sys::kraft_claim { proxy_header, owner }
+    sys::kraft_classification { proxy_header, protocol }
 }
 
 /// Whether a connection belongs to Kafka from now on.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_is_settled(connection: u32) -> c_int {
+extern "C" fn kraft_is_plaintext_kafka(connection: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
     unsafe { plugin() }
         .analysis
@@ -222,7 +222,7 @@ extern "C" fn kraft_is_settled(connection: u32) -> c_int {
         .into()
 }
 
-impl sys::kraft_sight {
+impl sys::kraft_packet {
     fn sighting(&self) -> FrameRef {
         FrameRef {
             frame: self.frame,
@@ -255,7 +255,7 @@ impl sys::kraft_sight {
     }
 }
 
-impl sys::kraft_flow {
+impl sys::kraft_tcp_flow {
     /// # Safety
     /// `unacknowledged` must be null, or the start of a list that does not change during the call.
     unsafe fn sequences(&self) -> SequenceNumbers {
@@ -268,7 +268,7 @@ impl sys::kraft_flow {
         SequenceNumbers {
             base: (self.has_base != 0).then_some(self.base),
             next: known(self.next),
-            last_ack: known(self.acknowledges),
+            last_ack: known(self.last_ack),
             lost_segment_size: lost_segment_size(segments.map(|segment| (segment.seq, segment.nextseq))),
         }
     }

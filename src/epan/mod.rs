@@ -106,7 +106,7 @@ extern "C" fn kraft_file_closed() {
 
 /// A frame has passed for the first time, whatever is in it. Both times are in nanoseconds: since 1970, and since the first frame.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_see_frame(frame: u32, time_ns: i64, since_start_ns: i64) {
+extern "C" fn kraft_on_frame(frame: u32, time_ns: i64, since_start_ns: i64) {
     // SAFETY: the shim calls this while no other entry point is running.
     let analysis = &mut unsafe { plugin() }.analysis;
     analysis.on_frame(
@@ -138,7 +138,7 @@ extern "C" fn kraft_paint_connection(packet: *mut sys::kraft_pdu) {
 
 /// A frame is dissected for the first time.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_frame_begins() {
+extern "C" fn kraft_begin_frame() {
     // SAFETY: the shim calls this while no other entry point is running.
     let plugin = unsafe { plugin() };
     plugin.listeners.begin_packet();
@@ -147,7 +147,7 @@ extern "C" fn kraft_frame_begins() {
 
 /// The id of the first PDU in a frame that was dissected before, plus 1; 0 if it is unknown.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_first_of_frame(frame: u32) -> u32 {
+extern "C" fn kraft_revisit_frame(frame: u32) -> u32 {
     // SAFETY: the shim calls this while no other entry point is running.
     let plugin = unsafe { plugin() };
     plugin.listeners.begin_packet();
@@ -161,7 +161,7 @@ extern "C" fn kraft_first_of_frame(frame: u32) -> u32 {
 
 /// Whether a frame that was dissected before contains Kafka PDUs.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_had_frame(frame: u32) -> c_int {
+extern "C" fn kraft_frame_has_pdus(frame: u32) -> c_int {
     // SAFETY: the shim calls this while no other entry point is running.
     unsafe { plugin() }
         .analysis
@@ -174,7 +174,7 @@ extern "C" fn kraft_had_frame(frame: u32) -> c_int {
 
 /// How a segment is split into PDUs. In later passes, the answer comes from what the first one has recorded.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_split_of(next: *const sys::kraft_pdu, segment: *const sys::kraft_segment) -> sys::kraft_split {
+extern "C" fn kraft_split_segment(next: *const sys::kraft_pdu, segment: *const sys::kraft_segment) -> sys::kraft_split {
     // SAFETY: the shim passes its own structs, and no other entry point is running.
     let (next, segment, Plugin { analysis, .. }) = unsafe { (&*next, (*segment).view(), plugin()) };
     let stray = match next.look() {
@@ -291,8 +291,8 @@ impl sys::kraft_pdu {
             let is_asked_for = register::registry().is_some_and(|registered| registered.is_record_field_referenced());
             if is_asked_for { RecordsWanted::All } else { least }
         }
-        let is_seen = self.is_visible != 0 || self.is_offered != 0;
-        match (is_seen, self.is_wanted != 0, self.experts_heard != 0) {
+        let is_seen = self.is_visible != 0 || self.has_subdissectors != 0;
+        match (is_seen, self.needs_fields != 0, self.needs_experts != 0) {
             (true, ..) => || RecordsWanted::All,
             (false, true, true) => || all_or(RecordsWanted::Faults),
             (false, true, false) => || all_or(RecordsWanted::Metadata),
@@ -333,7 +333,7 @@ impl sys::kraft_pdu {
 
     /// Whether fields or expert items are needed. If not, Wireshark only shows the highest severity, and that cannot get higher.
     fn needs_items(&self) -> bool {
-        self.is_wanted != 0 || self.experts_heard != 0 || self.severity < sys::PI_ERROR as c_int
+        self.needs_fields != 0 || self.needs_experts != 0 || self.severity < sys::PI_ERROR as c_int
     }
 
     /// Writes the results that the shim needs.

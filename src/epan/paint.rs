@@ -116,9 +116,9 @@ pub(crate) unsafe fn paint(
     };
     // SAFETY: as the caller promises. `text` ends with NUL whenever it is passed, and epan copies it.
     unsafe {
-        let wanted = packet.is_wanted != 0;
+        let wanted = packet.needs_fields != 0;
         text.clear();
-        if packet.is_labelled != 0 || !packet.columns.is_null() {
+        if packet.needs_label != 0 || !packet.columns.is_null() {
             text.push_str(PROTOCOL);
             summary.write_line(pdu.captured, tape, analysis, text);
             text.push('\0');
@@ -127,8 +127,8 @@ pub(crate) unsafe fn paint(
             columns(packet.columns, packet.ordinal, &text[PROTOCOL.len()..]);
         }
         // The item of the protocol is expensive. Without it, needed fields are added to the packet's tree.
-        let has_protocol = packet.has_protocol != 0;
-        let root = if has_protocol {
+        let needs_protocol_item = packet.needs_protocol_item != 0;
+        let root = if needs_protocol_item {
             protocol_tree(packet, registered, text)
         } else {
             packet.tree
@@ -149,12 +149,13 @@ pub(crate) unsafe fn paint(
         } else {
             &mut []
         };
-        let names = if wanted && (packet.is_visible != 0 || packet.is_offered != 0 || needs_schema_ids(registered)) {
-            named = [None; DEPTH];
-            &mut named[..]
-        } else {
-            &mut []
-        };
+        let names =
+            if wanted && (packet.is_visible != 0 || packet.has_subdissectors != 0 || needs_schema_ids(registered)) {
+                named = [None; DEPTH];
+                &mut named[..]
+            } else {
+                &mut []
+            };
         let mut painter = Painter {
             packet,
             tvb: packet.tvb,
@@ -166,7 +167,7 @@ pub(crate) unsafe fn paint(
             findings,
             text,
             visible: packet.is_visible != 0,
-            needs_texts: packet.experts_heard != 0,
+            needs_texts: packet.needs_experts != 0,
             unheard: (packet.severity, None),
             id: summary.id,
             token: summary.sasl_token_field(),
@@ -260,7 +261,7 @@ pub(crate) unsafe fn paint_failure(packet: &sys::kraft_pdu) {
         if !packet.columns.is_null() {
             columns(packet.columns, packet.ordinal, &LABEL[PROTOCOL.len()..]);
         }
-        let is_shown = packet.has_protocol != 0;
+        let is_shown = packet.needs_protocol_item != 0;
         let tree = if is_shown {
             protocol_tree(packet, registered, LABEL)
         } else {
@@ -302,7 +303,7 @@ unsafe fn protocol_tree(packet: &sys::kraft_pdu, registered: &Registry, label: &
     unsafe {
         let proto = sys::proto_kraft;
         let length = packet.captured_length as c_int;
-        let item = if packet.is_labelled != 0 && packet.is_visible == 0 {
+        let item = if packet.needs_label != 0 && packet.is_visible == 0 {
             // Here, the text is not a label but the value of a field.
             let format = c"%s".as_ptr();
             let label = label.as_ptr();
@@ -434,7 +435,7 @@ impl<'p> Painter<'p> {
 
     /// Whether fields that can occur anywhere, such as `kraft.null`, are not needed.
     fn may_pass_over(&self) -> bool {
-        let quiet = !self.visible && self.packet.is_offered == 0 && self.tape.faults().next().is_none();
+        let quiet = !self.visible && self.packet.has_subdissectors == 0 && self.tape.faults().next().is_none();
         quiet && !self.registered.is_ubiquitous_field_referenced()
     }
 
@@ -553,7 +554,7 @@ impl<'p> Painter<'p> {
         let start = bytes.as_ptr();
         let len = bytes.len() as u32;
         // SAFETY: as the caller promises. The shim copies the bytes, because the tape is reused for the next PDU.
-        self.tvb = unsafe { sys::kraft_add_source(self.tvb, self.pinfo, start, len, name.as_ptr()) };
+        self.tvb = unsafe { sys::kraft_add_data_source(self.tvb, self.pinfo, start, len, name.as_ptr()) };
         self.pdu = bytes;
         let level = TreeLevel {
             tvb: self.tvb,
@@ -1125,8 +1126,8 @@ impl<'p> Painter<'p> {
         let tree = self.root;
         let tvb = self.tvb;
         let registered = self.registered;
-        let is_wanted = self.shows(registered.queue_time) || self.shows(registered.service_time);
-        let inside = is_wanted
+        let needs_fields = self.shows(registered.queue_time) || self.shows(registered.service_time);
+        let inside = needs_fields
             .then(|| self.analysis.timing_of(summary)?.queue_and_service)
             .flatten();
         // SAFETY: as the caller promises.

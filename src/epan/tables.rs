@@ -95,7 +95,7 @@ fn all_columns(sections: &[TableSection]) -> Vec<(&'static str, ColumnType)> {
 
 /// Stores the PDU that [`kraft_decode`](super::kraft_decode) has dissected last.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_tell_pdu(pdu: *const sys::kraft_pdu) {
+extern "C" fn kraft_tap_pdu(pdu: *const sys::kraft_pdu) {
     // SAFETY: the shim passes its own PDU, whose bytes are epan's for this packet, and no other entry point is running.
     let (
         pdu,
@@ -224,7 +224,7 @@ fn show(table: u32, sections: Vec<TableSection>) {
             .map(|(name, _)| all.iter().position(|(known, _)| known == name))
             .collect();
         for (row, cells) in (0..).zip(section.rows) {
-            let place = sys::kraft_place {
+            let place = sys::kraft_row {
                 table,
                 section: number,
                 row,
@@ -246,7 +246,7 @@ fn show(table: u32, sections: Vec<TableSection>) {
     }
 }
 
-fn show_cell(place: &sys::kraft_place, column: u32, cell: Cell) {
+fn show_cell(place: &sys::kraft_row, column: u32, cell: Cell) {
     // SAFETY: epan has created the table, and copies the values.
     unsafe {
         match cell {

@@ -17,8 +17,9 @@ use crate::bytes::time::Timestamp;
 use crate::report::statistics::{PduStats, ROOTS, RowLabel, UnansweredRequests};
 use crate::schema;
 
-const _: () = assert!(size_of::<PduStats>() <= size_of::<sys::kraft_tally>());
-const _: () = assert!(align_of::<PduStats>() <= align_of::<sys::kraft_tally>() && !std::mem::needs_drop::<PduStats>());
+const _: () = assert!(size_of::<PduStats>() <= size_of::<sys::kraft_pdu_stats>());
+const _: () =
+    assert!(align_of::<PduStats>() <= align_of::<sys::kraft_pdu_stats>() && !std::mem::needs_drop::<PduStats>());
 
 /// The state of each statistics tree.
 #[derive(Default)]
@@ -58,7 +59,7 @@ struct StatsTree {
 /// Writes the tally of the PDU that [`kraft_decode`](super::kraft_decode) has dissected last. Returns false if dissection
 /// failed. If the PDU is a response, its request no longer counts as unanswered in any tree.
 #[unsafe(no_mangle)]
-extern "C" fn kraft_tally_pdu(pdu: *const sys::kraft_pdu, tally: *mut sys::kraft_tally) -> c_int {
+extern "C" fn kraft_collect_pdu_stats(pdu: *const sys::kraft_pdu, tally: *mut sys::kraft_pdu_stats) -> c_int {
     // SAFETY: the shim passes its own structs, and no other entry point is running.
     let (pdu, plugin) = unsafe { (&*pdu, plugin()) };
     let Plugin {
@@ -151,7 +152,7 @@ impl StatsTree {
             for label in &path[path.len() - raised..] {
                 let row = self.row(text, parent, *label, sys::MN_INCREASE, 1);
                 if self.counted.insert(row) {
-                    sys::kraft_tree_mark(self.tree, text.as_ptr().cast(), parent, 1);
+                    sys::kraft_tree_set_sort_top(self.tree, text.as_ptr().cast(), parent, 1);
                 }
                 parent = row;
             }
@@ -171,7 +172,7 @@ impl StatsTree {
                 self.counted.remove(&row)
             };
             if is_changed {
-                sys::kraft_tree_mark(self.tree, text.as_ptr().cast(), parent, (count > 0).into());
+                sys::kraft_tree_set_sort_top(self.tree, text.as_ptr().cast(), parent, (count > 0).into());
             }
         }
     }

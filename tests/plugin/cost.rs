@@ -26,7 +26,7 @@ const RUNS: [(&[&str], &[Work]); 3] = [
     ),
 ];
 /// The connection of a message, and the times in the header of its frame. To look the connection up each time would cost twice as much.
-const CONNECTION: Work = ("connection", &["kraft_note_ends"], PDUS);
+const CONNECTION: Work = ("connection", &["kraft_fill_connection"], PDUS);
 /// Registration, on each start of Wireshark. Most of it is epan's work for a thousand fields.
 const START: Work = ("start", &["kraft_register_protocol", "kraft_register_handoff"], 1);
 const PAIRS: u64 = 500;

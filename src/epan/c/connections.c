@@ -18,23 +18,23 @@ static range_t *controller_ports;
 
 /* Called once per file. Preferences are loaded before, and Wireshark reloads the file when they change. */
 static void
-open_file(void)
+on_file_open(void)
 {
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
     kraft_file_opened(controller_ports ? controller_ports->ranges : NULL, controller_ports ? controller_ports->nranges : 0);
-    kraft_take_tls_ports();
+    kraft_claim_tls_ports();
 }
 
 /* Whether the preference contains a port. Wireshark itself keeps calling the dissector for ports that were removed. */
 gboolean
-kraft_is_controllers_port(guint32 port)
+kraft_is_controller_port(guint32 port)
 {
     return value_is_in_range(controller_ports, port);
 }
 
 /* Whether the preference contains this port only. */
 gboolean
-kraft_is_only_controllers_port(guint32 port)
+kraft_is_only_controller_port(guint32 port)
 {
     return controller_ports && controller_ports->nranges == 1 && controller_ports->ranges[0].low == port &&
         controller_ports->ranges[0].high == port;
@@ -51,16 +51,16 @@ kraft_source_is_b(packet_info *pinfo)
  * SYN to a port of Kafka (noticed by its MSS option), or at the first Kafka message. It then stays registered. Captures
  * without Kafka are not affected.
  */
-static dissector_handle_t transport_handle;
-static gboolean is_watching;
+static dissector_handle_t postdissector_handle;
+static gboolean is_postdissector_enabled;
 
 void
-kraft_watch(void)
+kraft_enable_postdissector(void)
 {
-    if (is_watching || !transport_handle)
+    if (is_postdissector_enabled || !postdissector_handle)
         return;
-    is_watching = TRUE;
-    register_postdissector(transport_handle);
+    is_postdissector_enabled = TRUE;
+    register_postdissector(postdissector_handle);
 }
 
 static gint64
@@ -81,21 +81,21 @@ analysis_of(conversation_t *conversation)
 }
 
 /* The ends of a packet. Without its conversation, the port of the server is not looked up. */
-kraft_sight
-kraft_sight_of(packet_info *pinfo, conversation_t *conversation)
+kraft_packet
+kraft_packet_of(packet_info *pinfo, conversation_t *conversation)
 {
     const struct tcp_analysis *tcp = conversation && pinfo->ptype == PT_TCP ? analysis_of(conversation) : NULL;
     gboolean is_b = kraft_source_is_b(pinfo);
-    kraft_sight sight = { .frame = pinfo->num, .sender_is_b = is_b, .server_port = tcp ? tcp->server_port : 0 };
+    kraft_packet packet = { .frame = pinfo->num, .sender_is_b = is_b, .server_port = tcp ? tcp->server_port : 0 };
 
-    sight.time_ns = nanoseconds(&pinfo->abs_ts);
-    sight.addresses[is_b] = (const guint8 *)pinfo->src.data;
-    sight.address_lengths[is_b] = pinfo->src.len;
-    sight.ports[is_b] = pinfo->srcport;
-    sight.addresses[!is_b] = (const guint8 *)pinfo->dst.data;
-    sight.address_lengths[!is_b] = pinfo->dst.len;
-    sight.ports[!is_b] = pinfo->destport;
-    return sight;
+    packet.time_ns = nanoseconds(&pinfo->abs_ts);
+    packet.addresses[is_b] = (const guint8 *)pinfo->src.data;
+    packet.address_lengths[is_b] = pinfo->src.len;
+    packet.ports[is_b] = pinfo->srcport;
+    packet.addresses[!is_b] = (const guint8 *)pinfo->dst.data;
+    packet.address_lengths[!is_b] = pinfo->dst.len;
+    packet.ports[!is_b] = pinfo->destport;
+    return packet;
 }
 
 /* One side of a connection. It must still be valid after the packet. */
@@ -103,23 +103,23 @@ typedef struct {
     int type, length;       /* of the address; -1 if the address is too long to be stored */
     guint8 bytes[16];
     guint32 port;
-} kept_end;
+} cached_endpoint;
 
 static gboolean
-is_end(const kept_end *kept, const address *addr, guint32 port)
+endpoint_matches(const cached_endpoint *cache, const address *addr, guint32 port)
 {
-    return kept->port == port && kept->length == addr->len && kept->type == addr->type
-        && (kept->length == 0 || memcmp(kept->bytes, addr->data, (size_t)kept->length) == 0);
+    return cache->port == port && cache->length == addr->len && cache->type == addr->type
+        && (cache->length == 0 || memcmp(cache->bytes, addr->data, (size_t)cache->length) == 0);
 }
 
 static void
-keep_end(kept_end *kept, const address *addr, guint32 port)
+store_endpoint(cached_endpoint *cache, const address *addr, guint32 port)
 {
-    kept->type = addr->type;
-    kept->length = addr->len <= (int)sizeof kept->bytes ? addr->len : -1;
-    if (kept->length > 0)
-        memcpy(kept->bytes, addr->data, (size_t)kept->length);
-    kept->port = port;
+    cache->type = addr->type;
+    cache->length = addr->len <= (int)sizeof cache->bytes ? addr->len : -1;
+    if (cache->length > 0)
+        memcpy(cache->bytes, addr->data, (size_t)cache->length);
+    cache->port = port;
 }
 
 /*
@@ -129,67 +129,67 @@ keep_end(kept_end *kept, const address *addr, guint32 port)
  */
 typedef struct {
     conversation_t *conversation; /* NULL if there is none */
-    guint32 connection;     /* from kraft_connect() */
-    gboolean is_current;    /* whether it was looked up on the first pass */
-    guint32 streams;        /* number of TCP streams at that time */
-    kept_end ends[2];       /* A and B, as in kraft_pdu */
-} kept_connection;
+    guint32 connection;     /* from kraft_add_connection() */
+    gboolean is_from_first_pass;    /* whether it was looked up on the first pass */
+    guint32 stream_count;        /* number of TCP streams at that time */
+    cached_endpoint endpoints[2];       /* A and B, as in kraft_pdu */
+} cached_connection;
 
-static kept_connection kept[64];
+static cached_connection cache[64];
 
-static kept_connection *
-place_of(packet_info *pinfo)
+static cached_connection *
+cache_slot_of(packet_info *pinfo)
 {
-    return &kept[(pinfo->srcport ^ pinfo->destport) % G_N_ELEMENTS(kept)];
+    return &cache[(pinfo->srcport ^ pinfo->destport) % G_N_ELEMENTS(cache)];
 }
 
 /* The cached connection of a packet; NULL if it is not in the cache. */
-static const kept_connection *
-find_kept(packet_info *pinfo)
+static const cached_connection *
+find_in_cache(packet_info *pinfo)
 {
-    const kept_connection *here = place_of(pinfo);
+    const cached_connection *entry = cache_slot_of(pinfo);
     gboolean is_b = kraft_source_is_b(pinfo);
 
-    if (here->conversation && here->is_current && here->streams == get_tcp_stream_count() && !PINFO_FD_VISITED(pinfo)
-        && is_end(&here->ends[is_b], &pinfo->src, pinfo->srcport) && is_end(&here->ends[!is_b], &pinfo->dst, pinfo->destport))
-        return here;
+    if (entry->conversation && entry->is_from_first_pass && entry->stream_count == get_tcp_stream_count() && !PINFO_FD_VISITED(pinfo)
+        && endpoint_matches(&entry->endpoints[is_b], &pinfo->src, pinfo->srcport) && endpoint_matches(&entry->endpoints[!is_b], &pinfo->dst, pinfo->destport))
+        return entry;
     return NULL;
 }
 
-static const kept_connection *
-keep(packet_info *pinfo, conversation_t *conversation, guint32 connection)
+static const cached_connection *
+add_to_cache(packet_info *pinfo, conversation_t *conversation, guint32 connection)
 {
-    kept_connection *here = place_of(pinfo);
+    cached_connection *entry = cache_slot_of(pinfo);
     gboolean is_b = kraft_source_is_b(pinfo);
 
-    here->conversation = conversation;
-    here->connection = connection;
-    here->is_current = !PINFO_FD_VISITED(pinfo);
-    here->streams = get_tcp_stream_count();
-    keep_end(&here->ends[is_b], &pinfo->src, pinfo->srcport);
-    keep_end(&here->ends[!is_b], &pinfo->dst, pinfo->destport);
-    return here;
+    entry->conversation = conversation;
+    entry->connection = connection;
+    entry->is_from_first_pass = !PINFO_FD_VISITED(pinfo);
+    entry->stream_count = get_tcp_stream_count();
+    store_endpoint(&entry->endpoints[is_b], &pinfo->src, pinfo->srcport);
+    store_endpoint(&entry->endpoints[!is_b], &pinfo->dst, pinfo->destport);
+    return entry;
 }
 
-static const kept_connection *
+static const cached_connection *
 connection_of(packet_info *pinfo)
 {
-    const kept_connection *known = find_kept(pinfo);
+    const cached_connection *cached = find_in_cache(pinfo);
     conversation_t *conversation;
     guint32 connection;
 
-    if (known)
-        return known;
+    if (cached)
+        return cached;
     conversation = find_or_create_conversation(pinfo);
     connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
     if (connection == 0) {
-        const kraft_sight sight = kraft_sight_of(pinfo, conversation);
+        const kraft_packet packet = kraft_packet_of(pinfo, conversation);
 
-        connection = kraft_connect(&sight);
+        connection = kraft_add_connection(&packet);
         conversation_add_proto_data(conversation, proto_kraft, GUINT_TO_POINTER(connection));
-        kraft_watch();
+        kraft_enable_postdissector();
     }
-    return keep(pinfo, conversation, connection);
+    return add_to_cache(pinfo, conversation, connection);
 }
 
 guint32
@@ -200,11 +200,11 @@ kraft_connection_of(packet_info *pinfo)
 
 /* The conversation of a frame in the first pass, even if another dissector processed it; NULL if there is none. */
 static conversation_t *
-frames_conversation(packet_info *pinfo)
+conversation_of_frame(packet_info *pinfo)
 {
-    const kept_connection *known = find_kept(pinfo);
+    const cached_connection *cached = find_in_cache(pinfo);
 
-    return known ? known->conversation : find_conversation_pinfo(pinfo, 0);
+    return cached ? cached->conversation : find_conversation_pinfo(pinfo, 0);
 }
 
 /* The side whose port selected this dissector. With heuristics, match_uint is not a port of this packet. */
@@ -217,68 +217,68 @@ server_by_port(packet_info *pinfo, gboolean source_is_b)
 }
 
 /* Whether the current frame was passed on as a tick. */
-static gboolean has_ticked;
+static gboolean is_header_reported;
 
 /* In the first pass, passes each frame of a connection on once: before its first PDU, or else at its end. */
 static void
-note_tick(packet_info *pinfo, const struct tcp_analysis *tcp, guint32 connection)
+report_tcp_header(packet_info *pinfo, const struct tcp_analysis *tcp, guint32 connection)
 {
     const tcp_analyze_seq_flow_info_t *info = tcp && tcp->fwd ? tcp->fwd->tcp_analyze_seq_info : NULL;
-    kraft_tick tick = { .connection = connection };
+    kraft_tcp_header header = { .connection = connection };
 
-    has_ticked = TRUE;
+    is_header_reported = TRUE;
     if (!info)
         return;
     /* TCP's analysis has the newest segment with data first. */
     if (info->segments && info->segments->frame == pinfo->num) {
-        tick.begin = info->segments->seq;
-        tick.end = info->segments->nextseq;
+        header.begin = info->segments->seq;
+        header.end = info->segments->nextseq;
     }
-    tick.time_ns = nanoseconds(&pinfo->abs_ts);
-    tick.sender_is_b = kraft_source_is_b(pinfo);
-    tick.acknowledges = info->lastack;
-    tick.window = (guint16)tcp->fwd->window;
-    tick.scale = tcp->fwd->win_scale;
-    kraft_see_tick(&tick);
+    header.time_ns = nanoseconds(&pinfo->abs_ts);
+    header.sender_is_b = kraft_source_is_b(pinfo);
+    header.last_ack = info->lastack;
+    header.window = (guint16)tcp->fwd->window;
+    header.scale = tcp->fwd->win_scale;
+    kraft_on_tcp_header(&header);
 }
 
 /* Sets the connection of a PDU, and its sides. */
 void
-kraft_note_ends(kraft_pdu *pdu)
+kraft_fill_connection(kraft_pdu *pdu)
 {
     packet_info *pinfo = pdu->pinfo;
-    const kept_connection *here = connection_of(pinfo);
+    const cached_connection *entry = connection_of(pinfo);
     gboolean is_b = kraft_source_is_b(pinfo);
 
-    pdu->connection = here->connection;
+    pdu->connection = entry->connection;
     pdu->sender_is_b = is_b;
     pdu->server = server_by_port(pinfo, is_b);
-    if (!has_ticked && !PINFO_FD_VISITED(pinfo) && pinfo->ptype == PT_TCP)
-        note_tick(pinfo, analysis_of(here->conversation), here->connection);
+    if (!is_header_reported && !PINFO_FD_VISITED(pinfo) && pinfo->ptype == PT_TCP)
+        report_tcp_header(pinfo, analysis_of(entry->conversation), entry->connection);
 }
 
 /* Connections of the previous file are no longer valid. */
 void
-kraft_forget_conversations(void)
+kraft_clear_connection_cache(void)
 {
-    memset(kept, 0, sizeof kept);
+    memset(cache, 0, sizeof cache);
 }
 
 /* The values of one side. */
-static kraft_flow
+static kraft_tcp_flow
 flow_of(const tcp_flow_t *flow)
 {
     const guint8 base_is_known = 1; /* TCP_S_BASE_SEQ_SET of packet-tcp.c */
     const tcp_analyze_seq_flow_info_t *info = flow ? flow->tcp_analyze_seq_info : NULL;
 
     if (!info)
-        return (kraft_flow){ 0 };
-    return (kraft_flow){ (flow->static_flags & base_is_known) != 0, flow->base_seq, info->nextseq, info->lastack, info->segments };
+        return (kraft_tcp_flow){ 0 };
+    return (kraft_tcp_flow){ (flow->static_flags & base_is_known) != 0, flow->base_seq, info->nextseq, info->lastack, info->segments };
 }
 
 /* Whether the last two segments of a side are the same, and not acknowledged. TCP's analysis has the newest one first. */
 static gboolean
-repeats(const tcp_flow_t *flow)
+repeats_last_segment(const tcp_flow_t *flow)
 {
     const tcp_unacked_t *last = flow && flow->tcp_analyze_seq_info ? flow->tcp_analyze_seq_info->segments : NULL;
 
@@ -289,7 +289,7 @@ repeats(const tcp_flow_t *flow)
 enum {
     LOST_PACKET = 0x0002,
     ACK_LOST_PACKET = 0x0004,
-    GOES_BACK = 0x0001 | 0x0200 | 0x0400 | 0x2000 /* RETRANSMISSION, OUT_OF_ORDER, FAST_RETRANSMISSION, SPURIOUS_RETRANSMISSION */
+    ANY_RETRANSMISSION = 0x0001 | 0x0200 | 0x0400 | 0x2000 /* RETRANSMISSION, OUT_OF_ORDER, FAST_RETRANSMISSION, SPURIOUS_RETRANSMISSION */
 };
 
 /* Whether TCP's analysis has found any of these about this segment. */
@@ -301,54 +301,54 @@ has_flag(const struct tcp_analysis *tcp, guint flags)
 
 /* In the first pass, passes the changes after a frame to Rust. */
 static void
-note_transport(packet_info *pinfo)
+report_tcp_state(packet_info *pinfo)
 {
-    conversation_t *conversation = frames_conversation(pinfo);
+    conversation_t *conversation = conversation_of_frame(pinfo);
     const struct tcp_analysis *tcp = conversation ? analysis_of(conversation) : NULL;
     guint32 connection;
-    kraft_sight sight;
-    kraft_tcp values;
+    kraft_packet packet;
+    kraft_tcp_state state;
 
     if (!tcp)
         return;
     connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
-    if (connection != 0 && !has_ticked)
-        note_tick(pinfo, tcp, connection);
-    if (!(kraft_moves(tcp->stream, tcp->conversation_completeness) || repeats(tcp->fwd)
-        || has_flag(tcp, LOST_PACKET | ACK_LOST_PACKET | GOES_BACK)))
+    if (connection != 0 && !is_header_reported)
+        report_tcp_header(pinfo, tcp, connection);
+    if (!(kraft_is_completeness_relevant(tcp->stream, tcp->conversation_completeness) || repeats_last_segment(tcp->fwd)
+        || has_flag(tcp, LOST_PACKET | ACK_LOST_PACKET | ANY_RETRANSMISSION)))
         return;
     /* An ICMP error contains the headers of a packet, but it is not a part of the connection. */
     if (proto_is_frame_protocol(pinfo->layers, "icmp") || proto_is_frame_protocol(pinfo->layers, "icmpv6"))
         return;
-    sight = kraft_sight_of(pinfo, conversation);
-    sight.connection = connection;
-    values.stream = tcp->stream;
-    values.bits = tcp->conversation_completeness;
-    values.is_tls = proto_is_frame_protocol(pinfo->layers, "tls");
-    values.skips = has_flag(tcp, LOST_PACKET);
-    values.acknowledges_unseen = has_flag(tcp, ACK_LOST_PACKET);
-    values.goes_back = has_flag(tcp, GOES_BACK);
-    values.sides[sight.sender_is_b] = flow_of(tcp->fwd);
-    values.sides[!sight.sender_is_b] = flow_of(tcp->rev);
-    kraft_see(&sight, &values);
+    packet = kraft_packet_of(pinfo, conversation);
+    packet.connection = connection;
+    state.stream = tcp->stream;
+    state.completeness = tcp->conversation_completeness;
+    state.is_tls = proto_is_frame_protocol(pinfo->layers, "tls");
+    state.previous_not_captured = has_flag(tcp, LOST_PACKET);
+    state.acks_unseen = has_flag(tcp, ACK_LOST_PACKET);
+    state.is_retransmission = has_flag(tcp, ANY_RETRANSMISSION);
+    state.sides[packet.sender_is_b] = flow_of(tcp->fwd);
+    state.sides[!packet.sender_is_b] = flow_of(tcp->rev);
+    kraft_on_tcp_frame(&packet, &state);
 }
 
 static int
-dissect_transport(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
+postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
 {
     gboolean has_findings;
 
     if (!PINFO_FD_VISITED(pinfo)) {
-        kraft_see_frame(pinfo->num, nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
+        kraft_on_frame(pinfo->num, nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
         if (pinfo->ptype == PT_TCP)
-            note_transport(pinfo);
-        has_ticked = FALSE;
+            report_tcp_state(pinfo);
+        is_header_reported = FALSE;
     }
     has_findings = kraft_has_findings(pinfo->num);
     if (has_findings)
-        kraft_tell_frame(pinfo);
+        kraft_tap_frame(pinfo);
     /* The frame may have a response that a table waits for, although it does not pass the filter. */
-    kraft_show_windows(pinfo->num);
+    kraft_refresh_windows(pinfo->num);
     if (has_findings)
         kraft_show_connection(tvb, pinfo, tree);
     return 0;
@@ -360,22 +360,22 @@ static dissector_handle_t mss_handle;
 static int
 dissect_mss(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!is_watching && kraft_may_be_kafkas_port((guint16)pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
-        kraft_watch();
+    if (!is_postdissector_enabled && kraft_may_be_server_port((guint16)pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
+        kraft_enable_postdissector();
     return call_dissector_only(mss_handle, tvb, pinfo, tree, data);
 }
 
 /* Called in the handoff, after TCP has registered its options. TCP shows the name of the dissector's protocol for an option. */
 void
-kraft_register_transport(int protocol)
+kraft_register_postdissector(int protocol)
 {
     const guint32 maximum_segment_size = 2; /* RFC 9293, 3.2 */
     dissector_table_t options = find_dissector_table("tcp.option");
 
-    transport_handle = create_dissector_handle(dissect_transport, protocol);
+    postdissector_handle = create_dissector_handle(postdissect_frame, protocol);
     mss_handle = options ? dissector_get_uint_handle(options, maximum_segment_size) : NULL;
     if (mss_handle)
         dissector_add_uint("tcp.option", maximum_segment_size,
             create_dissector_handle(dissect_mss, dissector_handle_get_protocol_index(mss_handle)));
-    register_init_routine(open_file);
+    register_init_routine(on_file_open);
 }

@@ -18,11 +18,11 @@ typedef gboolean kraft_bool;
  * One dissection of a frame. The PDUs of a frame are always dissected in the same order. Therefore, the id of the first PDU and
  * the index identify each PDU in later passes. Valid as long as the packet.
  */
-typedef struct kraft_visit {
+typedef struct kraft_frame_state {
     guint32 first_id;     /* in later passes: plus 1; 0 if unknown */
     guint32 next_ordinal; /* index of the next PDU */
-    wmem_list_t *offers;  /* of the current PDU; NULL if there are none */
-} kraft_visit;
+    wmem_list_t *subdissector_calls;  /* of the current PDU; NULL if there are none */
+} kraft_frame_state;
 
 /* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
 void kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree);
@@ -30,37 +30,37 @@ kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
 
 /* connections.c: finds the connection of a packet, and passes on what TCP knows of it */
-gboolean kraft_is_controllers_port(guint32 port);
-gboolean kraft_is_only_controllers_port(guint32 port);
+gboolean kraft_is_controller_port(guint32 port);
+gboolean kraft_is_only_controller_port(guint32 port);
 gboolean kraft_source_is_b(packet_info *pinfo);
 guint32 kraft_connection_of(packet_info *pinfo);
-void kraft_note_ends(kraft_pdu *pdu);
-kraft_sight kraft_sight_of(packet_info *pinfo, conversation_t *conversation);
-void kraft_watch(void);
-void kraft_forget_conversations(void);
-void kraft_register_transport(int protocol);
+void kraft_fill_connection(kraft_pdu *pdu);
+kraft_packet kraft_packet_of(packet_info *pinfo, conversation_t *conversation);
+void kraft_enable_postdissector(void);
+void kraft_clear_connection_cache(void);
+void kraft_register_postdissector(int protocol);
 
 /* ports.c: finds Kafka connections */
-dissector_handle_t kraft_gate_of(dissector_t gate, dissector_handle_t owner, const char *what);
+dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);
 
 /* tls.c: finds out why TLS handshakes fail */
 void kraft_register_tls(void);
-void kraft_take_tls_ports(void);
+void kraft_claim_tls_ports(void);
 int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 from);
 
-/* names.c: finds names that a name server does not know */
-void kraft_register_names(void);
+/* dns.c: finds names that a name server does not know */
+void kraft_register_dns(void);
 
 /* tables.c: shows what has changed in the tables of Wireshark's windows */
 #define KRAFT_TAP "kraft_tables"
 gboolean kraft_has_listeners(void);
-void kraft_tell_frame(packet_info *pinfo);
-void kraft_show_windows(guint32 frame);
+void kraft_tap_frame(packet_info *pinfo);
+void kraft_refresh_windows(guint32 frame);
 
 /* topics.c: passes keys and values to other dissectors */
-gboolean kraft_are_records_offered(void);
-void kraft_call_others(kraft_pdu *pdu);
-void kraft_offer_formats(void);
-void kraft_look_for_formats(void);
+gboolean kraft_has_subdissectors(void);
+void kraft_call_subdissectors(kraft_pdu *pdu);
+void kraft_register_formats(void);
+void kraft_check_subdissectors(void);
 
 #endif

@@ -17,19 +17,19 @@ static dissector_handle_t kraft_handle;
 #define BROKER_PORT 9092
 
 /* The last frame that a port has led here, and that was left to others. */
-static guint32 left_frame;
+static guint32 declined_frame;
 
 /* Asks whose a segment is. `port` is the one that has led here if nothing else speaks for Kafka, and otherwise 0. */
-static kraft_claim
-claim_to(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp, guint32 port)
+static kraft_classification
+classify_segment(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp, guint32 port)
 {
-    const kraft_arrival arrival = { kraft_segment_of(tvb, tcp), kraft_connection_of(pinfo), kraft_source_is_b(pinfo), pinfo->num,
+    const kraft_incoming_segment incoming = { kraft_segment_of(tvb, tcp), kraft_connection_of(pinfo), kraft_source_is_b(pinfo), pinfo->num,
         !PINFO_FD_VISITED(pinfo), (guint16)port };
-    const kraft_claim found = kraft_owner_of(&arrival);
+    const kraft_classification result = kraft_classify_segment(&incoming);
 
-    if (found.owner == KRAFT_OTHER)
-        left_frame = pinfo->num;
-    return found;
+    if (result.protocol == KRAFT_OTHER)
+        declined_frame = pinfo->num;
+    return result;
 }
 
 /* Shows the header with Wireshark's own dissector. */
@@ -60,17 +60,17 @@ cancel_reassembly(packet_info *pinfo)
 
 /* Assigns the connection to Kafka from this frame on. Earlier frames must look the same in a second pass. */
 static void
-claim(packet_info *pinfo)
+claim_conversation(packet_info *pinfo)
 {
     conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), pinfo->num, kraft_handle);
 }
 
 /* After the first request, the conversation stores the dissector, which is faster than checking each segment. */
 static void
-claim_if_settled(packet_info *pinfo)
+claim_if_plaintext_kafka(packet_info *pinfo)
 {
-    if (!PINFO_FD_VISITED(pinfo) && kraft_is_settled(kraft_connection_of(pinfo)))
-        claim(pinfo);
+    if (!PINFO_FD_VISITED(pinfo) && kraft_is_plaintext_kafka(kraft_connection_of(pinfo)))
+        claim_conversation(pinfo);
 }
 
 /*
@@ -78,18 +78,18 @@ claim_if_settled(packet_info *pinfo)
  * makes sure that a second pass shows the same as the first.
  */
 static int
-dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp, kraft_claim found)
+dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp, kraft_classification result)
 {
     struct tcpinfo rest = *tcp;
-    tvbuff_t *behind = tvb_new_subset_remaining(tvb, found.proxy_header);
+    tvbuff_t *payload = tvb_new_subset_remaining(tvb, result.proxy_header);
 
-    show_proxy_header(tvb, pinfo, tree, &rest, found.proxy_header);
-    rest.seq += found.proxy_header;
-    if (found.owner == KRAFT_TLS)
-        kraft_dissect_tls_records(behind, pinfo, tree, &rest, pinfo->num + 1);
+    show_proxy_header(tvb, pinfo, tree, &rest, result.proxy_header);
+    rest.seq += result.proxy_header;
+    if (result.protocol == KRAFT_TLS)
+        kraft_dissect_tls_records(payload, pinfo, tree, &rest, pinfo->num + 1);
     else
-        kraft_dissect_segment(behind, pinfo, tree, &rest);
-    claim_if_settled(pinfo);
+        kraft_dissect_segment(payload, pinfo, tree, &rest);
+    claim_if_plaintext_kafka(pinfo);
     return tvb_captured_length(tvb);
 }
 
@@ -100,7 +100,7 @@ dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struc
 static gboolean
 is_called_by_preference(guint32 port)
 {
-    return kraft_is_controllers_port(port) && !(port == CONTROLLER_PORT && kraft_is_only_controllers_port(port));
+    return kraft_is_controller_port(port) && !(port == CONTROLLER_PORT && kraft_is_only_controller_port(port));
 }
 
 /*
@@ -111,14 +111,14 @@ static int
 dissect_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     const struct tcpinfo *tcp = (const struct tcpinfo *)data;
-    const kraft_claim found = claim_to(tvb, pinfo, tcp, is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0);
+    const kraft_classification result = classify_segment(tvb, pinfo, tcp, is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0);
 
-    if (found.owner == KRAFT_OTHER)
+    if (result.protocol == KRAFT_OTHER)
         return 0;
-    if (found.proxy_header > 0 && tcp)
-        return dissect_proxied(tvb, pinfo, tree, tcp, found);
+    if (result.proxy_header > 0 && tcp)
+        return dissect_proxied(tvb, pinfo, tree, tcp, result);
     /* TLS gets the connection, and returns the decrypted data. */
-    if (found.owner == KRAFT_TLS)
+    if (result.protocol == KRAFT_TLS)
         return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
     return kraft_dissect_segment(tvb, pinfo, tree, tcp);
 }
@@ -134,23 +134,23 @@ dissect_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
  * start inside it. Later passes know the connection already.
  */
 static gboolean
-may_open(tvbuff_t *tvb, packet_info *pinfo)
+may_start_kafka(tvbuff_t *tvb, packet_info *pinfo)
 {
     const guint length = PINFO_FD_VISITED(pinfo) ? 0 : tvb_captured_length(tvb);
 
-    return length > 0 && (pinfo->num == left_frame || kraft_may_open(tvb_get_ptr(tvb, 0, length), length));
+    return length > 0 && (pinfo->num == declined_frame || kraft_may_start_kafka(tvb_get_ptr(tvb, 0, length), length));
 }
 
 /* Whether a connection uses Kafka from this segment on. */
 static gboolean
-opens_connection(tvbuff_t *tvb, packet_info *pinfo)
+starts_kafka(tvbuff_t *tvb, packet_info *pinfo)
 {
     const kraft_segment segment = kraft_segment_of(tvb, NULL);
-    const kraft_sight sight = kraft_sight_of(pinfo, find_conversation_pinfo(pinfo, 0));
+    const kraft_packet packet = kraft_packet_of(pinfo, find_conversation_pinfo(pinfo, 0));
 
-    if (!kraft_opens(&sight, &segment))
+    if (!kraft_starts_kafka(&packet, &segment))
         return FALSE;
-    kraft_client_speaks(kraft_connection_of(pinfo), sight.sender_is_b);
+    kraft_set_client(kraft_connection_of(pinfo), packet.sender_is_b);
     return TRUE;
 }
 
@@ -161,11 +161,11 @@ heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
      * The dissector of the conversation would be called first. It did not accept this frame, and the first pass dissected it as
      * Kafka.
      */
-    if (PINFO_FD_VISITED(pinfo) && kraft_had_frame(pinfo->num))
+    if (PINFO_FD_VISITED(pinfo) && kraft_frame_has_pdus(pinfo->num))
         return dissect_tcp(tvb, pinfo, tree, data) != 0;
-    if (!may_open(tvb, pinfo) || !opens_connection(tvb, pinfo))
+    if (!may_start_kafka(tvb, pinfo) || !starts_kafka(tvb, pinfo))
         return FALSE;
-    claim(pinfo);
+    claim_conversation(pinfo);
     cancel_reassembly(pinfo);
     dissect_tcp(tvb, pinfo, tree, data);
     return TRUE;
@@ -177,7 +177,7 @@ static dissector_handle_t kraft_tls_handle;
 static kraft_bool
 heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!may_open(tvb, pinfo) || !opens_connection(tvb, pinfo))
+    if (!may_start_kafka(tvb, pinfo) || !starts_kafka(tvb, pinfo))
         return FALSE;
 #if KRAFT_WIRESHARK >= 402
     *((struct tlsinfo *)data)->app_handle = kraft_tls_handle;
@@ -199,7 +199,7 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 #define FIRST_EPHEMERAL_PORT 32768
 #define LAST_EPHEMERAL_PORT 60999
 
-static GHashTable *owners;
+static GHashTable *port_owners;
 
 /* Key for conversation data: the owner of the port has already dissected this connection. */
 static int proto_gate = -1;
@@ -235,42 +235,42 @@ heuristic_is_on(void)
 static gboolean
 passes_gate(tvbuff_t *tvb, packet_info *pinfo)
 {
-    if (!may_open(tvb, pinfo) || !heuristic_is_on())
+    if (!may_start_kafka(tvb, pinfo) || !heuristic_is_on())
         return FALSE;
     if (conversation_get_proto_data(find_or_create_conversation(pinfo), proto_gate))
         return FALSE;
-    return opens_connection(tvb, pinfo);
+    return starts_kafka(tvb, pinfo);
 }
 
 /* Passes a segment to the owner of the port, and records that the owner has accepted it. */
 static int
-let_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
+call_port_owner(dissector_handle_t owner, tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    int taken = owner ? call_dissector_only(owner, tvb, pinfo, tree, data) : 0;
+    int consumed = owner ? call_dissector_only(owner, tvb, pinfo, tree, data) : 0;
 
-    if (taken != 0 && !PINFO_FD_VISITED(pinfo))
+    if (consumed != 0 && !PINFO_FD_VISITED(pinfo))
         conversation_add_proto_data(find_or_create_conversation(pinfo), proto_gate, GUINT_TO_POINTER(1));
-    return taken;
+    return consumed;
 }
 
 /* Dissects a segment of a connection that was found by its port, unless its content is something else. */
 static int
 dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    const kraft_claim found = claim_to(tvb, pinfo, (const struct tcpinfo *)data, pinfo->match_uint);
+    const kraft_classification result = classify_segment(tvb, pinfo, (const struct tcpinfo *)data, pinfo->match_uint);
 
-    if (found.owner == KRAFT_OTHER)
+    if (result.protocol == KRAFT_OTHER)
         return 0;
-    if (found.owner == KRAFT_TLS && found.proxy_header == 0)
+    if (result.protocol == KRAFT_TLS && result.proxy_header == 0)
         return kraft_dissect_tls_records(tvb, pinfo, tree, data, pinfo->num);
-    claim_if_settled(pinfo);
+    claim_if_plaintext_kafka(pinfo);
     return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
 }
 
 static int
 dissect_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    dissector_handle_t owner = (dissector_handle_t)g_hash_table_lookup(owners, GUINT_TO_POINTER(pinfo->match_uint));
+    dissector_handle_t owner = (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
 
     /*
      * epan accepts requests for more data only from the dissector directly above TCP. That must be the called dissector, not
@@ -278,18 +278,18 @@ dissect_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
      */
     pinfo->can_desegment = pinfo->saved_can_desegment;
     if (!passes_gate(tvb, pinfo))
-        return let_owner(owner, tvb, pinfo, tree, data);
-    claim(pinfo);
+        return call_port_owner(owner, tvb, pinfo, tree, data);
+    claim_conversation(pinfo);
     cancel_reassembly(pinfo);
     return call_dissector_only(kraft_handle, tvb, pinfo, tree, data);
 }
 
 /* The gate of port 9093. It rejects connections if the user has removed the port from the preference. */
 static int
-dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
+dissect_controller_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     pinfo->can_desegment = pinfo->saved_can_desegment;
-    return kraft_is_controllers_port(pinfo->match_uint) ? dissect_by_port(tvb, pinfo, tree, data) : 0;
+    return kraft_is_controller_port(pinfo->match_uint) ? dissect_by_port(tvb, pinfo, tree, data) : 0;
 }
 
 /* Wireshark's own Kafka dissector, which has port 9092 without the plugin. */
@@ -310,7 +310,7 @@ dissect_broker_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *d
 
 /* The gate is a part of TCP's protocol, so that it works if either KRaft or Kafka is disabled. */
 static void
-take_broker_port(void)
+claim_broker_port(void)
 {
     const char *name = "KRaft instead of Kafka";
     int gate = proto_register_protocol_in_name_only(name, name, "kraft.gate.kafka", proto_get_id_by_filter_name("tcp"), FT_PROTOCOL);
@@ -320,21 +320,21 @@ take_broker_port(void)
 }
 
 static void
-note_owner(const gchar *table _U_, ftenum_t selector _U_, gpointer key, gpointer value, gpointer user_data _U_)
+record_port_owner(const gchar *table _U_, ftenum_t selector _U_, gpointer key, gpointer value, gpointer user_data _U_)
 {
     guint port = GPOINTER_TO_UINT(key);
     dissector_handle_t owner = dtbl_entry_get_initial_handle((dtbl_entry_t *)value);
 
     if (owner && port >= FIRST_EPHEMERAL_PORT && port <= LAST_EPHEMERAL_PORT)
-        g_hash_table_insert(owners, key, owner);
+        g_hash_table_insert(port_owners, key, owner);
 }
 
 /* Creates a gate as a part of its owner's protocol. It needs a unique name, because Decode As reports duplicates. */
 dissector_handle_t
-kraft_gate_of(dissector_t gate, dissector_handle_t owner, const char *what)
+kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix)
 {
     int protocol = dissector_handle_get_protocol_index(owner);
-    char *name = g_strdup_printf("%s%s", dissector_handle_get_protocol_short_name(owner), what);
+    char *name = g_strdup_printf("%s%s", dissector_handle_get_protocol_short_name(owner), suffix);
     char *filter = g_strdup_printf("kraft.gate.%s", proto_get_protocol_filter_name(protocol));
 
     return create_dissector_handle(gate, proto_register_protocol_in_name_only(name, name, filter, protocol, FT_PROTOCOL));
@@ -342,12 +342,12 @@ kraft_gate_of(dissector_t gate, dissector_handle_t owner, const char *what)
 
 /* Registers the gate for a port. Ports of the same owner share a gate. */
 static void
-put_gate(gpointer port, gpointer owner, gpointer gates)
+install_gate(gpointer port, gpointer owner, gpointer gates)
 {
     dissector_handle_t gate = (dissector_handle_t)g_hash_table_lookup((GHashTable *)gates, owner);
 
     if (!gate) {
-        gate = kraft_gate_of(dissect_gate, (dissector_handle_t)owner, ", or KRaft by content");
+        gate = kraft_create_gate(dissect_gate, (dissector_handle_t)owner, ", or KRaft by content");
         g_hash_table_insert((GHashTable *)gates, owner, gate);
     }
     dissector_add_uint("tcp.port", GPOINTER_TO_UINT(port), gate);
@@ -358,12 +358,12 @@ register_gates(void)
 {
     GHashTable *gates = g_hash_table_new(g_direct_hash, g_direct_equal);
 
-    owners = g_hash_table_new(g_direct_hash, g_direct_equal);
-    dissector_table_foreach("tcp.port", note_owner, NULL);
-    g_hash_table_foreach(owners, put_gate, gates);
+    port_owners = g_hash_table_new(g_direct_hash, g_direct_equal);
+    dissector_table_foreach("tcp.port", record_port_owner, NULL);
+    g_hash_table_foreach(port_owners, install_gate, gates);
     g_hash_table_destroy(gates);
-    dissector_add_uint("tcp.port", CONTROLLER_PORT, kraft_gate_of(dissect_port, kraft_handle, " by port"));
-    take_broker_port();
+    dissector_add_uint("tcp.port", CONTROLLER_PORT, kraft_create_gate(dissect_controller_port, kraft_handle, " by port"));
+    claim_broker_port();
 }
 
 void
@@ -382,8 +382,8 @@ kraft_register_dissectors(void)
     heur_dissector_add("tls", heuristic_tls, "KRaft over TLS", "kraft_tls", proto_kraft, HEURISTIC_ENABLE);
     register_gates();
     kraft_register_tls();
-    kraft_register_names();
-    kraft_register_transport(proto_gate);
-    kraft_offer_formats();
-    register_init_routine(kraft_look_for_formats);
+    kraft_register_dns();
+    kraft_register_postdissector(proto_gate);
+    kraft_register_formats();
+    register_init_routine(kraft_check_subdissectors);
 }

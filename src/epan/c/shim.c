@@ -35,7 +35,7 @@ static guint session_timeout_ms = 9000;
 static gboolean tcp_desegments;
 
 static void
-note_reassembly(void)
+read_tcp_preferences(void)
 {
     module_t *tcp = prefs_find_module("tcp");
     pref_t *preference = tcp ? prefs_find_preference(tcp, "desegment_tcp_streams") : NULL;
@@ -47,13 +47,13 @@ typedef struct {
     gboolean thrown;
     unsigned long code;
     const char *message;
-} kraft_caught;
+} kraft_exception;
 
 /* Paints inside a guard. Returns the exception, if there is one. */
-static kraft_caught
+static kraft_exception
 paint_guarded(void (*paint)(kraft_pdu *), kraft_pdu *pdu)
 {
-    volatile kraft_caught caught = { FALSE, 0, NULL };
+    volatile kraft_exception caught = { FALSE, 0, NULL };
 
     TRY {
         paint(pdu);
@@ -69,7 +69,7 @@ paint_guarded(void (*paint)(kraft_pdu *), kraft_pdu *pdu)
 }
 
 static hf_ref_type
-reference_to(int protocol)
+ref_type_of(int protocol)
 {
     return proto_registrar_get_nth(protocol)->ref_type;
 }
@@ -79,7 +79,7 @@ reference_to(int protocol)
  * dissectors.
  */
 static gboolean
-experts_are_heard(void)
+are_experts_needed(void)
 {
     static int expert_tap = 0, proto_experts = -1;
 
@@ -87,7 +87,7 @@ experts_are_heard(void)
         expert_tap = find_tap_id("expert");
         proto_experts = proto_get_id_by_filter_name("_ws.expert");
     }
-    return have_tap_listener(expert_tap) || (proto_experts >= 0 && reference_to(proto_experts) != HF_REF_TYPE_NONE);
+    return have_tap_listener(expert_tap) || (proto_experts >= 0 && ref_type_of(proto_experts) != HF_REF_TYPE_NONE);
 }
 
 /*
@@ -95,47 +95,47 @@ experts_are_heard(void)
  * Who disables that dissector wants none of them.
  */
 static gboolean
-is_kafka_asked_for(void)
+are_builtin_fields_needed(void)
 {
     static int proto_kafka;
 
     if (proto_kafka == 0)
         proto_kafka = proto_get_id_by_filter_name("kafka");
-    return proto_kafka > 0 && reference_to(proto_kafka) != HF_REF_TYPE_NONE
+    return proto_kafka > 0 && ref_type_of(proto_kafka) != HF_REF_TYPE_NONE
         && proto_is_protocol_enabled(find_protocol_by_id(proto_kafka));
 }
 
 /* The last frame of the first pass, which sees each frame once and in order; 0 if there is none. */
-static guint32 first_met;
-static kraft_visit first_visit;
+static guint32 first_pass_frame;
+static kraft_frame_state first_pass_state;
 
-static kraft_visit *
-visit_of(packet_info *pinfo)
+static kraft_frame_state *
+frame_state_of(packet_info *pinfo)
 {
-    kraft_visit *visit;
+    kraft_frame_state *frame_state;
 
     if (!PINFO_FD_VISITED(pinfo)) {
-        if (first_met != pinfo->num) {
-            first_met = pinfo->num;
-            first_visit = (kraft_visit){ 0 };
-            kraft_frame_begins();
+        if (first_pass_frame != pinfo->num) {
+            first_pass_frame = pinfo->num;
+            first_pass_state = (kraft_frame_state){ 0 };
+            kraft_begin_frame();
         }
-        return &first_visit;
+        return &first_pass_state;
     }
-    visit = (kraft_visit *)p_get_proto_data(pinfo->pool, pinfo, proto_kraft, 0);
-    if (visit)
-        return visit;
-    visit = wmem_new0(pinfo->pool, kraft_visit);
-    visit->first_id = kraft_first_of_frame(pinfo->num);
-    p_add_proto_data(pinfo->pool, pinfo, proto_kraft, 0, visit);
-    return visit;
+    frame_state = (kraft_frame_state *)p_get_proto_data(pinfo->pool, pinfo, proto_kraft, 0);
+    if (frame_state)
+        return frame_state;
+    frame_state = wmem_new0(pinfo->pool, kraft_frame_state);
+    frame_state->first_id = kraft_revisit_frame(pinfo->num);
+    p_add_proto_data(pinfo->pool, pinfo, proto_kraft, 0, frame_state);
+    return frame_state;
 }
 
 /* Frame numbers start again with each file. */
 static void
-forget_last_frame(void)
+reset_first_pass(void)
 {
-    first_met = 0;
+    first_pass_frame = 0;
 }
 
 /* Whether somebody reads the tree itself, and not only the fields that a filter or output option names. The protocol hierarchy
@@ -148,22 +148,22 @@ is_tree_read(proto_tree *tree)
 
 /* Finds out what is needed. Nothing else is painted or written. */
 static void
-note_audience(kraft_pdu *pdu)
+determine_needs(kraft_pdu *pdu)
 {
     packet_info *pinfo = pdu->pinfo;
     proto_tree *tree = pdu->tree;
 
     if (pinfo->cinfo && col_get_writable(pinfo->cinfo, COL_INFO))
         pdu->columns = pinfo->cinfo;
-    pdu->is_offered = tree && kraft_are_records_offered();
-    pdu->is_kafka_wanted = tree && is_kafka_asked_for();
-    pdu->is_wanted = proto_field_is_referenced(tree, proto_kraft) || pdu->is_offered || pdu->is_kafka_wanted;
+    pdu->has_subdissectors = tree && kraft_has_subdissectors();
+    pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
+    pdu->needs_fields = proto_field_is_referenced(tree, proto_kraft) || pdu->has_subdissectors || pdu->needs_builtin_fields;
     pdu->is_visible = tree && PTREE_DATA(tree)->visible;
     /* Only if a filter or output option names the protocol itself, not only one of its fields. */
-    pdu->is_labelled = pdu->is_visible
-        || (pdu->is_wanted && reference_to(proto_kraft) > HF_REF_TYPE_INDIRECT);
-    pdu->has_protocol = pdu->is_labelled || pdu->is_offered || (tree && is_tree_read(tree));
-    pdu->experts_heard = pdu->is_visible || experts_are_heard();
+    pdu->needs_label = pdu->is_visible
+        || (pdu->needs_fields && ref_type_of(proto_kraft) > HF_REF_TYPE_INDIRECT);
+    pdu->needs_protocol_item = pdu->needs_label || pdu->has_subdissectors || (tree && is_tree_read(tree));
+    pdu->needs_experts = pdu->is_visible || are_experts_needed();
     /* Wireshark's main window shows the highest severity in the file. A column shows the highest severity of each packet. */
     pdu->severity = pinfo->cinfo && pinfo->cinfo->col_first[COL_EXPERT] >= 0 ? 0 : expert_get_highest_severity();
 }
@@ -174,8 +174,8 @@ pdu_of_segment(packet_info *pinfo, proto_tree *tree)
 {
     kraft_pdu pdu = { .pinfo = pinfo, .tree = tree };
 
-    note_audience(&pdu);
-    kraft_note_ends(&pdu);
+    determine_needs(&pdu);
+    kraft_fill_connection(&pdu);
     pdu.frame = pinfo->num;
     pdu.time_ns = (gint64)pinfo->abs_ts.secs * 1000000000 + pinfo->abs_ts.nsecs;
     pdu.session_timeout_ms = session_timeout_ms;
@@ -186,13 +186,13 @@ pdu_of_segment(packet_info *pinfo, proto_tree *tree)
 
 /* Continues with the next PDU in the frame. */
 static void
-take_next(kraft_pdu *pdu, tvbuff_t *tvb)
+load_next_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
 {
     pdu->tvb = tvb;
     pdu->captured_length = tvb_captured_length(tvb);
     pdu->captured = pdu->captured_length ? tvb_get_ptr(tvb, 0, pdu->captured_length) : NULL;
     pdu->length = tvb_reported_length(tvb);
-    pdu->ordinal = pdu->visit->next_ordinal++;
+    pdu->ordinal = pdu->frame_state->next_ordinal++;
 }
 
 /*
@@ -200,58 +200,58 @@ take_next(kraft_pdu *pdu, tvbuff_t *tvb)
  * prints a warning for each further one. Only made-up packets have so many PDUs.
  */
 static void
-queue(int tap, const kraft_pdu *pdu, const void *data)
+queue_for_tap(int tap, const kraft_pdu *pdu, const void *data)
 {
-    const guint32 most = 2000;
+    const guint32 max_pdus = 2000;
 
-    if (pdu->ordinal < most)
+    if (pdu->ordinal < max_pdus)
         tap_queue_packet(tap, pdu->pinfo, data);
 }
 
 /* Passes the facts from the PDU to the tables, if any is open. */
 static void
-tell(const kraft_pdu *pdu)
+feed_tables(const kraft_pdu *pdu)
 {
     if (kraft_has_listeners())
-        kraft_tell_pdu(pdu);
+        kraft_tap_pdu(pdu);
     if (pdu->ordinal == 0)
-        kraft_tell_frame(pdu->pinfo);
+        kraft_tap_frame(pdu->pinfo);
 }
 
 /* Passes the counters of the PDU to the statistics, if any is open. */
 static void
-tally(const kraft_pdu *pdu)
+feed_statistics(const kraft_pdu *pdu)
 {
-    kraft_tally *tally;
+    kraft_pdu_stats *stats;
 
     if (!have_tap_listener(kraft_tap))
         return;
-    tally = wmem_new(pdu->pinfo->pool, kraft_tally);
-    if (kraft_tally_pdu(pdu, tally))
-        queue(kraft_tap, pdu, tally);
+    stats = wmem_new(pdu->pinfo->pool, kraft_pdu_stats);
+    if (kraft_collect_pdu_stats(pdu, stats))
+        queue_for_tap(kraft_tap, pdu, stats);
 }
 
 /* Throws no exception, but returns it. */
-static kraft_caught
+static kraft_exception
 decode_and_paint(kraft_pdu *pdu)
 {
     kraft_decode(pdu);
     /* Count the PDU before painting, which may throw an exception. */
-    tally(pdu);
-    tell(pdu);
+    feed_statistics(pdu);
+    feed_tables(pdu);
     return paint_guarded(kraft_paint, pdu);
 }
 
 static void
-show(kraft_pdu *pdu)
+dissect_loaded_pdu(kraft_pdu *pdu)
 {
-    const kraft_caught caught = decode_and_paint(pdu);
+    const kraft_exception caught = decode_and_paint(pdu);
 
     if (caught.thrown) {
-        pdu->visit->offers = NULL;
+        pdu->frame_state->subdissector_calls = NULL;
         except_throw(XCEPT_GROUP_WIRESHARK, caught.code, caught.message);
     }
-    kraft_call_others(pdu);
+    kraft_call_subdissectors(pdu);
     /* epan distinguishes between a short snap length, a missing fragment and a malformed packet. */
     if (pdu->missing_length > 0)
         tvb_ensure_bytes_exist(pdu->tvb, pdu->missing_at, pdu->missing_length);
@@ -261,7 +261,7 @@ void
 kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
 {
     kraft_pdu frame = { .tvb = tvb, .pinfo = pinfo, .tree = tree, .columns = pinfo->cinfo, .frame = pinfo->num };
-    kraft_caught caught;
+    kraft_exception caught;
 
     /* The protocol that lists of expert items show. */
     pinfo->current_proto = "KRaft";
@@ -275,8 +275,8 @@ dissect_pdu(tvbuff_t *tvb, packet_info *pinfo _U_, proto_tree *tree _U_, void *d
 {
     kraft_pdu pdu = *(const kraft_pdu *)data;
 
-    take_next(&pdu, tvb);
-    show(&pdu);
+    load_next_pdu(&pdu, tvb);
+    dissect_loaded_pdu(&pdu);
     return pdu.captured_length;
 }
 
@@ -325,11 +325,11 @@ is_one_pdu(const kraft_segment *segment)
  * record is offered to other dissectors.
  */
 static void
-show_only_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
+dissect_single_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
 {
-    kraft_caught caught;
+    kraft_exception caught;
 
-    take_next(pdu, tvb);
+    load_next_pdu(pdu, tvb);
     caught = decode_and_paint(pdu);
     if (caught.thrown)
         show_exception(tvb, pdu->pinfo, NULL, caught.code, caught.message);
@@ -337,11 +337,11 @@ show_only_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
 
 /* Shows the first bytes of a segment as part of no message. */
 static void
-show_stray(kraft_pdu pdu, tvbuff_t *tvb, guint32 length)
+dissect_stray_bytes(kraft_pdu pdu, tvbuff_t *tvb, guint32 length)
 {
-    take_next(&pdu, length < tvb_reported_length(tvb) ? tvb_new_subset_length(tvb, 0, length) : tvb);
+    load_next_pdu(&pdu, length < tvb_reported_length(tvb) ? tvb_new_subset_length(tvb, 0, length) : tvb);
     pdu.stray = TRUE;
-    show(&pdu);
+    dissect_loaded_pdu(&pdu);
 }
 
 /*
@@ -349,7 +349,7 @@ show_stray(kraft_pdu pdu, tvbuff_t *tvb, guint32 length)
  * the segment is marked as a fragment. epan then does not report missing bytes as malformed.
  */
 static void
-show_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
+dissect_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
 {
     packet_info *pinfo = pdu->pinfo;
     const gboolean reassembles = desegment && !split.will_be_cut;
@@ -371,16 +371,16 @@ kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const
     kraft_segment segment = kraft_segment_of(tvb, tcp);
     kraft_split split;
 
-    pdu.visit = visit_of(pinfo);
-    pdu.first_id = pdu.visit->first_id;
-    pdu.ordinal = pdu.visit->next_ordinal;
-    split = kraft_split_of(&pdu, &segment);
+    pdu.frame_state = frame_state_of(pinfo);
+    pdu.first_id = pdu.frame_state->first_id;
+    pdu.ordinal = pdu.frame_state->next_ordinal;
+    split = kraft_split_segment(&pdu, &segment);
     if (split.stray > 0)
-        show_stray(pdu, tvb, split.stray);
+        dissect_stray_bytes(pdu, tvb, split.stray);
     if (split.stray == 0 && !tree && is_one_pdu(&segment))
-        show_only_pdu(&pdu, tvb);
+        dissect_single_pdu(&pdu, tvb);
     else if (split.stray < segment.length)
-        show_pdus(&pdu, tvb, split);
+        dissect_pdus(&pdu, tvb, split);
     return segment.captured_length;
 }
 
@@ -408,9 +408,9 @@ kraft_register_plugin(void)
 {
     static const proto_plugin plugin = { kraft_register_protocol, kraft_register_handoff };
 
-    register_init_routine(forget_last_frame);
-    register_init_routine(note_reassembly);
-    register_init_routine(kraft_forget_conversations);
+    register_init_routine(reset_first_pass);
+    register_init_routine(read_tcp_preferences);
+    register_init_routine(kraft_clear_connection_cache);
     register_cleanup_routine(kraft_file_closed);
     proto_register_plugin(&plugin);
 }
@@ -485,7 +485,7 @@ kraft_set_info(column_info *columns, const char *info, guint32 length)
  * as the packet.
  */
 tvbuff_t *
-kraft_add_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name)
+kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name)
 {
     guint8 *copy = (guint8 *)wmem_memdup(pinfo->pool, length ? bytes : (const guint8 *)"", length ? length : 1);
     tvbuff_t *tvb = tvb_new_child_real_data(parent, copy, length, length);
@@ -520,7 +520,7 @@ kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode m
 
 /* Puts a row above or below others, however the user sorts them. */
 void
-kraft_tree_mark(stats_tree *tree, const char *name, int parent, gboolean has_counted)
+kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted)
 {
     stats_tree_manip_node_int(has_counted ? MN_SET_FLAGS : MN_CLEAR_FLAGS, tree, name, parent, TRUE, ST_FLG_SORT_TOP);
 }

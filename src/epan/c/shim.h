@@ -21,30 +21,30 @@ typedef struct {
     tvbuff_t *tvb;
     packet_info *pinfo;
     proto_tree *tree;
-    gboolean is_wanted;     /* a field of the plugin is needed */
-    gboolean is_kafka_wanted; /* a field of Wireshark's own Kafka dissector is needed */
-    gboolean is_offered;    /* keys or values are needed by other dissectors */
+    gboolean needs_fields;     /* a field of the plugin is needed */
+    gboolean needs_builtin_fields; /* a field of Wireshark's own Kafka dissector is needed */
+    gboolean has_subdissectors;    /* keys or values are needed by other dissectors */
     gboolean is_visible;    /* the whole tree is visible, including texts */
-    gboolean has_protocol;  /* the protocol's item is needed, not only fields below it */
-    gboolean is_labelled;   /* the text of that item is needed */
-    gboolean experts_heard; /* expert items are needed, even without a tree */
+    gboolean needs_protocol_item;  /* the protocol's item is needed, not only fields below it */
+    gboolean needs_label;   /* the text of that item is needed */
+    gboolean needs_experts; /* expert items are needed, even without a tree */
     gint severity;          /* otherwise, only more severe expert items are needed */
     column_info *columns;   /* NULL if the Info column is not needed */
 
-    struct kraft_visit *visit; /* the current dissection of the frame (not used by Rust) */
+    struct kraft_frame_state *frame_state; /* the current dissection of the frame (not used by Rust) */
     const guint8 *captured; /* the captured bytes, starting with the size prefix; NULL if there are none */
     guint32 captured_length;
     guint32 length;         /* on the wire */
     guint32 frame;
     gint64 time_ns;         /* of the frame, since the epoch */
-    guint32 connection;     /* from kraft_connect() */
+    guint32 connection;     /* from kraft_add_connection() */
     gboolean sender_is_b;   /* sides are ordered by port, then by address: A is the lower one */
     gint server;            /* the server according to its port: 0 is A, 1 is B, -1 unknown */
     guint32 session_timeout_ms; /* from the preference */
     gboolean first_pass;
     guint32 ordinal;        /* index of the PDU in its frame */
     guint32 first_id;       /* in later passes: id of the first PDU in the frame, plus 1; 0 if unknown */
-    gboolean stray;         /* kraft_split_of() could not assign the bytes to a message */
+    gboolean stray;         /* kraft_split_segment() could not assign the bytes to a message */
     gboolean is_reassembly_off; /* the user has turned off reassembly, in KRaft or TCP */
 
     guint32 missing_at;     /* out: offset of bytes that are needed but not captured */
@@ -77,62 +77,62 @@ typedef struct {
     guint32 address_lengths[2];
     guint16 ports[2];
     guint16 server_port;    /* according to TCP's handshake; 0 if that was not captured */
-    guint32 connection;     /* from kraft_connect(); 0 if nothing was read on it */
-} kraft_sight;
+    guint32 connection;     /* from kraft_add_connection(); 0 if nothing was read on it */
+} kraft_packet;
 
 /* What TCP's analysis has of one side. */
 typedef struct {
     gboolean has_base;
     guint32 base;           /* base_seq */
     guint32 next;           /* nextseq */
-    guint32 acknowledges;   /* lastack */
+    guint32 last_ack;   /* lastack */
     const tcp_unacked_t *unacknowledged;
-} kraft_flow;
+} kraft_tcp_flow;
 
 /* What it has of a connection after a frame. */
 typedef struct {
     guint32 stream;         /* tcp.stream */
-    guint8 bits;            /* tcp.completeness */
+    guint8 completeness;            /* tcp.completeness */
     gboolean is_tls;        /* the frame contains TLS */
-    gboolean skips;         /* tcp.analysis.lost_segment */
-    gboolean acknowledges_unseen; /* tcp.analysis.ack_lost_segment */
-    gboolean goes_back;     /* tcp.analysis.retransmission or tcp.analysis.out_of_order */
-    kraft_flow sides[2];
-} kraft_tcp;
+    gboolean previous_not_captured;         /* tcp.analysis.lost_segment */
+    gboolean acks_unseen; /* tcp.analysis.ack_lost_segment */
+    gboolean is_retransmission;     /* tcp.analysis.retransmission or tcp.analysis.out_of_order */
+    kraft_tcp_flow sides[2];
+} kraft_tcp_state;
 
 /* What the header of TCP in a frame tells about time. */
 typedef struct {
-    guint32 connection;     /* from kraft_connect() */
+    guint32 connection;     /* from kraft_add_connection() */
     gint64 time_ns;
     gboolean sender_is_b;
     guint32 begin, end;     /* the sequence numbers of its data; the same if it has none */
-    guint32 acknowledges;   /* 0 if it acknowledges nothing */
+    guint32 last_ack;   /* 0 if it acknowledges nothing */
     guint16 window;
     gint16 scale;           /* win_scale: -1 if it is unknown, -2 if there is none */
-} kraft_tick;
+} kraft_tcp_header;
 
 /* A segment of a connection that is taken for Kafka's. */
 typedef struct {
     kraft_segment segment;
-    guint32 connection;     /* from kraft_connect() */
+    guint32 connection;     /* from kraft_add_connection() */
     gboolean sender_is_b;
     guint32 frame;
     gboolean first_pass;
     guint16 port;           /* if only this port has led to the plugin; otherwise 0 */
-} kraft_arrival;
+} kraft_incoming_segment;
 
-typedef enum { KRAFT_KAFKA, KRAFT_TLS, KRAFT_OTHER } kraft_owner;
+typedef enum { KRAFT_KAFKA, KRAFT_TLS, KRAFT_OTHER } kraft_protocol;
 
 /* The length of the PROXY header in that segment, and whose the data behind it is. */
 typedef struct {
     guint32 proxy_header;
-    kraft_owner owner;
-} kraft_claim;
+    kraft_protocol protocol;
+} kraft_classification;
 
 /* Memory for a Tally of Rust. It is valid as long as the packet. */
 typedef struct {
-    guint64 tally[22];
-} kraft_tally;
+    guint64 stats[22];
+} kraft_pdu_stats;
 
 /* The type of a column in a table. */
 typedef enum { KRAFT_TEXT, KRAFT_NUMBER, KRAFT_COUNT, KRAFT_TOTAL, KRAFT_SECONDS } kraft_column_kind;
@@ -157,7 +157,7 @@ typedef struct {
     guint32 table;          /* in the order of their registration */
     guint32 section;
     guint32 row;
-} kraft_place;
+} kraft_row;
 
 /* What the window "Diagnosis" shows. The texts are valid until the next call of a function of the window. */
 typedef struct {
@@ -171,27 +171,27 @@ typedef struct {
  * Rust functions, called by C. Only the two that paint, which run inside the guard, and the functions for statistics call epan. The
  * latter run outside the guard, because epan's counters never throw.
  */
-guint32 kraft_connect(const kraft_sight *sight);
-gboolean kraft_may_be_kafkas_port(guint16 port);
-gboolean kraft_moves(guint32 stream, guint8 bits);
-void kraft_see_tick(const kraft_tick *tick);
-void kraft_see(const kraft_sight *sight, const kraft_tcp *tcp);
+guint32 kraft_add_connection(const kraft_packet *packet);
+gboolean kraft_may_be_server_port(guint16 port);
+gboolean kraft_is_completeness_relevant(guint32 stream, guint8 completeness);
+void kraft_on_tcp_header(const kraft_tcp_header *header);
+void kraft_on_tcp_frame(const kraft_packet *packet, const kraft_tcp_state *tcp);
 gboolean kraft_is_tls_port(guint16 port);
 gboolean kraft_begins_tls_record(const kraft_segment *segment);
-gboolean kraft_see_tls(const kraft_sight *sight, const kraft_segment *segment);
-void kraft_hear_name_server(const kraft_sight *sight, const kraft_segment *message);
-void kraft_see_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
+gboolean kraft_on_tls_segment(const kraft_packet *packet, const kraft_segment *segment);
+void kraft_on_dns_message(const kraft_packet *packet, const kraft_segment *message);
+void kraft_on_frame(guint32 frame, gint64 time_ns, gint64 since_start_ns);
 gboolean kraft_has_findings(guint32 frame);
 void kraft_paint_connection(kraft_pdu *frame);
-void kraft_frame_begins(void);
-guint32 kraft_first_of_frame(guint32 frame);
-gboolean kraft_had_frame(guint32 frame);
-gboolean kraft_may_open(const guint8 *captured, guint32 length);
-gboolean kraft_opens(const kraft_sight *sight, const kraft_segment *segment);
-void kraft_client_speaks(guint32 connection, gboolean sender_is_b);
-kraft_claim kraft_owner_of(const kraft_arrival *arrival);
-gboolean kraft_is_settled(guint32 connection);
-kraft_split kraft_split_of(const kraft_pdu *next, const kraft_segment *segment);
+void kraft_begin_frame(void);
+guint32 kraft_revisit_frame(guint32 frame);
+gboolean kraft_frame_has_pdus(guint32 frame);
+gboolean kraft_may_start_kafka(const guint8 *captured, guint32 length);
+gboolean kraft_starts_kafka(const kraft_packet *packet, const kraft_segment *segment);
+void kraft_set_client(guint32 connection, gboolean sender_is_b);
+kraft_classification kraft_classify_segment(const kraft_incoming_segment *incoming);
+gboolean kraft_is_plaintext_kafka(guint32 connection);
+kraft_split kraft_split_segment(const kraft_pdu *next, const kraft_segment *segment);
 void kraft_decode(kraft_pdu *pdu);
 void kraft_paint(kraft_pdu *pdu);
 void kraft_register_protocol(void);
@@ -199,14 +199,14 @@ void kraft_register_handoff(void);
 void kraft_file_opened(const range_admin_t *controller_ports, guint32 count);
 void kraft_add_tls_ports(guint16 low, guint16 high);
 void kraft_file_closed(void);
-gboolean kraft_tally_pdu(const kraft_pdu *pdu, kraft_tally *tally);
+gboolean kraft_collect_pdu_stats(const kraft_pdu *pdu, kraft_pdu_stats *stats);
 void kraft_tree_init(stats_tree *tree);
-tap_packet_status kraft_tree_packet(stats_tree *tree, packet_info *pinfo, epan_dissect_t *edt, const void *tally,
+tap_packet_status kraft_tree_packet(stats_tree *tree, packet_info *pinfo, epan_dissect_t *edt, const void *stats,
     tap_flags_t flags);
 void kraft_tree_cleanup(stats_tree *tree);
 void kraft_srt_init(struct register_srt *srt, GArray *tables);
-tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *tally, tap_flags_t flags);
-void kraft_tell_pdu(const kraft_pdu *pdu);
+tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *stats, tap_flags_t flags);
+void kraft_tap_pdu(const kraft_pdu *pdu);
 void kraft_table_packet(guint32 listener, guint32 frame);
 gboolean kraft_print_report(guint32 listener, gboolean is_masked);
 void kraft_table_show(guint32 table);
@@ -214,7 +214,7 @@ void kraft_table_reset(guint32 table);
 void kraft_window_reset(void);
 void kraft_window_packet(guint32 frame);
 gboolean kraft_window_update(guint32 frame);
-kraft_view kraft_window_view(guint32 chosen, gboolean is_masked);
+kraft_view kraft_window_view(guint32 selected, gboolean is_masked);
 const char *kraft_window_save(const char *path, gboolean is_masked);
 
 /* C functions, called by Rust. */
@@ -229,18 +229,18 @@ void kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 le
 void kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at);
 void kraft_set_info(column_info *columns, const char *info, guint32 length);
 void kraft_register_topics(void);
-dissector_handle_t kraft_format_of(const kraft_pdu *pdu, const char *topic, gboolean is_key);
-void kraft_offer(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start, guint32 length, proto_tree *tree);
-tvbuff_t *kraft_add_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name);
+dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key);
+void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start, guint32 length, proto_tree *tree);
+tvbuff_t *kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name);
 void kraft_register_tap(void);
 void kraft_register_statistics(void);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
 void kraft_register_window(void);
 void kraft_register_option(const char *name, guint32 listener);
 void kraft_clear_table(guint32 table);
-void kraft_show_text(const kraft_place *place, guint32 column, const char *text);
-void kraft_show_number(const kraft_place *place, guint32 column, double number);
-void kraft_tree_mark(stats_tree *tree, const char *name, int parent, gboolean has_counted);
+void kraft_show_text(const kraft_row *row, guint32 column, const char *text);
+void kraft_show_number(const kraft_row *row, guint32 column, double number);
+void kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted);
 int kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode mode, gint value);
 
 #endif

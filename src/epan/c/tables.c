@@ -23,15 +23,15 @@ typedef struct {
     guint *widths;               /* of the columns, when printed */
     gboolean is_printed;         /* by tshark, which does not align columns itself */
     stat_tap_table **sections;   /* NULL if it has had no row yet, so that empty ones are not shown */
-    guint *made;                 /* by section: rows that exist; Wireshark may show fewer */
+    guint *allocated_rows;                 /* by section: rows that exist; Wireshark may show fewer */
     const kraft_table *table;
-} shown_table;
+} table_state;
 
-static shown_table *tables;
+static table_state *tables;
 static guint table_count;
 
-static shown_table *
-shown_of(const stat_tap_table_ui *ui)
+static table_state *
+state_of_ui(const stat_tap_table_ui *ui)
 {
     for (guint i = 0; i < table_count; i++) {
         if (&tables[i].ui == ui)
@@ -42,72 +42,72 @@ shown_of(const stat_tap_table_ui *ui)
 
 /* Whether Wireshark has the table. It frees the sections when the last window is closed. */
 static gboolean
-is_open(const shown_table *shown)
+is_open(const table_state *state)
 {
-    return shown->ui.tables && shown->ui.tables->len > 0;
+    return state->ui.tables && state->ui.tables->len > 0;
 }
 
 /* The maximum width of a printed column. Longer texts are not aligned. The last column has no width. */
-#define WIDEST 50
+#define MAX_COLUMN_WIDTH 50
 
 /* Sets the width of a printed column: that of its widest cell. */
 static void
-set_width(shown_table *shown, guint column, guint width)
+set_width(table_state *state, guint column, guint width)
 {
     static const char *const formats[] = { "%%-%us", "%%%ud", "%%%uu", "%%%u.0f", "%%%u.3f" };
-    stat_tap_table_item *item = &shown->columns[column];
+    stat_tap_table_item *item = &state->columns[column];
 
-    shown->widths[column] = width;
+    state->widths[column] = width;
     g_free((gpointer)item->field_format);
     g_free((gpointer)item->column_name);
-    item->field_format = g_strdup_printf(formats[shown->table->columns[column].kind], width);
-    item->column_name = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%*s" : "%-*s", (int)width, shown->names[column]);
+    item->field_format = g_strdup_printf(formats[state->table->columns[column].kind], width);
+    item->column_name = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%*s" : "%-*s", (int)width, state->names[column]);
 }
 
 static void
-note_width(shown_table *shown, guint column, guint width)
+widen_column(table_state *state, guint column, guint width)
 {
-    if (shown->is_printed && width > shown->widths[column] && width <= WIDEST && column + 1 < shown->table->column_count)
-        set_width(shown, column, width);
+    if (state->is_printed && width > state->widths[column] && width <= MAX_COLUMN_WIDTH && column + 1 < state->table->column_count)
+        set_width(state, column, width);
 }
 
 /* tshark calls this before it creates a table. The GUI does not. */
 static void
-table_is_printed(const char *argument, const char **filter _U_, char **error _U_)
+mark_table_printed(const char *argument, const char **filter _U_, char **error _U_)
 {
     for (guint i = 0; i < table_count; i++) {
-        shown_table *shown = &tables[i];
+        table_state *state = &tables[i];
 
-        if (shown->is_printed || !g_str_has_prefix(argument, shown->ui.cli_string))
+        if (state->is_printed || !g_str_has_prefix(argument, state->ui.cli_string))
             continue;
-        shown->is_printed = TRUE;
-        for (guint column = 0; column + 1 < shown->table->column_count; column++)
-            set_width(shown, column, (guint)strlen(shown->names[column]));
+        state->is_printed = TRUE;
+        for (guint column = 0; column + 1 < state->table->column_count; column++)
+            set_width(state, column, (guint)strlen(state->names[column]));
     }
 }
 
 static void
-add_section(shown_table *shown, guint32 section)
+add_section(table_state *state, guint32 section)
 {
-    shown->made[section] = 0;
-    shown->sections[section] = stat_tap_init_table(shown->table->sections[section], (int)shown->table->column_count, 0, NULL);
-    stat_tap_add_table(&shown->ui, shown->sections[section]);
+    state->allocated_rows[section] = 0;
+    state->sections[section] = stat_tap_init_table(state->table->sections[section], (int)state->table->column_count, 0, NULL);
+    stat_tap_add_table(&state->ui, state->sections[section]);
 }
 
 /* When the rows of windows were last shown or cleared. Sections are listed in the order in which they first had rows. */
-static gint64 shown_at;
+static gint64 last_refresh_time;
 
 static void
 init_table(stat_tap_table_ui *ui)
 {
-    shown_table *shown = shown_of(ui);
+    table_state *state = state_of_ui(ui);
 
-    shown_at = g_get_monotonic_time();
-    if (!is_open(shown)) {
-        memset(shown->sections, 0, shown->table->section_count * sizeof *shown->sections);
-        add_section(shown, 0);
+    last_refresh_time = g_get_monotonic_time();
+    if (!is_open(state)) {
+        memset(state->sections, 0, state->table->section_count * sizeof *state->sections);
+        add_section(state, 0);
     }
-    kraft_table_reset((guint32)(shown - tables));
+    kraft_table_reset((guint32)(state - tables));
 }
 
 static void
@@ -122,19 +122,19 @@ set_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_t
 
 /* All cells of a column need the same type: tshark would stop printing the row, and a window compares them. An unknown number is -1. */
 static void
-empty_row(const shown_table *shown, stat_tap_table *section, guint row)
+clear_row(const table_state *state, stat_tap_table *section, guint row)
 {
-    for (guint column = 0; column < shown->table->column_count; column++) {
+    for (guint column = 0; column < state->table->column_count; column++) {
         stat_tap_table_item_type cell = { 0 };
 
-        cell.type = shown->columns[column].type;
-        if (cell.type == TABLE_ITEM_FLOAT && !shown->is_printed)
+        cell.type = state->columns[column].type;
+        if (cell.type == TABLE_ITEM_FLOAT && !state->is_printed)
             cell.type = TABLE_ITEM_STRING; /* see kraft_show_number() */
         if (cell.type == TABLE_ITEM_STRING)
             cell.value.string_value = g_strdup("");
         if (cell.type == TABLE_ITEM_INT)
             cell.value.int_value = -1;
-        if (cell.type == TABLE_ITEM_FLOAT && shown->table->columns[column].kind == KRAFT_TOTAL)
+        if (cell.type == TABLE_ITEM_FLOAT && state->table->columns[column].kind == KRAFT_TOTAL)
             cell.value.float_value = -1;
         set_cell(section, row, column, &cell);
     }
@@ -144,17 +144,17 @@ empty_row(const shown_table *shown, stat_tap_table *section, guint row)
 void
 kraft_clear_table(guint32 table)
 {
-    shown_table *shown = &tables[table];
+    table_state *state = &tables[table];
 
-    for (guint32 i = 0; is_open(shown) && i < shown->table->section_count; i++) {
-        stat_tap_table *section = shown->sections[i];
+    for (guint32 i = 0; is_open(state) && i < state->table->section_count; i++) {
+        stat_tap_table *section = state->sections[i];
 
         if (!section)
             continue;
 
-        section->num_elements = shown->made[i];
+        section->num_elements = state->allocated_rows[i];
         for (guint row = 0; row < section->num_elements; row++)
-            empty_row(shown, section, row);
+            clear_row(state, section, row);
         section->num_elements = 0;
     }
 }
@@ -176,7 +176,7 @@ free_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_
         for (guint i = 0; i < table_count; i++) {
             for (guint32 j = 0; is_open(&tables[i]) && j < tables[i].table->section_count; j++) {
                 if (tables[i].sections[j] == section)
-                    section->num_elements = tables[i].made[j];
+                    section->num_elements = tables[i].allocated_rows[j];
             }
         }
     }
@@ -186,7 +186,7 @@ free_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_
 }
 
 static void
-show_tables(void *data _U_)
+refresh_tables(void *data _U_)
 {
     for (guint32 i = 0; i < table_count; i++) {
         if (is_open(&tables[i]))
@@ -196,7 +196,7 @@ show_tables(void *data _U_)
 
 /* Adds the listener that shows the tables before tshark prints them. */
 static void
-show_before_printing(void)
+refresh_before_printing(void)
 {
     static gboolean is_added;
     GString *error;
@@ -204,7 +204,7 @@ show_before_printing(void)
     if (is_added)
         return;
     is_added = TRUE;
-    error = register_tap_listener(KRAFT_TAP, tables, NULL, TL_REQUIRES_NOTHING, NULL, NULL, show_tables, NULL);
+    error = register_tap_listener(KRAFT_TAP, tables, NULL, TL_REQUIRES_NOTHING, NULL, NULL, refresh_tables, NULL);
     if (error)
         g_error("%s", error->str); /* only if there is no such tap */
 }
@@ -218,14 +218,14 @@ kraft_has_listeners(void)
 }
 
 /* The last frame that tables count. */
-static guint32 last_counted;
+static guint32 last_counted_frame;
 
 /* Called for each frame with PDUs, or with findings about its connection. The first pass sees all frames in order. */
 void
-kraft_tell_frame(packet_info *pinfo)
+kraft_tap_frame(packet_info *pinfo)
 {
     if (!PINFO_FD_VISITED(pinfo))
-        last_counted = pinfo->num;
+        last_counted_frame = pinfo->num;
     if (kraft_has_listeners())
         tap_queue_packet(tap, pinfo, NULL);
 }
@@ -235,76 +235,76 @@ static gboolean is_window_counting;
 
 /* Shows the rows of all windows after the last frame, and each second before, because windows show their progress. */
 void
-kraft_show_windows(guint32 frame)
+kraft_refresh_windows(guint32 frame)
 {
-    if (!is_window_counting || frame > last_counted || (frame < last_counted && g_get_monotonic_time() - shown_at < G_USEC_PER_SEC))
+    if (!is_window_counting || frame > last_counted_frame || (frame < last_counted_frame && g_get_monotonic_time() - last_refresh_time < G_USEC_PER_SEC))
         return;
     for (guint32 i = 0; kraft_has_listeners() && i < table_count; i++) {
         if (!tables[i].is_printed && is_open(&tables[i]))
             kraft_table_show(i);
     }
-    shown_at = g_get_monotonic_time();
+    last_refresh_time = g_get_monotonic_time();
 }
 
 static tap_packet_status
-table_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+table_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
 {
-    const shown_table *shown = shown_of(((const stat_data_t *)data)->stat_tap_data);
+    const table_state *state = state_of_ui(((const stat_data_t *)data)->stat_tap_data);
 
-    kraft_table_packet((guint32)(shown - tables), pinfo->num);
-    is_window_counting |= !shown->is_printed;
-    if (shown->is_printed)
-        show_before_printing();
+    kraft_table_packet((guint32)(state - tables), pinfo->num);
+    is_window_counting |= !state->is_printed;
+    if (state->is_printed)
+        refresh_before_printing();
     else
-        kraft_show_windows(pinfo->num);
+        kraft_refresh_windows(pinfo->num);
     return TAP_PACKET_REDRAW;
 }
 
 /* The section of a row. Adds rows up to this one if necessary. */
 static stat_tap_table *
-section_with(const kraft_place *place)
+ensure_row(const kraft_row *place)
 {
-    shown_table *shown = &tables[place->table];
-    guint *made = &shown->made[place->section];
+    table_state *state = &tables[place->table];
+    guint *allocated_rows = &state->allocated_rows[place->section];
     stat_tap_table *section;
 
-    if (!shown->sections[place->section])
-        add_section(shown, place->section);
-    section = shown->sections[place->section];
-    while (section->num_elements <= place->row && section->num_elements < *made)
+    if (!state->sections[place->section])
+        add_section(state, place->section);
+    section = state->sections[place->section];
+    while (section->num_elements <= place->row && section->num_elements < *allocated_rows)
         section->num_elements++;
     while (section->num_elements <= place->row) {
-        stat_tap_table_item_type nothing = { 0 };
+        stat_tap_table_item_type empty_cell = { 0 };
 
-        stat_tap_init_table_row(section, section->num_elements, 1, &nothing);
-        *made = section->num_elements;
-        empty_row(shown, section, *made - 1);
+        stat_tap_init_table_row(section, section->num_elements, 1, &empty_cell);
+        *allocated_rows = section->num_elements;
+        clear_row(state, section, *allocated_rows - 1);
     }
     return section;
 }
 
 void
-kraft_show_text(const kraft_place *place, guint32 column, const char *text)
+kraft_show_text(const kraft_row *place, guint32 column, const char *text)
 {
-    stat_tap_table *section = section_with(place);
+    stat_tap_table *section = ensure_row(place);
     stat_tap_table_item_type cell = { 0 };
 
     cell.type = TABLE_ITEM_STRING;
     cell.value.string_value = g_strdup(text);
     set_cell(section, place->row, column, &cell);
-    note_width(&tables[place->table], column, (guint)g_utf8_strlen(text, -1));
+    widen_column(&tables[place->table], column, (guint)g_utf8_strlen(text, -1));
 }
 
 /* For all other columns. Wireshark's whole numbers have 32 bits, so totals are floats. */
 void
-kraft_show_number(const kraft_place *place, guint32 column, double number)
+kraft_show_number(const kraft_row *place, guint32 column, double number)
 {
-    shown_table *shown = &tables[place->table];
-    const gboolean is_seconds = shown->table->columns[column].kind == KRAFT_SECONDS;
-    stat_tap_table_item_type cell = { .type = shown->columns[column].type };
+    table_state *state = &tables[place->table];
+    const gboolean is_seconds = state->table->columns[column].kind == KRAFT_SECONDS;
+    stat_tap_table_item_type cell = { .type = state->columns[column].type };
     gchar digits[64];
 
-    if (cell.type == TABLE_ITEM_FLOAT && !shown->is_printed) {
+    if (cell.type == TABLE_ITEM_FLOAT && !state->is_printed) {
         /* A window would show six decimals. It sorts texts by their characters, so all have the same length. */
         snprintf(digits, sizeof digits, is_seconds ? "%10.3f s" : "%13.0f", number);
         kraft_show_text(place, column, digits);
@@ -316,56 +316,56 @@ kraft_show_number(const kraft_place *place, guint32 column, double number)
         cell.value.uint_value = (guint)MIN(number, G_MAXUINT);
     else
         cell.value.int_value = (gint)number;
-    set_cell(section_with(place), place->row, column, &cell);
-    if (shown->is_printed)
-        note_width(shown, column, (guint)snprintf(digits, sizeof digits, "%.*f", is_seconds ? 3 : 0, number));
+    set_cell(ensure_row(place), place->row, column, &cell);
+    if (state->is_printed)
+        widen_column(state, column, (guint)snprintf(digits, sizeof digits, "%.*f", is_seconds ? 3 : 0, number));
 }
 
 static void
-describe_columns(shown_table *shown)
+describe_columns(table_state *state)
 {
     static const stat_tap_table_item_enum types[] = { TABLE_ITEM_STRING, TABLE_ITEM_INT, TABLE_ITEM_UINT, TABLE_ITEM_FLOAT,
         TABLE_ITEM_FLOAT };
     static const char *const formats[] = { "%s", "%d", "%u", "%.0f", "%.3f" };
-    guint count = shown->table->column_count;
+    guint count = state->table->column_count;
 
-    shown->columns = g_new0(stat_tap_table_item, count);
-    shown->names = g_new0(const char *, count);
-    shown->widths = g_new0(guint, count);
+    state->columns = g_new0(stat_tap_table_item, count);
+    state->names = g_new0(const char *, count);
+    state->widths = g_new0(guint, count);
     for (guint column = 0; column < count; column++) {
-        const kraft_column *of = &shown->table->columns[column];
+        const kraft_column *description = &state->table->columns[column];
 
-        shown->names[column] = of->name;
-        shown->columns[column].type = types[of->kind];
-        shown->columns[column].align = of->kind == KRAFT_TEXT ? TAP_ALIGN_LEFT : TAP_ALIGN_RIGHT;
-        shown->columns[column].column_name = g_strdup(of->name);
-        shown->columns[column].field_format = g_strdup(formats[of->kind]);
+        state->names[column] = description->name;
+        state->columns[column].type = types[description->kind];
+        state->columns[column].align = description->kind == KRAFT_TEXT ? TAP_ALIGN_LEFT : TAP_ALIGN_RIGHT;
+        state->columns[column].column_name = g_strdup(description->name);
+        state->columns[column].field_format = g_strdup(formats[description->kind]);
     }
 }
 
 static void
-register_table(shown_table *shown, const kraft_table *table)
+register_table(table_state *state, const kraft_table *table)
 {
     static tap_param parameters[] = { { PARAM_FILTER, "filter", "Filter", NULL, TRUE } };
 
-    shown->table = table;
-    shown->sections = g_new0(stat_tap_table *, table->section_count);
-    shown->made = g_new0(guint, table->section_count);
-    describe_columns(shown);
-    shown->ui.group = REGISTER_PACKET_STAT_GROUP_UNSORTED;
-    shown->ui.title = table->title;
-    shown->ui.tap_name = KRAFT_TAP;
-    shown->ui.cli_string = table->argument;
-    shown->ui.stat_tap_init_cb = init_table;
-    shown->ui.packet_func = table_packet;
-    shown->ui.stat_tap_reset_table_cb = reset_table;
-    shown->ui.stat_tap_free_table_item_cb = free_cell;
-    shown->ui.stat_filter_check_cb = table_is_printed;
-    shown->ui.nfields = table->column_count;
-    shown->ui.fields = shown->columns;
-    shown->ui.nparams = array_length(parameters);
-    shown->ui.params = parameters;
-    register_stat_tap_table_ui(&shown->ui);
+    state->table = table;
+    state->sections = g_new0(stat_tap_table *, table->section_count);
+    state->allocated_rows = g_new0(guint, table->section_count);
+    describe_columns(state);
+    state->ui.group = REGISTER_PACKET_STAT_GROUP_UNSORTED;
+    state->ui.title = table->title;
+    state->ui.tap_name = KRAFT_TAP;
+    state->ui.cli_string = table->argument;
+    state->ui.stat_tap_init_cb = init_table;
+    state->ui.packet_func = table_packet;
+    state->ui.stat_tap_reset_table_cb = reset_table;
+    state->ui.stat_tap_free_table_item_cb = free_cell;
+    state->ui.stat_filter_check_cb = mark_table_printed;
+    state->ui.nfields = table->column_count;
+    state->ui.fields = state->columns;
+    state->ui.nparams = array_length(parameters);
+    state->ui.params = parameters;
+    register_stat_tap_table_ui(&state->ui);
 }
 
 /* An option -z NAME[,mask][,FILTER] for which the plugin prints all by itself. */
@@ -377,7 +377,7 @@ typedef struct {
 } printed_option;
 
 static tap_packet_status
-option_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+option_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
 {
     kraft_table_packet(((const printed_option *)data)->listener, pinfo->num);
     return TAP_PACKET_REDRAW;
@@ -394,7 +394,7 @@ print_option(void *data)
 }
 
 static gboolean
-listen_for(printed_option *option, const char *argument)
+start_option(printed_option *option, const char *argument)
 {
     const char *name = option->ui.cli_string, *rest = argument + strlen(name);
     GString *error;
@@ -414,7 +414,7 @@ listen_for(printed_option *option, const char *argument)
         return FALSE;
     }
     /* The report says how long the capture is, also if there is no Kafka in it. */
-    kraft_watch();
+    kraft_enable_postdissector();
     return TRUE;
 }
 
@@ -422,14 +422,14 @@ listen_for(printed_option *option, const char *argument)
 static bool
 init_option(const char *argument, void *data)
 {
-    return listen_for(data, argument);
+    return start_option(data, argument);
 }
 #else
 static void
 init_option(const char *argument, void *data)
 {
     /* As tshark's own statistics do. */
-    if (!listen_for(data, argument))
+    if (!start_option(data, argument))
         exit(1);
 }
 #endif
@@ -454,11 +454,11 @@ kraft_register_option(const char *name, guint32 listener)
 }
 
 void
-kraft_register_tables(const kraft_table *all, guint32 count)
+kraft_register_tables(const kraft_table *descriptions, guint32 count)
 {
     tap = register_tap(KRAFT_TAP);
-    tables = g_new0(shown_table, count);
+    tables = g_new0(table_state, count);
     table_count = count;
     for (guint32 i = 0; i < count; i++)
-        register_table(&tables[i], &all[i]);
+        register_table(&tables[i], &descriptions[i]);
 }

@@ -12,9 +12,9 @@ static dissector_handle_t records_handle;
 
 /* The next frames of the connection belong to this dissector. Earlier ones must look the same in a second pass. */
 static void
-hand_over(packet_info *pinfo, guint32 frame, dissector_handle_t to)
+hand_over(packet_info *pinfo, guint32 frame, dissector_handle_t handle)
 {
-    conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), frame, to);
+    conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), frame, handle);
 }
 
 /* A record that continues in the next segment comes again, when TCP has put it together. */
@@ -22,12 +22,12 @@ static int
 dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     if (!PINFO_FD_VISITED(pinfo)) {
-        kraft_sight sight = kraft_sight_of(pinfo, NULL);
+        kraft_packet packet = kraft_packet_of(pinfo, NULL);
         const kraft_segment segment = kraft_segment_of(tvb, NULL);
 
-        sight.connection = kraft_connection_of(pinfo);
+        packet.connection = kraft_connection_of(pinfo);
         /* From then on, the connection costs nothing. */
-        if (!kraft_see_tls(&sight, &segment))
+        if (!kraft_on_tls_segment(&packet, &segment))
             hand_over(pinfo, pinfo->num + 1, tls_handle);
     }
     /* epan accepts requests for more data only from the dissector directly above TCP. */
@@ -37,12 +37,12 @@ dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 
 /* Dissects a segment that begins with a TLS record, on a connection to a port of Kafka. From the frame `from` on, all is TLS. */
 int
-kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 from)
+kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 first_frame)
 {
     if (!tls_handle)
         return 0;
     if (!PINFO_FD_VISITED(pinfo))
-        hand_over(pinfo, from, records_handle);
+        hand_over(pinfo, first_frame, records_handle);
     pinfo->can_desegment = pinfo->saved_can_desegment;
     return call_dissector_only(records_handle, tvb, pinfo, tree, data);
 }
@@ -52,13 +52,13 @@ kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, v
  * port keeps its gate when it leaves the preference.
  */
 static dissector_handle_t gate_handle;
-static GHashTable *owners;
+static GHashTable *port_owners;
 
 static int
 dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     const kraft_segment segment = kraft_segment_of(tvb, NULL);
-    dissector_handle_t owner = (dissector_handle_t)g_hash_table_lookup(owners, GUINT_TO_POINTER(pinfo->match_uint));
+    dissector_handle_t owner = (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
 
     if (kraft_is_tls_port((guint16)pinfo->match_uint) && kraft_begins_tls_record(&segment)
         && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
@@ -69,13 +69,13 @@ dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 
 /* Called once per file. What the user has chosen with Decode As stays. */
 void
-kraft_take_tls_ports(void)
+kraft_claim_tls_ports(void)
 {
-    const range_t *chosen = prefs_get_range_value("kraft", "tls.port");
+    const range_t *ports = prefs_get_range_value("kraft", "tls.port");
     dissector_table_t table = find_dissector_table("tcp.port");
 
-    for (guint i = 0; chosen && i < chosen->nranges; i++)
-        kraft_add_tls_ports((guint16)chosen->ranges[i].low, (guint16)chosen->ranges[i].high);
+    for (guint i = 0; ports && i < ports->nranges; i++)
+        kraft_add_tls_ports((guint16)ports->ranges[i].low, (guint16)ports->ranges[i].high);
     for (guint32 port = 1; gate_handle && port <= G_MAXUINT16; port++) {
         dissector_handle_t owner;
 
@@ -84,7 +84,7 @@ kraft_take_tls_ports(void)
         owner = dissector_get_uint_handle(table, port);
         if (owner == gate_handle || owner != dissector_get_default_uint_handle("tcp.port", port))
             continue;
-        g_hash_table_insert(owners, GUINT_TO_POINTER(port), owner);
+        g_hash_table_insert(port_owners, GUINT_TO_POINTER(port), owner);
         dissector_add_uint("tcp.port", port, gate_handle);
     }
 }
@@ -97,9 +97,9 @@ kraft_register_tls(void)
     tls_handle = find_dissector("tls");
     if (!tls_handle)
         return;
-    records_handle = kraft_gate_of(dissect_records, tls_handle, ", seen by KRaft");
+    records_handle = kraft_create_gate(dissect_records, tls_handle, ", seen by KRaft");
     /* It is a part of TCP's protocol, so that the owner of a port gets its segments if KRaft or TLS is disabled. */
     gate_handle = create_dissector_handle(dissect_port,
         proto_register_protocol_in_name_only(name, name, "kraft.gate.tls_port", proto_get_id_by_filter_name("tcp"), FT_PROTOCOL));
-    owners = g_hash_table_new(g_direct_hash, g_direct_equal);
+    port_owners = g_hash_table_new(g_direct_hash, g_direct_equal);
 }

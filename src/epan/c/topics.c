@@ -14,22 +14,22 @@ typedef struct {
     dissector_handle_t handle;
     tvbuff_t *tvb;
     proto_tree *tree;
-} kraft_offered;
+} subdissector_call;
 
 /* The key for packet data with the first topic of the packet, which Decode As suggests. Key 0 is used for the visit. */
-#define TOPIC 1
+#define TOPIC_DATA_KEY 1
 
 /* The dissectors for values and keys, by topic name. */
 static dissector_table_t value_dissectors, key_dissectors;
 
 /* Whether the tables contain any dissectors. */
-static gboolean are_records_offered;
+static gboolean has_subdissectors;
 
 static void
-note_dissector(const gchar *table _U_, ftenum_t selector _U_, gpointer key _U_, gpointer value, gpointer is_any)
+check_table_entry(const gchar *table _U_, ftenum_t selector _U_, gpointer key _U_, gpointer value, gpointer found)
 {
     if (dtbl_entry_get_handle((dtbl_entry_t *)value))
-        *(gboolean *)is_any = TRUE;
+        *(gboolean *)found = TRUE;
 }
 
 /*
@@ -37,59 +37,59 @@ note_dissector(const gchar *table _U_, ftenum_t selector _U_, gpointer key _U_, 
  * is loaded before a file is opened, and Wireshark reloads the file when it changes.
  */
 void
-kraft_look_for_formats(void)
+kraft_check_subdissectors(void)
 {
-    are_records_offered = FALSE;
-    dissector_table_foreach("kraft.topic", note_dissector, &are_records_offered);
-    dissector_table_foreach("kraft.topic.key", note_dissector, &are_records_offered);
+    has_subdissectors = FALSE;
+    dissector_table_foreach("kraft.topic", check_table_entry, &has_subdissectors);
+    dissector_table_foreach("kraft.topic.key", check_table_entry, &has_subdissectors);
 }
 
 gboolean
-kraft_are_records_offered(void)
+kraft_has_subdissectors(void)
 {
-    return are_records_offered;
+    return has_subdissectors;
 }
 
 /* The dissector for the keys or values of a topic, or NULL. Remembers the first topic of the packet for Decode As. */
 dissector_handle_t
-kraft_format_of(const kraft_pdu *pdu, const char *topic, gboolean is_key)
+kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key)
 {
-    if (!p_get_proto_data(pdu->pinfo->pool, pdu->pinfo, proto_kraft, TOPIC))
-        p_add_proto_data(pdu->pinfo->pool, pdu->pinfo, proto_kraft, TOPIC, wmem_strdup(pdu->pinfo->pool, topic));
+    if (!p_get_proto_data(pdu->pinfo->pool, pdu->pinfo, proto_kraft, TOPIC_DATA_KEY))
+        p_add_proto_data(pdu->pinfo->pool, pdu->pinfo, proto_kraft, TOPIC_DATA_KEY, wmem_strdup(pdu->pinfo->pool, topic));
     return dissector_get_string_handle(is_key ? key_dissectors : value_dissectors, topic);
 }
 
 void
-kraft_offer(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start, guint32 length, proto_tree *tree)
+kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start, guint32 length, proto_tree *tree)
 {
-    kraft_offered *offered = wmem_new(pdu->pinfo->pool, kraft_offered);
+    subdissector_call *call = wmem_new(pdu->pinfo->pool, subdissector_call);
 
-    offered->handle = handle;
-    offered->tvb = tvb_new_subset_length(tvb, start, length);
-    offered->tree = tree;
-    if (!pdu->visit->offers)
-        pdu->visit->offers = wmem_list_new(pdu->pinfo->pool);
-    wmem_list_append(pdu->visit->offers, offered);
+    call->handle = handle;
+    call->tvb = tvb_new_subset_length(tvb, start, length);
+    call->tree = tree;
+    if (!pdu->frame_state->subdissector_calls)
+        pdu->frame_state->subdissector_calls = wmem_list_new(pdu->pinfo->pool);
+    wmem_list_append(pdu->frame_state->subdissector_calls, call);
 }
 
 /* If the dissector fails, the message and the following values are not affected. */
 static void
-call_other(const kraft_offered *offered, packet_info *pinfo)
+call_subdissector(const subdissector_call *call, packet_info *pinfo)
 {
     TRY {
-        call_dissector_only(offered->handle, offered->tvb, pinfo, offered->tree, NULL);
+        call_dissector_only(call->handle, call->tvb, pinfo, call->tree, NULL);
     }
     CATCH_NONFATAL_ERRORS {
-        show_exception(offered->tvb, pinfo, offered->tree, EXCEPT_CODE, GET_MESSAGE);
+        show_exception(call->tvb, pinfo, call->tree, EXCEPT_CODE, GET_MESSAGE);
     }
     ENDTRY;
 }
 
 static void
-call_offered(wmem_list_t *offers, packet_info *pinfo)
+call_all_subdissectors(wmem_list_t *subdissector_calls, packet_info *pinfo)
 {
-    for (wmem_list_frame_t *frame = wmem_list_head(offers); frame; frame = wmem_list_frame_next(frame))
-        call_other((const kraft_offered *)wmem_list_frame_data(frame), pinfo);
+    for (wmem_list_frame_t *frame = wmem_list_head(subdissector_calls); frame; frame = wmem_list_frame_next(frame))
+        call_subdissector((const subdissector_call *)wmem_list_frame_data(frame), pinfo);
 }
 
 /*
@@ -97,17 +97,17 @@ call_offered(wmem_list_t *offers, packet_info *pinfo)
  * change the columns.
  */
 void
-kraft_call_others(kraft_pdu *pdu)
+kraft_call_subdissectors(kraft_pdu *pdu)
 {
     packet_info *pinfo = pdu->pinfo;
-    wmem_list_t *offers = pdu->visit->offers;
+    wmem_list_t *subdissector_calls = pdu->frame_state->subdissector_calls;
 
-    if (!offers)
+    if (!subdissector_calls)
         return;
-    pdu->visit->offers = NULL;
+    pdu->frame_state->subdissector_calls = NULL;
     col_set_writable(pinfo->cinfo, -1, FALSE);
     TRY {
-        call_offered(offers, pinfo);
+        call_all_subdissectors(subdissector_calls, pinfo);
     }
     FINALLY {
         col_set_writable(pinfo->cinfo, -1, TRUE);
@@ -121,7 +121,7 @@ static const char *const formats[] = { "json", "xml", "protobuf", "cbor", "msgpa
 static void
 topic_label(packet_info *pinfo, gchar *result)
 {
-    const char *topic = (const char *)p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC);
+    const char *topic = (const char *)p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY);
 
     snprintf(result, MAX_DECODE_AS_PROMPT_LEN, "Kafka topic %s as", topic ? topic : "(none in this packet)");
 }
@@ -129,7 +129,7 @@ topic_label(packet_info *pinfo, gchar *result)
 static gpointer
 topic_value(packet_info *pinfo)
 {
-    return p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC);
+    return p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY);
 }
 
 void
@@ -137,9 +137,9 @@ kraft_register_topics(void)
 {
     static build_valid_func topic_values[] = { topic_value };
     static decode_as_value_t topics = { topic_label, 1, topic_values };
-    static decode_as_t of_values = { "kraft", "kraft.topic", 1, 0, &topics, NULL, NULL, decode_as_default_populate_list,
+    static decode_as_t value_decode_as = { "kraft", "kraft.topic", 1, 0, &topics, NULL, NULL, decode_as_default_populate_list,
         decode_as_default_reset, decode_as_default_change, NULL };
-    static decode_as_t of_keys = { "kraft", "kraft.topic.key", 1, 0, &topics, NULL, NULL, decode_as_default_populate_list,
+    static decode_as_t key_decode_as = { "kraft", "kraft.topic.key", 1, 0, &topics, NULL, NULL, decode_as_default_populate_list,
         decode_as_default_reset, decode_as_default_change, NULL };
 
     value_dissectors = register_dissector_table("kraft.topic", "Kafka topic (values)", proto_kraft, FT_STRING, FALSE);
@@ -147,17 +147,17 @@ kraft_register_topics(void)
         FALSE);
     /* For a new row, the dialog selects the table that was registered first in 4.0, and the last one in 4.4. Select values. */
 #if KRAFT_WIRESHARK >= 404
-    register_decode_as(&of_keys);
-    register_decode_as(&of_values);
+    register_decode_as(&key_decode_as);
+    register_decode_as(&value_decode_as);
 #else
-    register_decode_as(&of_values);
-    register_decode_as(&of_keys);
+    register_decode_as(&value_decode_as);
+    register_decode_as(&key_decode_as);
 #endif
 }
 
 /* Called in the handoff, when all dissectors are registered. */
 void
-kraft_offer_formats(void)
+kraft_register_formats(void)
 {
     for (guint i = 0; i < array_length(formats); i++) {
         dissector_handle_t format = find_dissector(formats[i]);

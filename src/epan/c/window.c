@@ -18,11 +18,11 @@
 static struct {
     funnel_text_window_t *text; /* NULL if it is closed */
     char *shown;                /* its text. If that is set again, it scrolls to the top */
-    guint32 chosen;             /* the place of the chosen trouble or note */
+    guint32 selected;             /* the place of the chosen trouble or note */
     gboolean is_masked;
-    gboolean lacks_start;       /* it was opened while Wireshark was reading, and waits for the next reading */
+    gboolean missed_start;       /* it was opened while Wireshark was reading, and waits for the next reading */
     guint32 frame;              /* the last one that it has had */
-    guint32 answered;           /* the last one that the answer covers */
+    guint32 reported_frame;           /* the last one that the answer covers */
 } window;
 
 static void
@@ -41,43 +41,43 @@ static gboolean has_capture;
 static kraft_view
 current_view(void)
 {
-    kraft_view view = kraft_window_view(window.chosen, window.is_masked);
+    kraft_view view = kraft_window_view(window.selected, window.is_masked);
 
     /* In a live capture, troubles come and go. */
-    if (window.chosen > 0 && window.chosen >= view.entries) {
-        window.chosen = 0;
-        view = kraft_window_view(window.chosen, window.is_masked);
+    if (window.selected > 0 && window.selected >= view.entries) {
+        window.selected = 0;
+        view = kraft_window_view(window.selected, window.is_masked);
     }
     return view;
 }
 
 /* The answer, or NULL. If it is not for the whole capture, it says so first: "No trouble found" may not be true of the rest. */
 static char *
-answer_text(void)
+report_text(void)
 {
-    const char *story = current_view().text;
+    const char *report = current_view().text;
     ws_info_t *file = NULL;
 
     plugin_if_get_ws_info(&file);
-    if (!story || !file || !file->ws_info_supported)
-        return g_strdup(story);
-    if (window.answered < file->cf_count && file->cf_state != FILE_READ_IN_PROGRESS)
-        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.\n\n%s", window.answered, file->cf_count, story);
+    if (!report || !file || !file->ws_info_supported)
+        return g_strdup(report);
+    if (window.reported_frame < file->cf_count && file->cf_state != FILE_READ_IN_PROGRESS)
+        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.\n\n%s", window.reported_frame, file->cf_count, report);
     if (file->cf_state != FILE_READ_DONE)
-        return g_strdup_printf("So far, up to frame %u:\n\n%s", window.answered, story);
-    return g_strdup(story);
+        return g_strdup_printf("So far, up to frame %u:\n\n%s", window.reported_frame, report);
+    return g_strdup(report);
 }
 
 /* Shows the answer, below a line that says what a button has done. Qt takes a text for HTML if its first line looks like that. */
 static void
-show(const char *news)
+show_report(const char *status)
 {
-    char *line = g_strdelimit(g_strconcat(news ? news : "", news ? "\n\n" : "", NULL), "<&", '?'), *answer = answer_text();
-    char *text = g_strconcat(line, answer ? answer : has_capture ? READING : NO_CAPTURE, NULL);
+    char *line = g_strdelimit(g_strconcat(status ? status : "", status ? "\n\n" : "", NULL), "<&", '?'), *report = report_text();
+    char *text = g_strconcat(line, report ? report : has_capture ? READING : NO_CAPTURE, NULL);
 
     set_text(text);
     g_free(text);
-    g_free(answer);
+    g_free(report);
     g_free(line);
 }
 
@@ -86,13 +86,13 @@ show(const char *news)
 static void
 reset(void *data _U_)
 {
-    window.lacks_start = FALSE;
+    window.missed_start = FALSE;
     window.frame = 0;
     kraft_window_reset();
 }
 
 static tap_packet_status
-count_messages(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+on_kafka_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
 {
     kraft_window_packet(pinfo->num);
     return TAP_PACKET_DONT_REDRAW;
@@ -100,7 +100,7 @@ count_messages(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, cons
 
 /* Each frame may change the answer: time passes in which nobody has answered. */
 static tap_packet_status
-count_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *told _U_, tap_flags_t flags _U_)
+on_any_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
 {
     window.frame = pinfo->num;
     return TAP_PACKET_REDRAW;
@@ -110,53 +110,53 @@ count_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const v
 static void
 draw(void *data _U_)
 {
-    if (!window.lacks_start && window.frame > 0 && kraft_window_update(window.frame))
-        window.answered = window.frame;
-    show(NULL);
+    if (!window.missed_start && window.frame > 0 && kraft_window_update(window.frame))
+        window.reported_frame = window.frame;
+    show_report(NULL);
 }
 
 static void
-file_opens(void)
+on_file_open(void)
 {
     has_capture = TRUE;
     if (window.text) {
         reset(NULL);
-        show(NULL);
+        show_report(NULL);
     }
 }
 
 /* The answer for a file must not stay when it is closed. Wireshark also does that before it dissects a file anew. */
 static void
-file_closes(void)
+on_file_close(void)
 {
     has_capture = FALSE;
-    window.chosen = 0;
+    window.selected = 0;
     set_text(NO_CAPTURE);
 }
 
 /* --- Buttons --- */
 
 static kraft_bool
-next_trouble(funnel_text_window_t *text _U_, void *data _U_)
+on_next_problem(funnel_text_window_t *text _U_, void *data _U_)
 {
     kraft_view view;
 
-    window.chosen++;
+    window.selected++;
     view = current_view();
-    show(view.entries > 1 ? NULL : "There are no other problems or notes.");
+    show_report(view.entries > 1 ? NULL : "There are no other problems or notes.");
     if (view.frame > 0)
         plugin_if_goto_frame(view.frame);
     return TRUE;
 }
 
 static kraft_bool
-its_packets(funnel_text_window_t *text _U_, void *data _U_)
+on_show_packets(funnel_text_window_t *text _U_, void *data _U_)
 {
     const kraft_view view = current_view();
     char *filter = g_strdup(view.filter);
 
     if (!filter) {
-        show("There are no problems or notes, so there are no packets to show.");
+        show_report("There are no problems or notes, so there are no packets to show.");
         return TRUE;
     }
     plugin_if_apply_filter(filter, TRUE);
@@ -166,44 +166,44 @@ its_packets(funnel_text_window_t *text _U_, void *data _U_)
 }
 
 static kraft_bool
-mask(funnel_text_window_t *text _U_, void *data _U_)
+on_mask(funnel_text_window_t *text _U_, void *data _U_)
 {
     window.is_masked = !window.is_masked;
-    show(NULL);
+    show_report(NULL);
     return TRUE;
 }
 
 static kraft_bool
-copy(funnel_text_window_t *clicked _U_, void *data _U_)
+on_copy(funnel_text_window_t *clicked _U_, void *data _U_)
 {
-    char *text = answer_text();
-    GString *answer = g_string_new(text);
+    char *text = report_text();
+    GString *report = g_string_new(text);
 
-    if (answer->len > 0)
-        funnel_get_funnel_ops()->copy_to_clipboard(answer);
-    show(answer->len > 0 ? "Copied to the clipboard." : "There is no report to copy.");
-    g_string_free(answer, TRUE);
+    if (report->len > 0)
+        funnel_get_funnel_ops()->copy_to_clipboard(report);
+    show_report(report->len > 0 ? "Copied to the clipboard." : "There is no report to copy.");
+    g_string_free(report, TRUE);
     g_free(text);
     return TRUE;
 }
 
 /* The dialog may outlast the window. */
 static void
-save_as(gchar **fields, void *data _U_)
+on_save_confirmed(gchar **fields, void *data _U_)
 {
-    char *said = g_strdup(kraft_window_save(fields[0], window.is_masked));
+    char *status = g_strdup(kraft_window_save(fields[0], window.is_masked));
 
     if (window.text)
-        show(said);
+        show_report(status);
     else
-        report_warning("%s", said);
-    g_free(said);
+        report_warning("%s", status);
+    g_free(status);
     g_strfreev(fields);
 }
 
 /* A file in the home folder that does not exist. */
 static char *
-free_path(void)
+unused_html_path(void)
 {
     char *path = g_build_filename(g_get_home_dir(), "kafka.html", NULL);
 
@@ -215,13 +215,13 @@ free_path(void)
 }
 
 static kraft_bool
-save_page(funnel_text_window_t *text _U_, void *data _U_)
+on_save_html(funnel_text_window_t *text _U_, void *data _U_)
 {
     const funnel_ops_t *ops = funnel_get_funnel_ops();
-    char *path = free_path();
+    char *path = unused_html_path();
     const char *names[] = { "File", NULL }, *values[] = { path, NULL };
 
-    ops->new_dialog(ops->ops_id, "Save the report as HTML", names, values, save_as, NULL, NULL);
+    ops->new_dialog(ops->ops_id, "Save the report as HTML", names, values, on_save_confirmed, NULL, NULL);
     g_free(path);
     return TRUE;
 }
@@ -229,13 +229,13 @@ save_page(funnel_text_window_t *text _U_, void *data _U_)
 /* --- The window --- */
 
 /* The data of the listeners only tells them apart. */
-static char of_messages, of_frames;
+static char message_listener, frame_listener;
 
 static void
-closed(void *data _U_)
+on_window_closed(void *data _U_)
 {
-    remove_tap_listener(&of_messages);
-    remove_tap_listener(&of_frames);
+    remove_tap_listener(&message_listener);
+    remove_tap_listener(&frame_listener);
     reset(NULL);
     window.text = NULL;
     g_clear_pointer(&window.shown, g_free);
@@ -258,8 +258,8 @@ static void
 read_frames(const funnel_ops_t *ops)
 {
     ops->retap_packets(ops->ops_id);
-    window.lacks_start = window.text && window.frame == 0;
-    if (window.lacks_start)
+    window.missed_start = window.text && window.frame == 0;
+    if (window.missed_start)
         ops->redissect_packets(ops->ops_id);
     else if (window.text)
         draw(NULL);
@@ -269,7 +269,7 @@ static void
 open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
 {
     static const struct { const char *label; funnel_bt_cb_t click; } buttons[] = {
-        { "Next problem", next_trouble }, { "Show packets", its_packets }, { "Mask", mask }, { "Copy", copy }, { "Save HTML...", save_page },
+        { "Next problem", on_next_problem }, { "Show packets", on_show_packets }, { "Mask", on_mask }, { "Copy", on_copy }, { "Save HTML...", on_save_html },
     };
     const funnel_ops_t *ops = funnel_get_funnel_ops();
 
@@ -277,18 +277,18 @@ open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U
     if (window.text)
         ops->destroy_text_window(window.text);
     window.text = ops->new_text_window(ops->ops_id, TITLE);
-    window.chosen = 0;
-    ops->set_close_cb(window.text, closed, NULL);
+    window.selected = 0;
+    ops->set_close_cb(window.text, on_window_closed, NULL);
     for (size_t i = 0; i < array_length(buttons); i++) {
         funnel_bt_t *button = g_new0(funnel_bt_t, 1);
 
         *button = (funnel_bt_t){ .tw = window.text, .func = buttons[i].click, .free_fcn = g_free };
         ops->add_button(window.text, button, buttons[i].label);
     }
-    listen_to(KRAFT_TAP, &of_messages, NULL, count_messages, NULL);
-    listen_to("frame", &of_frames, reset, count_frame, draw);
-    kraft_watch();
-    show(NULL);
+    listen_to(KRAFT_TAP, &message_listener, NULL, on_kafka_frame, NULL);
+    listen_to("frame", &frame_listener, reset, on_any_frame, draw);
+    kraft_enable_postdissector();
+    show_report(NULL);
     if (has_capture)
         read_frames(ops);
 }
@@ -300,6 +300,6 @@ kraft_register_window(void)
         return;
     ext_menubar_add_entry(ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE), "&" TITLE, "Diagnose the Kafka traffic in this capture",
         open_window, NULL);
-    register_init_routine(file_opens);
-    register_cleanup_routine(file_closes);
+    register_init_routine(on_file_open);
+    register_cleanup_routine(on_file_close);
 }

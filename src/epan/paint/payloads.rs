@@ -89,7 +89,7 @@ impl Painter<'_> {
             if let Some(hf) = role.text(registered).filter(|hf| hf.is_requested()) {
                 self.whole_text(hf, tree, start, bytes);
             }
-            if self.packet.is_offered != 0 && role != PayloadRole::Header {
+            if self.packet.has_subdissectors != 0 && role != PayloadRole::Header {
                 self.offer(role, tree, start, bytes);
             }
         }
@@ -152,7 +152,7 @@ impl Painter<'_> {
         self.end_text();
         // SAFETY: as the caller promises. The topic is only used for a lookup. The name of a dissector is null, or ends with NUL.
         unsafe {
-            let format = sys::kraft_format_of(
+            let format = sys::kraft_find_subdissector(
                 self.packet,
                 self.text.as_ptr().cast(),
                 (role == PayloadRole::Key).into(),
@@ -169,7 +169,7 @@ impl Painter<'_> {
             };
             if !data.is_empty() {
                 let start = start + (bytes.len() - data.len()) as u32;
-                sys::kraft_offer(self.packet, format, self.tvb, start, data.len() as u32, tree);
+                sys::kraft_queue_subdissector(self.packet, format, self.tvb, start, data.len() as u32, tree);
             }
         }
     }

@@ -36,7 +36,7 @@ impl<'p> Painter<'p> {
             registered.partition_id,
             registered.group_id,
         ];
-        let kafka = builtin_fields().filter(|kafka| self.packet.is_kafka_wanted != 0 || kafka.is_printed());
+        let kafka = builtin_fields().filter(|kafka| self.packet.needs_builtin_fields != 0 || kafka.is_printed());
         if kafka.is_none() && !self.visible && !names.iter().any(|name| name.is_referenced()) {
             return;
         }
