@@ -1,27 +1,29 @@
-//! Reads the dates and the names of a certificate (RFC 5280), which is readable up to TLS 1.2.
+//! Parses the validity period and the host names of an X.509 certificate (RFC 5280). Up to TLS 1.2, certificates are
+//! sent in plaintext.
 //!
-//! Three fields are needed, and no signature is checked. A library would reject certificates that Java and OpenSSL accept, and it
-//! is the odd certificate that must be explained. So this reads the few structures on the way, and skips everything else.
+//! Only three fields are needed, and no signature is verified. A library would reject certificates that Java and OpenSSL
+//! accept, and it is the unusual certificate that has to be explained. So this module parses the few structures on the
+//! way to those fields, and skips everything else.
 
 use std::ops::Range;
 
 use time::{Date, Month, Time};
 
-/// What a certificate says of itself.
+/// The fields of an X.509 certificate that can explain a failed handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
-    /// When it is valid, in seconds since the epoch.
+    /// `notBefore` to `notAfter`, in seconds since the Unix epoch.
     pub validity: Range<i64>,
-    /// The DNS names that it is for. Only the first few are kept.
+    /// The first 50 DNS names among the subject alternative names.
     pub names: Vec<Box<str>>,
 }
 
-/// The maximum number of names.
+/// The maximum length of [`Certificate::names`].
 const MAX_NAMES: usize = 50;
 
-/// The tags of the structures that are read.
+/// The DER tags of the structures that are parsed.
 mod tag {
-    pub(crate) const OCTETS: u8 = 0x04;
+    pub(crate) const OCTET_STRING: u8 = 0x04;
     pub(crate) const OBJECT_ID: u8 = 0x06;
     pub(crate) const UTC_TIME: u8 = 0x17;
     pub(crate) const GENERALIZED_TIME: u8 = 0x18;
@@ -31,114 +33,124 @@ mod tag {
     pub(crate) const DNS_NAME: u8 = 0x82;
 }
 
-/// The id of the extension *subject alternative name*, 2.5.29.17.
-const ALTERNATIVE_NAMES: &[u8] = &[0x55, 0x1d, 0x11];
+/// The object id of the `subjectAltName` extension, 2.5.29.17.
+const SUBJECT_ALT_NAME: &[u8] = &[0x55, 0x1d, 0x11];
 
 impl Certificate {
-    /// Reads a certificate. `None` if it has no dates.
+    /// Parses a DER-encoded certificate. Returns `None` if its validity period is missing or malformed.
     pub(crate) fn parse(der: &[u8]) -> Option<Certificate> {
-        let mut body = DerReader(der).inside(tag::SEQUENCE)?.inside(tag::SEQUENCE)?;
-        if body.0.first() == Some(&tag::VERSION) {
-            body.next();
+        let mut certificate = DerReader(der).enter(tag::SEQUENCE)?;
+        let mut fields = certificate.enter(tag::SEQUENCE)?;
+        if fields.0.first() == Some(&tag::VERSION) {
+            fields.next();
         }
-        // The serial number, the algorithm of the signature, and the issuer.
-        let mut dates = DerReader(body.nth(3).filter(|(tag, _)| *tag == tag::SEQUENCE)?.1);
-        let valid = seconds(dates.next()?)?..seconds(dates.next()?)?;
-        let extensions = body
-            .find(|(tag, _)| *tag == tag::EXTENSIONS)
-            .map(|(_, extensions)| extensions);
-        let names = extensions.and_then(alternative_names).unwrap_or_default();
-        Some(Certificate { validity: valid, names })
+        let _serial_number = fields.next()?;
+        let _signature_algorithm = fields.next()?;
+        let _issuer = fields.next()?;
+
+        let mut validity = fields.enter(tag::SEQUENCE)?;
+        let not_before = parse_time(validity.next()?)?;
+        let not_after = parse_time(validity.next()?)?;
+
+        let extensions = fields.find(|field| field.tag == tag::EXTENSIONS);
+        let names = extensions.and_then(|extensions| parse_alt_names(extensions.content));
+        Some(Certificate { validity: not_before..not_after, names: names.unwrap_or_default() })
     }
 
-    /// Whether it is for this host. Names of certificates may begin with `*`, which stands for one label (RFC 6125).
+    /// Whether one of the names matches `host`. A leading `*` stands for exactly one label (RFC 6125).
     pub(crate) fn matches_host(&self, host: &str) -> bool {
-        let is_one = |name: &str| match name.strip_prefix("*.") {
-            Some(domain) => host
-                .split_once('.')
-                .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
+        self.names.iter().any(|name| match name.strip_prefix("*.") {
+            Some(domain) => host.split_once('.').is_some_and(|(_, host_domain)| host_domain.eq_ignore_ascii_case(domain)),
             None => name.eq_ignore_ascii_case(host),
-        };
-        self.names.iter().any(|name| is_one(name))
+        })
     }
 }
 
-fn alternative_names(extensions: &[u8]) -> Option<Vec<Box<str>>> {
-    let is_wanted = |(_, extension): &(u8, &[u8])| {
-        DerReader(extension)
-            .next()
-            .is_some_and(|id| id == (tag::OBJECT_ID, ALTERNATIVE_NAMES))
-    };
-    let (_, extension) = DerReader(extensions).inside(tag::SEQUENCE)?.find(is_wanted)?;
-    let (_, value) = DerReader(extension).find(|(tag, _)| *tag == tag::OCTETS)?;
-    let names = DerReader(value)
-        .inside(tag::SEQUENCE)?
-        .filter(|(tag, _)| *tag == tag::DNS_NAME);
-    Some(
-        names
-            .filter_map(|(_, name)| parse_host_name(name))
-            .take(MAX_NAMES)
-            .collect(),
-    )
+/// The DNS names in the `subjectAltName` extension. Returns `None` if there is no such extension.
+fn parse_alt_names(extensions: &[u8]) -> Option<Vec<Box<str>>> {
+    let mut extensions = DerReader(extensions).enter(tag::SEQUENCE)?;
+    let extension = extensions.find(|extension| {
+        let id = DerReader(extension.content).next();
+        id.is_some_and(|id| id.tag == tag::OBJECT_ID && id.content == SUBJECT_ALT_NAME)
+    })?;
+    let value = DerReader(extension.content).find(|field| field.tag == tag::OCTET_STRING)?;
+
+    let names = DerReader(value.content)
+        .enter(tag::SEQUENCE)?
+        .filter(|name| name.tag == tag::DNS_NAME)
+        .filter_map(|name| parse_host_name(name.content))
+        .take(MAX_NAMES)
+        .collect();
+    Some(names)
 }
 
-/// A host name, if these bytes can be one. It goes into texts, so nothing else may be in it.
+/// Converts bytes to a host name. Returns `None` for a wrong length or for any character that a host name cannot
+/// contain, because the name is shown to the user.
 pub(crate) fn parse_host_name(bytes: &[u8]) -> Option<Box<str>> {
-    const MAX_NAME: usize = 253;
+    const MAX_LENGTH: usize = 253;
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_*".contains(byte);
-    let is_name = (1..=MAX_NAME).contains(&bytes.len()) && bytes.iter().all(is_allowed);
-    is_name.then(|| String::from_utf8_lossy(bytes).into())
+    if bytes.is_empty() || bytes.len() > MAX_LENGTH || !bytes.iter().all(is_allowed) {
+        return None;
+    }
+    Some(String::from_utf8_lossy(bytes).into())
 }
 
-/// `YYMMDDhhmmssZ`, or with all four digits of the year.
-fn seconds((kind, text): (u8, &[u8])) -> Option<i64> {
-    let text = std::str::from_utf8(text).ok()?;
-    let (year, rest) = match kind {
+/// Parses `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ` into seconds since the Unix epoch.
+fn parse_time(value: DerValue) -> Option<i64> {
+    let text = std::str::from_utf8(value.content).ok()?;
+    let (year, rest) = match value.tag {
         tag::UTC_TIME => {
             let year: i32 = text.get(..2)?.parse().ok()?;
-            (if year < 50 { 2000 + year } else { 1900 + year }, text.get(2..)?)
+            let century = if year < 50 { 2000 } else { 1900 };
+            (century + year, text.get(2..)?)
         }
         tag::GENERALIZED_TIME => (text.get(..4)?.parse().ok()?, text.get(4..)?),
         _ => return None,
     };
-    let part = |at: usize| rest.get(at..at + 2)?.parse::<u8>().ok();
-    let date = Date::from_calendar_date(year, Month::try_from(part(0)?).ok()?, part(2)?).ok()?;
-    let time = Time::from_hms(part(4)?, part(6)?, part(8)?).ok()?;
+
+    let two_digits = |offset: usize| rest.get(offset..offset + 2)?.parse::<u8>().ok();
+    let month = Month::try_from(two_digits(0)?).ok()?;
+    let date = Date::from_calendar_date(year, month, two_digits(2)?).ok()?;
+    let time = Time::from_hms(two_digits(4)?, two_digits(6)?, two_digits(8)?).ok()?;
     Some(date.with_time(time).assume_utc().unix_timestamp())
 }
 
-/// The values in a structure, each with its tag (X.690).
+/// A DER value, without its length.
+#[derive(Clone, Copy)]
+struct DerValue<'a> {
+    tag: u8,
+    content: &'a [u8],
+}
+
+/// Iterates over consecutive DER values (X.690). The iteration ends at the first malformed one.
 struct DerReader<'a>(&'a [u8]);
 
 impl<'a> DerReader<'a> {
-    /// The values inside the next one, if that has this tag.
-    fn inside(&mut self, tag: u8) -> Option<DerReader<'a>> {
-        self.next()
-            .filter(|(found, _)| *found == tag)
-            .map(|(_, inside)| DerReader(inside))
+    /// Consumes the next value and returns a reader for its content. Returns `None` if it has another tag.
+    fn enter(&mut self, tag: u8) -> Option<DerReader<'a>> {
+        let value = self.next()?;
+        if value.tag == tag { Some(DerReader(value.content)) } else { None }
     }
 }
 
 impl<'a> Iterator for DerReader<'a> {
-    type Item = (u8, &'a [u8]);
+    type Item = DerValue<'a>;
 
-    fn next(&mut self) -> Option<Self::Item> {
-        let (&[tag, first], rest) = self.0.split_first_chunk()?;
-        // Up to 127, the length is in one byte. Otherwise, that byte is the number of bytes that follow.
-        let (length, rest) = match first {
-            0..=0x7f => (usize::from(first), rest),
+    fn next(&mut self) -> Option<DerValue<'a>> {
+        let (&[tag, length_byte], rest) = self.0.split_first_chunk()?;
+        // A length up to 127 fits into one byte. Otherwise, that byte holds the number of length bytes that follow.
+        let (length, rest) = match length_byte {
+            0..=0x7f => (usize::from(length_byte), rest),
             0x81..=0x83 => {
-                let (length, rest) = rest.split_at_checked(usize::from(first - 0x80))?;
-                (
-                    length.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)),
-                    rest,
-                )
+                let (bytes, rest) = rest.split_at_checked(usize::from(length_byte - 0x80))?;
+                let length = bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte));
+                (length, rest)
             }
             _ => return None,
         };
-        let (value, rest) = rest.split_at_checked(length)?;
+        let (content, rest) = rest.split_at_checked(length)?;
         self.0 = rest;
-        Some((tag, value))
+        Some(DerValue { tag, content })
     }
 }
 
@@ -157,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_and_names_are_read() {
+    fn parses_validity_and_names() {
         let certificate = Certificate::parse(&expired()).expect("a certificate");
         assert_eq!(certificate.validity, 1_735_689_600..1_767_225_601);
         assert_eq!(
@@ -177,13 +189,13 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_certificate_is_no_trouble() {
-        let whole = expired();
-        for end in 0..whole.len() {
-            assert_eq!(Certificate::parse(&whole[..end]), None);
+    fn a_damaged_certificate_is_parsed_safely() {
+        let der = expired();
+        for end in 0..der.len() {
+            assert_eq!(Certificate::parse(&der[..end]), None);
         }
-        for at in 0..whole.len() {
-            let mut damaged = whole.clone();
+        for at in 0..der.len() {
+            let mut damaged = der.clone();
             damaged[at] ^= 0xff;
             let names = Certificate::parse(&damaged)
                 .map(|certificate| certificate.names)
@@ -193,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn only_host_names_are_names() {
+    fn rejects_invalid_host_names() {
         let names = [&b"b1.example.test"[..], b"", b"a b", b"a\n", &[b'a'; 254]];
         assert_eq!(
             names.map(|name| parse_host_name(name).is_some()),

@@ -1,7 +1,7 @@
-//! Requests that wait for their response.
+//! Matches responses to requests.
 //!
-//! On each connection, Kafka identifies a response only by its correlation id. A server answers in order. If several requests
-//! with the same id wait, the response belongs to the first of them that was not skipped.
+//! Within a connection, Kafka identifies a response only by its correlation id, and a server responds in request order.
+//! If several pending requests have the same id, the response belongs to the first one that the server has not skipped.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::bytes::pdu::PduId;
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::schema::messages::{JOIN_GROUP_REQUEST, SYNC_GROUP_REQUEST};
 
-/// The first bytes of an incomplete correlation id.
+/// The first bytes of a correlation id, from a response that ends inside the id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CorrelationIdPrefix {
     bytes: [u8; 3],
@@ -17,187 +17,193 @@ pub(crate) struct CorrelationIdPrefix {
 }
 
 impl CorrelationIdPrefix {
-    /// Takes the bytes of an incomplete correlation id. The result is empty if the id is complete.
+    /// Stores up to three bytes. With four or more the id is complete, and the prefix is empty.
     pub(crate) fn new(bytes: &[u8]) -> CorrelationIdPrefix {
-        let mut beginning = CorrelationIdPrefix::default();
-        if let Some(there) = beginning.bytes.get_mut(..bytes.len()) {
-            there.copy_from_slice(bytes);
-            beginning.len = bytes.len() as u8;
+        let mut prefix = CorrelationIdPrefix::default();
+        if let Some(destination) = prefix.bytes.get_mut(..bytes.len()) {
+            destination.copy_from_slice(bytes);
+            prefix.len = bytes.len() as u8;
         }
-        beginning
+        prefix
     }
 
-    /// Whether this correlation id starts with these bytes.
+    /// Whether `correlation_id` starts with this prefix. An empty prefix matches nothing.
     fn matches(self, correlation_id: i32) -> bool {
-        self.len > 0
-            && correlation_id
-                .to_be_bytes()
-                .starts_with(&self.bytes[..usize::from(self.len)])
+        let prefix = &self.bytes[..usize::from(self.len)];
+        !prefix.is_empty() && correlation_id.to_be_bytes().starts_with(prefix)
     }
 }
 
-/// A request that waits for its response.
+/// A request and the data that is needed to interpret its response.
 #[derive(Clone, Debug)]
 pub(crate) struct Exchange<F> {
-    /// The request.
+    /// The PDU of the request.
     pub(crate) request: PduId,
-    /// API key and version.
+    /// The API key and version.
     pub(crate) api: (i16, i16),
-    /// When it was sent.
+    /// When the request was sent.
     pub(crate) sent_at: Timestamp,
-    /// Its size in bytes.
+    /// The size of the request in bytes.
     pub(crate) length: u32,
-    /// What it asks for, as far as the response does not repeat it.
+    /// The content of the request, as far as the response does not repeat it.
     pub(crate) fact: F,
 }
 
 impl<F> Exchange<F> {
-    /// Whether a coordinator answers it only when all members of a group have come.
+    /// Whether the group coordinator delays the response until all members have joined (JoinGroup, SyncGroup).
     pub(crate) fn waits_for_group(&self) -> bool {
-        [JOIN_GROUP_REQUEST.key, SYNC_GROUP_REQUEST.key].contains(&self.api.0)
+        let (key, _) = self.api;
+        key == JOIN_GROUP_REQUEST.key || key == SYNC_GROUP_REQUEST.key
     }
 }
 
-/// The last call of a connection that was answered.
+/// The last response on a connection that matched a request.
 #[derive(Clone, Copy, Debug)]
 struct LastResponse {
     correlation_id: i32,
-    /// The newest request that was answered, and the last response.
-    request: PduId,
+    /// The newest request that has a response. After an out-of-order response, that is not the request of `response`.
+    newest_request: PduId,
     response: PduId,
     time: Timestamp,
 }
 
-/// The calls of a connection.
+/// The requests on one connection that have no response yet.
 #[derive(Debug)]
 pub(crate) struct InFlightRequests<F> {
-    /// By correlation id, then in the order of the capture.
+    /// Sorted by correlation id, then in capture order.
     pending: BTreeMap<(i32, PduId), Exchange<F>>,
     last_response: Option<LastResponse>,
 }
 
 impl<F> Default for InFlightRequests<F> {
     fn default() -> Self {
-        InFlightRequests {
-            pending: BTreeMap::new(),
-            last_response: None,
-        }
+        InFlightRequests { pending: BTreeMap::new(), last_response: None }
     }
 }
 
 impl<F> InFlightRequests<F> {
-    /// Adds a request.
-    pub(crate) fn add_request(&mut self, correlation_id: i32, call: Exchange<F>) {
-        self.pending.insert((correlation_id, call.request), call);
+    /// Adds a request that expects a response.
+    pub(crate) fn add_request(&mut self, correlation_id: i32, exchange: Exchange<F>) {
+        self.pending.insert((correlation_id, exchange.request), exchange);
     }
 
-    /// The requests with this correlation id, from a request on.
-    fn with_id(&self, id: i32, from: PduId) -> impl DoubleEndedIterator<Item = PduId> {
-        self.pending
-            .range((id, from)..=(id, PduId(u32::MAX)))
-            .map(|((_, request), _)| *request)
+    /// The pending requests with this correlation id, in capture order, starting at `first`.
+    fn with_id(&self, correlation_id: i32, first: PduId) -> impl DoubleEndedIterator<Item = PduId> {
+        let keys = (correlation_id, first)..=(correlation_id, PduId(u32::MAX));
+        self.pending.range(keys).map(|((_, request), _)| *request)
     }
 
-    /// Whether a request with this correlation id waits.
+    /// Whether a request with this correlation id is pending.
     pub(crate) fn contains(&self, correlation_id: i32) -> bool {
         self.with_id(correlation_id, PduId(0)).next().is_some()
     }
 
-    /// Removes the call that a response answers.
-    pub(crate) fn match_response(
-        &mut self,
-        correlation_id: i32,
-        response: PduId,
-        time: Timestamp,
-    ) -> Option<Exchange<F>> {
-        let last = self.last_response.map_or(PduId(0), |last| last.request);
-        let is_next = |(id, request): &(i32, PduId)| *id == correlation_id && *request >= last;
-        let call = match self.pending.first_entry().filter(|first| is_next(first.key())) {
-            Some(first) => first.remove(),
-            None => {
-                // A server answers in order, so requests before the last answered one get no response any more.
-                let skipped = || self.with_id(correlation_id, PduId(0)).next_back();
-                let request = self.with_id(correlation_id, last).next().or_else(skipped)?;
-                self.pending.remove(&(correlation_id, request))?
-            }
-        };
+    /// Removes and returns the request that a response belongs to. Returns `None` if no pending request has its id.
+    pub(crate) fn match_response(&mut self, correlation_id: i32, response: PduId, time: Timestamp) -> Option<Exchange<F>> {
+        let newest_request = self.last_response.map_or(PduId(0), |last| last.newest_request);
+        let exchange = self.remove_request(correlation_id, newest_request)?;
         self.last_response = Some(LastResponse {
             correlation_id,
-            request: last.max(call.request),
+            newest_request: newest_request.max(exchange.request),
             response,
             time,
         });
-        Some(call)
+        Some(exchange)
     }
 
-    /// The request of a response that ends within its correlation id: the only one that waits, if its id starts with the same bytes.
-    /// It keeps waiting, because the complete response may still follow.
-    pub(crate) fn match_partial_response(&self, beginning: CorrelationIdPrefix) -> Option<PduId> {
-        let ((id, request), _) = self.pending.first_key_value().filter(|_| self.len() == 1)?;
-        beginning.matches(*id).then_some(*request)
+    /// Removes the first request with this correlation id from `first` on, or else the last one before `first`.
+    fn remove_request(&mut self, correlation_id: i32, first: PduId) -> Option<Exchange<F>> {
+        // Fast path: nearly always, the response belongs to the first entry.
+        let entry = self.pending.first_entry()?;
+        let (entry_id, entry_request) = *entry.key();
+        if entry_id == correlation_id && entry_request >= first {
+            return Some(entry.remove());
+        }
+
+        // A server responds in order, so the requests before `first` normally get no response any more.
+        let request = match self.with_id(correlation_id, first).next() {
+            Some(request) => request,
+            None => self.with_id(correlation_id, PduId(0)).next_back()?,
+        };
+        self.pending.remove(&(correlation_id, request))
     }
 
-    /// The call that the server has to answer next. Clients count their correlation ids upwards.
+    /// The request of a response that ends inside its correlation id. Returns `None` unless exactly one request is
+    /// pending and its id starts with `prefix`. The request stays pending, because the complete response may follow.
+    pub(crate) fn match_partial_response(&self, prefix: CorrelationIdPrefix) -> Option<PduId> {
+        let (&(correlation_id, request), _) = self.pending.first_key_value()?;
+        if self.len() == 1 && prefix.matches(correlation_id) { Some(request) } else { None }
+    }
+
+    /// The request that the server has to respond to next, given that clients count correlation ids upwards. Returns
+    /// `None` if no request is pending, apart from skipped ones and duplicates.
     pub(crate) fn next_expected(&self) -> Option<&Exchange<F>> {
         let Some(last) = self.last_response else {
             return self.pending.values().next();
         };
-        let later = self.pending.range((last.correlation_id, PduId(u32::MAX))..).next();
-        // A capture of several interfaces may have copies of requests that were answered.
-        let again = || {
-            self.pending
-                .last_key_value()
-                .filter(|((_, request), _)| *request > last.response)
+
+        let mut higher_ids = self.pending.range((last.correlation_id, PduId(u32::MAX))..);
+        let next = match higher_ids.next() {
+            Some((_, exchange)) => exchange,
+            None => {
+                // A capture on several interfaces may contain duplicates of requests that already have a response.
+                let (_, exchange) = self.pending.last_key_value()?;
+                if exchange.request <= last.response {
+                    return None;
+                }
+                exchange
+            }
         };
-        later
-            .or_else(again)
-            .map(|(_, call)| call)
-            .filter(|call| call.request >= last.request)
+        if next.request >= last.newest_request { Some(next) } else { None }
     }
 
-    /// How long the connection was silent before a call; no time if nothing was answered before.
-    pub(crate) fn idle_time_before(&self, call: &Exchange<F>) -> TimeDelta {
-        self.last_response
-            .map_or(TimeDelta::ZERO, |last| (call.sent_at - last.time).max(TimeDelta::ZERO))
+    /// The time from the last response to the request of `exchange`. Zero if there was no response before it.
+    pub(crate) fn idle_time_before(&self, exchange: &Exchange<F>) -> TimeDelta {
+        match self.last_response {
+            Some(last) => (exchange.sent_at - last.time).max(TimeDelta::ZERO),
+            None => TimeDelta::ZERO,
+        }
     }
 
-    /// Whether any call was answered.
+    /// Whether any response has matched a request.
     pub(crate) fn has_seen_response(&self) -> bool {
         self.last_response.is_some()
     }
 
-    /// The number of calls that wait.
+    /// The number of pending requests.
     pub(crate) fn len(&self) -> usize {
         self.pending.len()
     }
 
-    /// Whether none waits.
+    /// Whether no request is pending.
     pub(crate) fn is_empty(&self) -> bool {
         self.pending.is_empty()
     }
 
-    /// The requests that wait.
+    /// The PDUs of the pending requests, sorted by correlation id.
     pub(crate) fn requests(&self) -> impl Iterator<Item = PduId> {
         self.pending.keys().map(|(_, request)| *request)
     }
 
-    /// Keeps only the [next](Calls::next) call and the `most` newest ones. Returns the number of others that could still be answered.
-    pub(crate) fn evict_oldest(&mut self, most: usize) -> usize {
-        let Some(surplus) = self.len().checked_sub(most).filter(|surplus| *surplus > 0) else {
+    /// Evicts all but the `keep` newest requests and the [next expected](InFlightRequests::next_expected) one. Returns
+    /// the number of evicted requests that could still have received a response.
+    pub(crate) fn evict_oldest(&mut self, keep: usize) -> usize {
+        if self.len() <= keep {
             return 0;
-        };
+        }
+        let surplus = self.len() - keep;
         let mut requests: Vec<PduId> = self.requests().collect();
         let (older, oldest_kept, _) = requests.select_nth_unstable(surplus);
-        let next = self.next_expected().map(|call| call.request);
-        self.pending
-            .retain(|(_, request), _| request >= oldest_kept || Some(*request) == next);
-        older
-            .iter()
-            .filter(|request| next.is_some_and(|next| **request > next))
-            .count()
+
+        let next = self.next_expected().map(|exchange| exchange.request);
+        self.pending.retain(|(_, request), _| request >= oldest_kept || Some(*request) == next);
+        match next {
+            Some(next) => older.iter().filter(|request| **request > next).count(),
+            None => 0,
+        }
     }
 
-    /// Frees what an empty list keeps for the next call.
+    /// Frees the node that an empty map keeps for the next request.
     pub(crate) fn shrink(&mut self) {
         if self.is_empty() {
             self.pending = BTreeMap::new();
@@ -209,52 +215,54 @@ impl<F> InFlightRequests<F> {
 mod tests {
     use super::*;
 
-    /// Plays requests (positive ids) and responses (negative ids). Returns the place of the request of each response, and of the call
-    /// that is next.
-    fn paired(ids: &[i32]) -> (Vec<Option<u32>>, Option<u32>) {
-        let mut calls = InFlightRequests::default();
-        let mut paired = Vec::new();
+    struct Matches {
+        /// For each response, the index of its request.
+        requests: Vec<Option<u32>>,
+        /// The index of the request whose response is expected next.
+        next_expected: Option<u32>,
+    }
+
+    /// Replays requests (positive correlation ids) and responses (negated ids).
+    fn replay(ids: &[i32]) -> Matches {
+        let mut in_flight = InFlightRequests::default();
+        let mut requests = Vec::new();
         let time = Timestamp(0);
-        for (pdu, id) in (0..).map(PduId).zip(ids) {
-            match *id > 0 {
-                true => calls.add_request(
-                    *id,
-                    Exchange {
-                        request: pdu,
-                        api: (0, 0),
-                        sent_at: time,
-                        length: 0,
-                        fact: (),
-                    },
-                ),
-                false => paired.push(calls.match_response(-id, pdu, time).map(|call| call.request.0)),
+        for (index, &id) in ids.iter().enumerate() {
+            let pdu = PduId(index as u32);
+            if id > 0 {
+                in_flight.add_request(id, Exchange { request: pdu, api: (0, 0), sent_at: time, length: 0, fact: () });
+            } else {
+                let exchange = in_flight.match_response(-id, pdu, time);
+                requests.push(exchange.map(|exchange| exchange.request.0));
             }
         }
-        (paired, calls.next_expected().map(|call| call.request.0))
+        let next_expected = in_flight.next_expected().map(|exchange| exchange.request.0);
+        Matches { requests, next_expected }
     }
 
     #[test]
-    fn a_response_belongs_to_the_request_with_its_id() {
-        assert_eq!(
-            paired(&[1, 2, -2, -1, -1, -3]),
-            (vec![Some(1), Some(0), None, None], None)
-        );
+    fn a_response_matches_the_request_with_its_id() {
+        let matches = replay(&[1, 2, -2, -1, -1, -3]);
+        assert_eq!(matches.requests, [Some(1), Some(0), None, None]);
+        assert_eq!(matches.next_expected, None);
     }
 
     #[test]
-    fn an_id_that_is_outstanding_twice_is_answered_in_order() {
-        assert_eq!(paired(&[7, 7, -7, -7, -7]).0, [Some(0), Some(1), None]);
+    fn requests_with_the_same_id_match_in_order() {
+        assert_eq!(replay(&[7, 7, -7, -7, -7]).requests, [Some(0), Some(1), None]);
     }
 
     #[test]
-    fn a_request_that_was_skipped_does_not_take_a_later_response() {
-        assert_eq!(paired(&[7, 8, -8, 7, -7]), (vec![Some(1), Some(3)], None));
+    fn a_skipped_request_does_not_match_a_later_response() {
+        let matches = replay(&[7, 8, -8, 7, -7]);
+        assert_eq!(matches.requests, [Some(1), Some(3)]);
+        assert_eq!(matches.next_expected, None);
     }
 
     #[test]
-    fn the_next_call_is_neither_skipped_nor_a_copy() {
-        assert_eq!(paired(&[1, 2, 3, 4, -2]).1, Some(2));
-        assert_eq!(paired(&[1, 1, -1]).1, None);
-        assert_eq!(paired(&[1, -1, 1]).1, Some(2));
+    fn the_next_expected_request_is_neither_skipped_nor_a_duplicate() {
+        assert_eq!(replay(&[1, 2, 3, 4, -2]).next_expected, Some(2));
+        assert_eq!(replay(&[1, 1, -1]).next_expected, None);
+        assert_eq!(replay(&[1, -1, 1]).next_expected, Some(2));
     }
 }

@@ -1,47 +1,61 @@
-//! Whether a name server knows the name of a host (RFC 1035, 4.1).
+//! Parses DNS responses, to learn whether a host name resolves (RFC 1035, section 4.1).
 
-/// The length of the header of a DNS message.
-const HEADER: usize = 12;
-/// The name does not exist (NXDOMAIN).
-const NAME_ERROR: u8 = 3;
-/// The types of questions for an address: A and AAAA.
-const ADDRESS: [[u8; 2]; 2] = [[0, 1], [0, 28]];
+/// The length of the DNS header in bytes.
+const HEADER_LENGTH: usize = 12;
 
-/// What a name server says of a host.
+/// The response code for success.
+const NOERROR: u8 = 0;
+/// The response code for a name that does not exist.
+const NXDOMAIN: u8 = 3;
+
+/// The query types for an address: A and AAAA.
+const ADDRESS_QUERY_TYPES: [[u8; 2]; 2] = [[0, 1], [0, 28]];
+
+/// The result of an address query.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct DnsResponse {
-    /// The name, in lower case.
+    /// The queried name, in lower case.
     pub(crate) name: Vec<u8>,
-    /// Whether it has an address. If not, the name does not exist.
+    /// True if the name has an address, false for NXDOMAIN.
     pub(crate) exists: bool,
 }
 
 impl DnsResponse {
-    /// Reads a response that has an address, or says that the name does not exist.
+    /// Parses the response to an A or AAAA query. Returns `None` for other or truncated messages, and for a response
+    /// that has neither a record nor NXDOMAIN.
     pub(crate) fn parse(message: &[u8]) -> Option<DnsResponse> {
-        let (header, mut rest) = message.split_first_chunk::<HEADER>()?;
+        let (header, mut rest) = message.split_first_chunk::<HEADER_LENGTH>()?;
         let is_response = header[2] & 0x80 != 0;
-        let has_answers = header[6..8] != [0, 0];
-        let exists = match header[3] & 0x0f {
-            0 if is_response && has_answers => true,
-            NAME_ERROR if is_response => false,
+        if !is_response {
+            return None;
+        }
+        let response_code = header[3] & 0x0f;
+        let has_records = header[6..8] != [0, 0];
+        let exists = match response_code {
+            NOERROR if has_records => true,
+            NXDOMAIN => false,
             _ => return None,
         };
+
         let mut name = Vec::new();
         loop {
-            let (length, after) = rest.split_first()?;
-            let (label, after) = after.split_at_checked(usize::from(*length))?;
+            let (length, after_length) = rest.split_first()?;
+            let (label, after_label) = after_length.split_at_checked(usize::from(*length))?;
+            rest = after_label;
             if label.is_empty() {
-                return ADDRESS
-                    .contains(after.first_chunk()?)
-                    .then_some(DnsResponse { name, exists });
+                break;
             }
             if !name.is_empty() {
                 name.push(b'.');
             }
             name.extend(label.iter().map(u8::to_ascii_lowercase));
-            rest = after;
         }
+
+        let query_type = rest.first_chunk()?;
+        if !ADDRESS_QUERY_TYPES.contains(query_type) {
+            return None;
+        }
+        Some(DnsResponse { name, exists })
     }
 }
 
@@ -49,40 +63,26 @@ impl DnsResponse {
 mod tests {
     use super::*;
 
-    fn message(flags: [u8; 2], question: &[u8]) -> Vec<u8> {
-        [
-            &[0, 7, flags[0], flags[1], 0, 1, 0, 1, 0, 0, 0, 0],
-            question,
-            &[0, 1, 0, 1],
-        ]
-        .concat()
+    const NAME: &[u8] = b"\x07Kafka-1\x08internal\0";
+
+    fn message(flags: [u8; 2], name: &[u8]) -> Vec<u8> {
+        let header = [0, 7, flags[0], flags[1], 0, 1, 0, 1, 0, 0, 0, 0];
+        [&header, name, &[0, 1, 0, 1]].concat()
     }
 
     #[test]
-    fn only_a_response_says_that_a_name_does_not_exist() {
-        let question = b"\x07Kafka-1\x08internal\0";
-        let answer = |exists| {
-            Some(DnsResponse {
-                name: b"kafka-1.internal".to_vec(),
-                exists,
-            })
-        };
-        assert_eq!(DnsResponse::parse(&message([0x81, 0x83], question)), answer(false));
-        assert_eq!(DnsResponse::parse(&message([0x81, 0x80], question)), answer(true));
-        assert_eq!(
-            DnsResponse::parse(&message([0x01, 0x03], question)),
-            None,
-            "that is a question"
-        );
-        assert_eq!(
-            DnsResponse::parse(&message([0x81, 0x83], b"\x01a\0\0\x0c")),
-            None,
-            "it asks for no address"
-        );
-        let whole = message([0x81, 0x83], question);
-        assert!(
-            (0..HEADER + question.len()).all(|end| DnsResponse::parse(&whole[..end]).is_none()),
-            "it is cut off"
-        );
+    fn parses_only_complete_responses_to_address_queries() {
+        let expected = |exists| Some(DnsResponse { name: b"kafka-1.internal".to_vec(), exists });
+        let nxdomain = message([0x81, 0x83], NAME);
+        assert_eq!(DnsResponse::parse(&nxdomain), expected(false));
+        assert_eq!(DnsResponse::parse(&message([0x81, 0x80], NAME)), expected(true));
+
+        let query = message([0x01, 0x03], NAME);
+        assert_eq!(DnsResponse::parse(&query), None);
+        let pointer_response = message([0x81, 0x83], b"\x01a\0\0\x0c");
+        assert_eq!(DnsResponse::parse(&pointer_response), None);
+        for end in 0..HEADER_LENGTH + NAME.len() {
+            assert_eq!(DnsResponse::parse(&nxdomain[..end]), None, "truncated to {end} bytes");
+        }
     }
 }

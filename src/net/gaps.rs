@@ -1,98 +1,136 @@
-//! What the capture lacks of a connection: packets, their ends, or a whole direction.
+//! Detects what the capture is missing of a connection: packets, the ends of packets, or a whole direction.
 //!
-//! A hole in the sequence numbers has one of two causes. If the network has lost a segment, TCP sends it again. If only the capture has, the
-//! receiver acknowledges it all the same.
+//! A hole in the sequence numbers has one of two causes. If the network lost the segment, TCP retransmits it. If only
+//! the capture lost it, the receiver acknowledges it all the same.
 
 use super::recognize::Side;
 use super::tcp::{TcpFrame, seen};
 
-/// What is known of the gaps in one connection.
+/// The holes in one side's sequence numbers that are neither filled nor acknowledged yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct OpenHoles {
+    count: u32,
+    /// The number of bytes that the side had sent when the last hole appeared.
+    sent: u32,
+}
+
+/// The gaps in the capture of one connection. Arrays are indexed by [`Side`].
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CaptureGaps {
-    /// For each side with holes that are neither filled nor acknowledged: their number, and how many bytes it had sent at the last one.
-    open_holes: [Option<(u32, u32)>; 2],
-    /// The number of holes that were acknowledged.
+    open_holes: [Option<OpenHoles>; 2],
     acknowledged_holes: u32,
-    /// For each side, whether more of it is acknowledged than was captured. Behind its last message, nothing else shows a hole.
+    /// Whether more of a side's data was acknowledged than captured. After the side's last message, nothing else
+    /// reveals a hole.
     has_unseen_acked_data: [bool; 2],
     /// Whether there was a hole since the last response.
     has_recent_gap: bool,
-    /// Whether a snap length has cut segments.
+    /// Whether a snap length has truncated segments.
     pub(crate) is_truncated: bool,
-    /// Whether TCP has told anything of it.
+    /// Whether TCP's analysis has reported any frame of the connection.
     pub(crate) has_frames: bool,
-    /// Whether any segment of each side was captured.
+    /// Whether any segment of a side was captured.
     pub(crate) captured_sides: [bool; 2],
-    /// The first number that was acknowledged, and whether a side has shown since that it hears the other one.
+    /// The first acknowledgment number on the connection.
     first_ack: Option<u32>,
+    /// Whether a side is known to receive from its peer: the handshake completed, or the acknowledgment number changed.
     peer_responds: bool,
 }
 
 impl CaptureGaps {
-    /// Looks at a frame.
+    /// Processes a TCP frame.
     pub(crate) fn on_frame(&mut self, frame: &TcpFrame) {
-        let own = frame.sender as usize;
-        let other = frame.sender.other() as usize;
+        self.has_frames = true;
         self.has_recent_gap |= frame.seq_analysis.follows_gap();
-        (self.has_frames, self.captured_sides[own]) = (true, true);
-        self.captured_sides[other] |= frame.sent[other].is_some() || frame.has(seen::SYN) && frame.has(seen::SYN_ACK);
-        let has_shaken_hands = frame.has(seen::SYN | seen::SYN_ACK) && frame.has(seen::DATA);
-        self.peer_responds |= has_shaken_hands
-            || frame
-                .last_ack
-                .is_some_and(|now| *self.first_ack.get_or_insert(now) != now);
+        self.update_directions(frame);
+        self.update_sender_holes(frame);
+        self.update_receiver_holes(frame);
+    }
+
+    fn update_directions(&mut self, frame: &TcpFrame) {
+        let receiver = frame.sender.other() as usize;
+        let has_both_syns = frame.has(seen::SYN) && frame.has(seen::SYN_ACK);
+        self.captured_sides[frame.sender as usize] = true;
+        self.captured_sides[receiver] |= frame.sent[receiver].is_some() || has_both_syns;
+
+        let has_data_after_handshake = frame.has(seen::SYN | seen::SYN_ACK) && frame.has(seen::DATA);
+        if has_data_after_handshake {
+            self.peer_responds = true;
+        } else if let Some(ack) = frame.last_ack {
+            let first_ack = *self.first_ack.get_or_insert(ack);
+            self.peer_responds |= ack != first_ack;
+        }
+    }
+
+    /// Opens or fills holes in the data of the frame's sender.
+    fn update_sender_holes(&mut self, frame: &TcpFrame) {
+        let sender = frame.sender as usize;
         if frame.seq_analysis.is_retransmission {
-            self.open_holes[own] = None;
-        } else if let Some(sent) = frame.sent[own].filter(|_| frame.seq_analysis.previous_not_captured) {
-            self.open_holes[own] = Some((
-                self.open_holes[own].map_or(1, |(holes, _)| holes.saturating_add(1)),
-                sent,
-            ));
+            self.open_holes[sender] = None;
+        } else if frame.seq_analysis.previous_not_captured {
+            if let Some(sent) = frame.sent[sender] {
+                let count = self.open_holes[sender].map_or(1, |holes| holes.count.saturating_add(1));
+                self.open_holes[sender] = Some(OpenHoles { count, sent });
+            }
         }
-        // What was only late has come now. The number of a reset shows nothing.
-        self.has_unseen_acked_data[own] &= self.open_holes[own].is_some() || frame.has(seen::RST);
-        self.has_unseen_acked_data[other] |= frame.seq_analysis.acks_unseen;
-        let received = frame.sent[other]
-            .zip(frame.unacknowledged[other])
-            .map(|(sent, not_yet)| sent.saturating_sub(not_yet));
-        if let Some((holes, _)) = self.open_holes[other].take_if(|(_, end)| received >= Some(*end)) {
-            self.acknowledged_holes = self.acknowledged_holes.saturating_add(holes);
-            self.has_unseen_acked_data[other] = frame.seq_analysis.acks_unseen;
+
+        // Data that was merely captured late has arrived by now. The sequence number of a reset proves nothing.
+        if self.open_holes[sender].is_none() && !frame.has(seen::RST) {
+            self.has_unseen_acked_data[sender] = false;
         }
     }
 
-    /// The number of places where the capture lacks what has reached its receiver.
+    /// Counts the holes in the receiver's data that the frame acknowledges.
+    fn update_receiver_holes(&mut self, frame: &TcpFrame) {
+        let receiver = frame.sender.other() as usize;
+        self.has_unseen_acked_data[receiver] |= frame.seq_analysis.acks_unseen;
+
+        let Some(holes) = self.open_holes[receiver] else {
+            return;
+        };
+        let (Some(sent), Some(unacknowledged)) = (frame.sent[receiver], frame.unacknowledged[receiver]) else {
+            return;
+        };
+        let acknowledged = sent.saturating_sub(unacknowledged);
+        if acknowledged >= holes.sent {
+            self.open_holes[receiver] = None;
+            self.acknowledged_holes = self.acknowledged_holes.saturating_add(holes.count);
+            self.has_unseen_acked_data[receiver] = frame.seq_analysis.acks_unseen;
+        }
+    }
+
+    /// The number of places where data reached its receiver but is missing from the capture.
     pub(crate) fn missing(&self) -> u32 {
-        self.acknowledged_holes
-            .saturating_add(self.has_unseen_acked_data.into_iter().map(u32::from).sum())
+        let at_end = self.has_unseen_acked_data.iter().filter(|is_unseen| **is_unseen).count();
+        self.acknowledged_holes.saturating_add(at_end as u32)
     }
 
-    /// A message of a side was read.
+    /// Records that a Kafka message from `sender` was decoded.
     pub(crate) const fn on_message(&mut self, sender: Side, is_response: bool) {
         self.captured_sides[sender as usize] = true;
-        self.has_recent_gap &= !is_response;
-    }
-
-    /// Whether the next frames can tell more.
-    pub(crate) fn is_undecided(&self) -> bool {
-        if self.is_one_sided() {
-            !self.peer_responds
-        } else {
-            self.open_holes != [None; 2] || self.has_unseen_acked_data != [false; 2]
+        if is_response {
+            self.has_recent_gap = false;
         }
     }
 
-    /// Whether only one side was captured. The other one may be dead.
+    /// Whether the next frames may change the result, so that the host has to report each of them.
+    pub(crate) fn is_undecided(&self) -> bool {
+        if self.is_one_sided() {
+            return !self.peer_responds;
+        }
+        self.open_holes != [None; 2] || self.has_unseen_acked_data != [false; 2]
+    }
+
+    /// Whether only one side was captured. The other side may be down.
     pub(crate) const fn is_one_sided(&self) -> bool {
         self.captured_sides[0] != self.captured_sides[1]
     }
 
-    /// Whether only one side was captured, although the other one answers it.
+    /// Whether only one side was captured, although the other side evidently responds.
     pub(crate) const fn lacks_direction(&self) -> bool {
         self.is_one_sided() && self.peer_responds
     }
 
-    /// Whether an answer to the last requests may have been sent although the capture does not have it.
+    /// Whether a response to the last requests may have been sent without appearing in the capture.
     pub(crate) const fn may_hide_response(&self) -> bool {
         self.has_recent_gap || self.is_truncated || self.lacks_direction()
     }
@@ -105,26 +143,26 @@ mod tests {
     use crate::bytes::time::Timestamp;
     use crate::net::tcp::SeqAnalysis;
 
-    const SKIPS: SeqAnalysis = SeqAnalysis {
+    const AFTER_HOLE: SeqAnalysis = SeqAnalysis {
         previous_not_captured: true,
         acks_unseen: false,
         is_retransmission: false,
     };
-    const GOES_BACK: SeqAnalysis = SeqAnalysis {
+    const RETRANSMISSION: SeqAnalysis = SeqAnalysis {
         previous_not_captured: false,
         acks_unseen: false,
         is_retransmission: true,
     };
-    const FITS: SeqAnalysis = SeqAnalysis {
+    const IN_ORDER: SeqAnalysis = SeqAnalysis {
         previous_not_captured: false,
         acks_unseen: false,
         is_retransmission: false,
     };
 
-    /// Frames, each with the number of bytes that A has sent by then, and of those that B has acknowledged.
+    /// Counts the gaps in these frames. Each has its sender, its analysis, and the bytes that A has sent and B has received.
     fn missing(frames: &[(Side, SeqAnalysis, u32, u32)]) -> u32 {
         let mut gaps = CaptureGaps::default();
-        for &(sender, fit, sent, received) in frames {
+        for &(sender, seq_analysis, sent, received) in frames {
             gaps.on_frame(&TcpFrame {
                 stream: 0,
                 completeness: seen::DATA,
@@ -140,7 +178,7 @@ mod tests {
                 sent: [Some(sent), Some(0)],
                 unacknowledged: [Some(sent - received), Some(0)],
                 lost_segment_size: [0; 2],
-                seq_analysis: fit,
+                seq_analysis: seq_analysis,
                 last_ack: None,
             });
         }
@@ -148,28 +186,28 @@ mod tests {
     }
 
     #[test]
-    fn what_is_acknowledged_before_a_hole_shows_is_missing_once_unless_it_still_comes() {
-        const UNSEEN: SeqAnalysis = SeqAnalysis {
+    fn unseen_acknowledged_data_counts_once_unless_it_arrives_later() {
+        const ACKS_UNSEEN: SeqAnalysis = SeqAnalysis {
             previous_not_captured: false,
             acks_unseen: true,
             is_retransmission: false,
         };
-        let unseen = (Side::B, UNSEEN, 10, 10);
-        let skips = (Side::A, SKIPS, 50, 30);
+        let unseen = (Side::B, ACKS_UNSEEN, 10, 10);
+        let after_hole = (Side::A, AFTER_HOLE, 50, 30);
         assert_eq!(missing(&[unseen]), 1);
-        assert_eq!(missing(&[unseen, skips]), 1);
-        assert_eq!(missing(&[unseen, skips, (Side::B, FITS, 50, 50)]), 1);
-        assert_eq!(missing(&[unseen, (Side::A, FITS, 30, 30)]), 0);
-        assert_eq!(missing(&[unseen, skips, (Side::A, GOES_BACK, 50, 30)]), 0);
+        assert_eq!(missing(&[unseen, after_hole]), 1);
+        assert_eq!(missing(&[unseen, after_hole, (Side::B, IN_ORDER, 50, 50)]), 1);
+        assert_eq!(missing(&[unseen, (Side::A, IN_ORDER, 30, 30)]), 0);
+        assert_eq!(missing(&[unseen, after_hole, (Side::A, RETRANSMISSION, 50, 30)]), 0);
     }
 
     #[test]
     fn a_hole_that_the_receiver_acknowledges_is_missing_from_the_capture() {
         assert_eq!(
             missing(&[
-                (Side::A, SKIPS, 30, 10),
-                (Side::A, SKIPS, 50, 10),
-                (Side::B, FITS, 50, 50)
+                (Side::A, AFTER_HOLE, 30, 10),
+                (Side::A, AFTER_HOLE, 50, 10),
+                (Side::B, IN_ORDER, 50, 50)
             ]),
             2
         );
@@ -177,9 +215,9 @@ mod tests {
 
     #[test]
     fn a_hole_that_is_filled_was_lost_in_the_network() {
-        let before = [(Side::A, SKIPS, 30, 10), (Side::B, FITS, 30, 10)];
+        let before = [(Side::A, AFTER_HOLE, 30, 10), (Side::B, IN_ORDER, 30, 10)];
         assert_eq!(
-            missing(&[&before[..], &[(Side::A, GOES_BACK, 30, 10), (Side::B, FITS, 30, 30)]].concat()),
+            missing(&[&before[..], &[(Side::A, RETRANSMISSION, 30, 10), (Side::B, IN_ORDER, 30, 30)]].concat()),
             0
         );
     }

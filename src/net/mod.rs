@@ -1,5 +1,5 @@
-//! What happens on connections: where PDUs start, which response belongs to which request, and what TCP, TLS and DNS reveal. Nothing
-//! here judges.
+//! The transport layer: PDU framing, matching of responses to requests, and what TCP, TLS and DNS reveal about a
+//! connection. These modules only observe. The diagnosis is in `rules`.
 
 pub mod certificate;
 pub(crate) mod correlation;

@@ -1,4 +1,4 @@
-//! What is kept of each PDU. The first pass records it once; later passes use its [`PduId`].
+//! An index of all PDUs. The first pass records each PDU once, and later passes look it up by its [`PduId`].
 
 use foldhash::{HashMap, HashSet};
 
@@ -16,26 +16,26 @@ pub enum PduKind {
     Message,
     /// A token after SaslHandshake v0: a size prefix and the token of the SASL mechanism, without a Kafka header.
     SaslToken,
-    /// Bytes after framing was lost, which cannot be assigned to a message.
+    /// Bytes that cannot be assigned to a message, because framing was lost.
     Stray,
 }
 
-/// What the header of a PDU contains.
+/// The header fields of a PDU.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PduHeader {
-    /// Which way it goes.
+    /// Whether the PDU is a request or a response.
     pub(crate) direction: Direction,
-    /// The correlation id; `None` if the PDU ends before it.
+    /// The correlation id. `None` if the PDU ends before it.
     pub(crate) correlation_id: Option<i32>,
-    /// API key and version. For a response, they come from its request.
+    /// The API key and version. A response gets them from its request.
     pub(crate) api: Option<(i16, i16)>,
-    /// What kind of bytes they are.
+    /// The kind of data in the PDU.
     pub(crate) kind: PduKind,
-    /// The first bytes of the correlation id, if a response ends within it.
+    /// The first bytes of the correlation id, if a response ends inside it.
     pub(crate) id_prefix: CorrelationIdPrefix,
 }
 
-/// The broker that a request names. Only a limited number of brokers is distinguished, so that the statistics stay small.
+/// The broker id in a request. Only a limited number of brokers is distinguished, to keep the statistics small.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NamedBroker {
     /// The broker with this id.
@@ -45,21 +45,21 @@ pub enum NamedBroker {
 }
 
 /// The maximum number of brokers that are distinguished.
-const MAX_NAMED: usize = 1000;
+const MAX_BROKERS: usize = 1000;
 
-const NOBODY: u32 = u32::MAX;
-
+/// Sentinels in place of `Option`, which would make [`PduRecord`] larger.
+const NO_PARTNER: u32 = u32::MAX;
 const NO_BROKER: u16 = u16::MAX;
 
-/// The record of a PDU.
+/// The data that is stored for every PDU.
 #[derive(Clone, Copy, Debug)]
 struct PduRecord {
     time: Timestamp,
     frame: u32,
-    /// The request or response that belongs to it, or `NOBODY`.
+    /// The id of the matching request or response, or [`NO_PARTNER`].
     partner: u32,
     api: (i16, i16),
-    /// The index in `PduIndex::broker_ids` of the broker that a request names, or `NO_BROKER`.
+    /// The index in [`PduIndex::broker_ids`] of the broker that a request names, or [`NO_BROKER`].
     broker: u16,
     direction: Direction,
     kind: PduKind,
@@ -67,20 +67,21 @@ struct PduRecord {
 
 const _: () = assert!(size_of::<PduRecord>() <= 24);
 
-/// All PDUs of a capture.
+/// All PDUs of a capture. Lookups return `None` for an id that was not recorded yet or was evicted.
 #[derive(Debug, Default)]
 pub struct PduIndex {
     records: NumberedList<PduRecord>,
     /// The first PDU of each frame.
     first_in_frame: Vec<PduId>,
-    /// Where the last search in `firsts` ended.
+    /// Where the last search in `first_in_frame` ended.
     cursor: SearchCursor,
-    /// The ids of the first brokers that requests name, and the index of each.
+    /// The first [`MAX_BROKERS`] broker ids that requests name.
     broker_ids: Vec<i32>,
+    /// The index of each id in `broker_ids`.
     broker_indexes: HashMap<i32, u16>,
     /// The API key and version inside each Envelope request.
     forwarded: HashMap<PduId, (i16, i16)>,
-    /// The number of stray bytes, if a PDU starts behind them in their segment. Only a host with later passes records it.
+    /// The length of each stray PDU that is followed by another PDU in its segment. Only recorded for later passes.
     strays: HashMap<PduId, u32>,
 }
 
@@ -93,75 +94,57 @@ impl PduIndex {
     /// Starts a new frame in the first pass.
     pub(crate) fn begin_frame(&mut self) {
         let next = self.next_id();
-        // A frame without the end of a PDU has none.
+        // If no PDU ended in the previous frame, its entry is reused.
         if self.first_in_frame.last() != Some(&next) {
             self.first_in_frame.push(next);
         }
     }
 
-    /// The first PDU of a frame. If several frames had this number, it is that of the last one: frames that do not match
-    /// Wireshark's read filter pass their number on to the next frame.
+    /// The first PDU of a frame, or `None` if no PDU ends in it.
+    ///
+    /// If several frames had this number, the last one counts: a frame that does not match Wireshark's read filter
+    /// passes its number on to the next frame.
     pub(crate) fn first_of_frame(&self, frame: u32) -> Option<PduId> {
-        let frame_of = |first: &PduId| self.get(*first).map_or(u32::MAX, |record| record.frame);
-        let behind = self
-            .cursor
-            .partition_point(&self.first_in_frame, |first| frame_of(first) <= frame);
-        self.first_in_frame
-            .get(behind.checked_sub(1)?)
-            .copied()
-            .filter(|first| frame_of(first) == frame)
+        let frame_of = |id: PduId| self.get(id).map_or(u32::MAX, |record| record.frame);
+        let end = self.cursor.partition_point(&self.first_in_frame, |id| frame_of(*id) <= frame);
+        let first = *self.first_in_frame.get(end.checked_sub(1)?)?;
+        if frame_of(first) == frame { Some(first) } else { None }
     }
 
-    /// Records a PDU that could not be dissected, so that the PDUs after it in the same frame get the right ids. It does not
-    /// count as stray, so decoding continues after it.
-    pub(crate) fn record_undissected(&mut self, id: PduId, sighting: FrameRef) {
-        if self.next_id() == id {
-            let direction = Direction::Request;
-            let nature = PduKind::Message;
-            let id_beginning = CorrelationIdPrefix::default();
-            self.record(
-                sighting,
-                &PduHeader {
-                    direction,
-                    correlation_id: None,
-                    api: None,
-                    kind: nature,
-                    id_prefix: id_beginning,
-                },
-                None,
-            );
+    /// Records a PDU that could not be dissected, so that later PDUs in the same frame get the right ids. The PDU does
+    /// not count as stray, so decoding continues after it. Does nothing if `id` was already recorded.
+    pub(crate) fn record_undissected(&mut self, id: PduId, frame: FrameRef) {
+        if self.next_id() != id {
+            return;
         }
+        let header = PduHeader {
+            direction: Direction::Request,
+            correlation_id: None,
+            api: None,
+            kind: PduKind::Message,
+            id_prefix: CorrelationIdPrefix::default(),
+        };
+        self.record(frame, &header, None);
     }
 
-    /// Records a PDU, with the request that it answers.
-    pub(crate) fn record(
-        &mut self,
-        FrameRef { frame, time }: FrameRef,
-        heading: &PduHeader,
-        request: Option<PduId>,
-    ) -> PduId {
+    /// Records a PDU and returns its id. A response is linked with its `request` in both directions.
+    pub(crate) fn record(&mut self, frame: FrameRef, header: &PduHeader, request: Option<PduId>) -> PduId {
         let id = self.next_id();
-        let PduHeader {
-            direction,
-            kind: nature,
-            api,
-            ..
-        } = *heading;
         let mut record = PduRecord {
-            time,
-            frame,
-            partner: NOBODY,
-            api: api.unwrap_or((-1, -1)),
+            time: frame.time,
+            frame: frame.frame,
+            partner: NO_PARTNER,
+            api: header.api.unwrap_or((-1, -1)),
             broker: NO_BROKER,
-            direction,
-            kind: nature,
+            direction: header.direction,
+            kind: header.kind,
         };
-        if let Some((request, asked)) =
-            request.and_then(|PduId(request)| Some((request, self.records.get_mut(request)?)))
-        {
-            asked.partner = id.0;
-            record.partner = request;
-            record.api = asked.api;
+        if let Some(request) = request {
+            if let Some(request_record) = self.records.get_mut(request.0) {
+                request_record.partner = id.0;
+                record.partner = request.0;
+                record.api = request_record.api;
+            }
         }
         self.records.push(record);
         id
@@ -169,14 +152,11 @@ impl PduIndex {
 
     fn get(&self, id: PduId) -> Option<&PduRecord> {
         let record = self.records.get(id.0);
-        debug_assert!(
-            record.is_some() || id >= self.next_id(),
-            "{id:?} is forgotten: add it to `State::cited_pdus`"
-        );
+        debug_assert!(record.is_some() || id >= self.next_id(), "{id:?} was evicted: add it to `State::referenced_pdus`");
         record
     }
 
-    /// Forgets all PDUs but these.
+    /// Evicts all PDUs that are not in `needed`.
     pub(crate) fn keep_only(&mut self, needed: &HashSet<PduId>) {
         self.records.retain(|id, _| needed.contains(&PduId(id)));
         self.forwarded.retain(|id, _| needed.contains(id));
@@ -187,70 +167,78 @@ impl PduIndex {
         self.forwarded.insert(envelope, api);
     }
 
-    /// The API key and version inside an Envelope request.
+    /// The API key and version inside an Envelope request. Returns `None` for other PDUs.
     pub(crate) fn forwarded_api(&self, envelope: PduId) -> Option<(i16, i16)> {
         self.forwarded.get(&envelope).copied()
     }
 
-    /// Records that the next PDU is this number of stray bytes, and that its segment goes on behind them.
-    pub(crate) fn set_next_stray_bytes(&mut self, stray: u32) {
-        self.strays.insert(self.next_id(), stray);
+    /// Records that the next PDU consists of `length` stray bytes, and that its segment continues after them.
+    pub(crate) fn set_next_stray_bytes(&mut self, length: u32) {
+        self.strays.insert(self.next_id(), length);
     }
 
-    /// The number of stray bytes at the start of a segment of this length and frame, whose first PDU would have this id.
-    pub(crate) fn stray_bytes(&self, id: PduId, frame: u32, length: u32) -> u32 {
-        let is_stray = self
-            .get(id)
-            .is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
-        if is_stray {
-            self.strays.get(&id).map_or(length, |stray| length.min(*stray))
-        } else {
-            0
+    /// The number of stray bytes at the start of a segment of `segment_length` bytes, whose first PDU would be `id`.
+    pub(crate) fn stray_bytes(&self, id: PduId, frame: u32, segment_length: u32) -> u32 {
+        let is_stray = self.get(id).is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
+        if !is_stray {
+            return 0;
+        }
+        match self.strays.get(&id) {
+            Some(length) => segment_length.min(*length),
+            None => segment_length,
         }
     }
 
-    /// Records the broker that a request names.
+    /// Records the broker id that a request names.
     pub(crate) fn set_named_broker(&mut self, request: PduId, broker: i32) {
-        let next = self.broker_ids.len();
-        let place = self.broker_indexes.get(&broker).copied().unwrap_or(next as u16);
-        if usize::from(place) == next && next < MAX_NAMED {
-            self.broker_ids.push(broker);
-            self.broker_indexes.insert(broker, place);
+        let index = self.broker_index(broker);
+        if let Some(record) = self.records.get_mut(request.0) {
+            record.broker = index;
         }
-        self.records
-            .get_mut(request.0)
-            .into_iter()
-            .for_each(|record| record.broker = place);
     }
 
-    /// The broker that a request names. For a response, the one in its request.
+    /// The index of a broker in `broker_ids`, where it is added if it is new. Once that list is full, new brokers get
+    /// the index after its end.
+    fn broker_index(&mut self, broker: i32) -> u16 {
+        if let Some(index) = self.broker_indexes.get(&broker) {
+            return *index;
+        }
+        let index = self.broker_ids.len() as u16;
+        if self.broker_ids.len() < MAX_BROKERS {
+            self.broker_ids.push(broker);
+            self.broker_indexes.insert(broker, index);
+        }
+        index
+    }
+
+    /// The broker that a request names, or that the request of a response names. Returns `None` if it names none.
     pub fn named_broker(&self, id: PduId) -> Option<NamedBroker> {
         let request = match self.direction(id)? {
             Direction::Request => id,
             Direction::Response => self.partner_id(id)?,
         };
-        let place = self.get(request)?.broker;
-        let named = self
-            .broker_ids
-            .get(usize::from(place))
-            .map_or(NamedBroker::Other, |id| NamedBroker::Id(*id));
-        (place != NO_BROKER).then_some(named)
+        let index = self.get(request)?.broker;
+        if index == NO_BROKER {
+            return None;
+        }
+        match self.broker_ids.get(usize::from(index)) {
+            Some(broker) => Some(NamedBroker::Id(*broker)),
+            None => Some(NamedBroker::Other),
+        }
     }
 
-    /// The frame and time at which a PDU was complete.
+    /// The number and time of the frame that completes a PDU.
     pub fn frame_ref(&self, id: PduId) -> Option<FrameRef> {
-        self.get(id).map(|record| FrameRef {
-            frame: record.frame,
-            time: record.time,
-        })
+        let record = self.get(id)?;
+        Some(FrameRef { frame: record.frame, time: record.time })
     }
 
-    /// That frame.
+    /// The number of the frame that completes a PDU.
     pub(crate) fn frame(&self, id: PduId) -> Option<u32> {
         Some(self.get(id)?.frame)
     }
 
-    /// The direction of a PDU.
+    /// Whether a PDU is a request or a response.
     pub(crate) fn direction(&self, id: PduId) -> Option<Direction> {
         Some(self.get(id)?.direction)
     }
@@ -260,13 +248,15 @@ impl PduIndex {
         Some(self.get(id)?.kind)
     }
 
-    /// The response to the request `id`, or the request of the response `id`.
+    /// The response to the request `id`, or the request of the response `id`. Returns `None` if it was not captured.
     pub fn partner_id(&self, id: PduId) -> Option<PduId> {
-        let partner = self.get(id)?.partner;
-        (partner != NOBODY).then_some(PduId(partner))
+        match self.get(id)?.partner {
+            NO_PARTNER => None,
+            partner => Some(PduId(partner)),
+        }
     }
 
-    /// API key and version of a request.
+    /// The API key and version of a request. Both are -1 if its header was unreadable.
     pub(crate) fn api(&self, request: PduId) -> Option<(i16, i16)> {
         Some(self.get(request)?.api)
     }

@@ -1,79 +1,80 @@
-//! The ports that people choose for Kafka.
+//! The TCP ports that are configured for Kafka, and those that are commonly used for it.
 
 use std::ops::RangeInclusive;
 
-/// The ports at which Kafka is expected. A port is a hint: a connection whose first bytes cannot be Kafka is left to others.
+/// The ports in Kafka's sample configurations.
+const DEFAULT_BROKER_PORT: u16 = 9092;
+const DEFAULT_CONTROLLER_PORT: u16 = 9093;
+
+/// The ports of Amazon MSK for TLS, SCRAM and IAM.
+const MSK_PORTS: [u16; 3] = [9094, 9096, 9098];
+
+/// ZooKeeper's client port.
+pub(crate) const ZOOKEEPER: u16 = 2181;
+
+/// The ports on which Kafka is expected. A port is only a hint: a connection whose first bytes cannot be Kafka is left
+/// to other dissectors.
 #[derive(Clone, Debug)]
 pub(crate) struct Ports {
-    /// Those of controllers.
+    /// The ports of controller listeners.
     pub(crate) controllers: Vec<RangeInclusive<u16>>,
-    /// Those of brokers.
+    /// The ports of broker listeners.
     pub(crate) brokers: Vec<u16>,
-    /// Those where only TLS is taken for Kafka's.
+    /// The ports on which TLS is assumed to carry Kafka, but plaintext is not assumed to be Kafka.
     pub(crate) tls: Vec<RangeInclusive<u16>>,
 }
 
 impl Default for Ports {
     fn default() -> Ports {
         Ports {
-            controllers: vec![CONTROLLERS..=CONTROLLERS],
-            brokers: vec![BROKERS],
-            tls: HOSTED.map(|port| port..=port).into(),
+            controllers: vec![DEFAULT_CONTROLLER_PORT..=DEFAULT_CONTROLLER_PORT],
+            brokers: vec![DEFAULT_BROKER_PORT],
+            tls: MSK_PORTS.map(|port| port..=port).into(),
         }
     }
 }
 
 impl Ports {
-    /// Whether controllers listen at a port.
+    /// Whether `port` is configured as a controller port.
     pub(crate) fn is_controller_port(&self, port: u16) -> bool {
         self.controllers.iter().any(|range| range.contains(&port))
     }
 
-    /// Whether controllers or brokers do.
+    /// Whether `port` is configured as a broker or controller port.
     pub(crate) fn is_server_port(&self, port: u16) -> bool {
         self.brokers.contains(&port) || self.is_controller_port(port)
     }
 
-    /// Whether TLS at a port is taken for Kafka's, although other data there is not.
+    /// Whether only TLS on `port` is assumed to be Kafka.
     pub(crate) fn is_tls_only_port(&self, port: u16) -> bool {
         self.tls.iter().any(|range| range.contains(&port)) && !self.is_server_port(port)
     }
 
-    /// Whether servers listen at a port, or often do.
+    /// Whether `port` is configured for Kafka, or commonly used for it.
     pub(crate) fn may_be_server_port(&self, port: u16) -> bool {
-        self.is_server_port(port)
-            || self.is_tls_only_port(port)
-            || is_common_controller_port(port)
-            || is_common_broker_port(port)
+        self.is_server_port(port) || self.is_tls_only_port(port) || is_common_controller_port(port) || is_common_broker_port(port)
     }
 }
 
-/// The ports in Kafka's examples.
-const BROKERS: u16 = 9092;
-const CONTROLLERS: u16 = 9093;
-/// The ports of hosted Kafka: at Amazon MSK those for TLS, for SCRAM and for IAM.
-const HOSTED: [u16; 3] = [9094, 9096, 9098];
-/// ZooKeeper's port for its clients.
-pub(crate) const ZOOKEEPER: u16 = 2181;
-
-/// Whether controllers often use this port. Kafka's examples have 9093; people who need more ports take 9094, 19093, 9193 and
-/// the like. 9093 itself is left out, because the user can configure it.
+/// Whether controllers often use `port`. Kafka's samples have 9093, and people who need more ports take 9094, 19093,
+/// 9193 and the like. 9093 itself is excluded, because the user can configure whether it is a controller port.
 pub(crate) const fn is_common_controller_port(port: u16) -> bool {
-    port > 9000 && port % 100 >= 90 && !is_common_broker_port(port) && port != CONTROLLERS
+    port > 9000 && port % 100 >= 90 && !is_common_broker_port(port) && port != DEFAULT_CONTROLLER_PORT
 }
 
-/// Whether brokers usually use this port, so that nobody expects a controller there.
+/// Whether brokers usually use `port` (9092, 19092 and so on), so that nobody expects a controller there.
 pub(crate) const fn is_common_broker_port(port: u16) -> bool {
-    port % 10_000 == BROKERS
+    port % 10_000 == DEFAULT_BROKER_PORT
 }
 
-/// Whether a port is like those in Kafka's examples: 9092 to 9094, 19092 or 9192. Hardly anybody else uses such ports for TLS.
+/// Whether `port` resembles those in Kafka's samples: 9092 to 9094, 19092 or 9192. Hardly any other software uses such
+/// ports for TLS.
 pub(crate) const fn resembles_default_port(port: u16) -> bool {
     matches!(port % 10_000, 9092..=9094) || (port / 1000 == 9 && matches!(port % 100, 92..=94))
 }
 
-/// Whether a port may be a typing error for the port of a controller.
-pub(crate) fn may_be_typo_of(port: u16, controllers: u16) -> bool {
-    const NEAR: u16 = 10;
-    port.abs_diff(controllers) <= NEAR && !is_common_broker_port(port)
+/// Whether `port` may be a typo for `controller_port`.
+pub(crate) fn may_be_typo_of(port: u16, controller_port: u16) -> bool {
+    const MAX_DISTANCE: u16 = 10;
+    port.abs_diff(controller_port) <= MAX_DISTANCE && !is_common_broker_port(port)
 }

@@ -1,22 +1,32 @@
-//! The header that a load balancer sends at the start of a connection: HAProxy's PROXY protocol, version 1 or 2.
+//! HAProxy's PROXY protocol, versions 1 and 2: a header that a load balancer sends at the start of a connection.
 
-/// What a header of version 2 starts with. Two bytes for command and family follow, and then the length of the rest.
+/// The start of a version 2 header. Two bytes for command and address family follow, then two for the remaining length.
 const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
-/// The maximum length of a header of version 1, which is a line of text.
-const LONGEST_LINE: usize = 107;
 
-/// The length of the header that these bytes start with. 0 if there is none, or if it is not complete.
+/// The maximum length in bytes of a version 1 header, which is a line of text.
+const MAX_V1_LENGTH: usize = 107;
+
+/// The length in bytes of the PROXY header at the start of `bytes`. Returns 0 if there is none, or if it is incomplete.
 pub(crate) fn header_length(bytes: &[u8]) -> u32 {
-    let length = match bytes.strip_prefix(SIGNATURE) {
-        Some(&[_, _, high, low, ..]) => Some(SIGNATURE.len() + 4 + usize::from(u16::from_be_bytes([high, low]))),
-        None if bytes.starts_with(b"PROXY ") => bytes
-            .iter()
-            .take(LONGEST_LINE)
-            .position(|byte| *byte == b'\n')
-            .map(|end| end + 1),
-        _ => None,
-    };
-    length.filter(|length| *length <= bytes.len()).unwrap_or(0) as u32
+    let length = v2_length(bytes).or_else(|| v1_length(bytes));
+    match length {
+        Some(length) if length <= bytes.len() => length as u32,
+        _ => 0,
+    }
+}
+
+fn v1_length(bytes: &[u8]) -> Option<usize> {
+    if !bytes.starts_with(b"PROXY ") {
+        return None;
+    }
+    let newline = bytes.iter().take(MAX_V1_LENGTH).position(|byte| *byte == b'\n')?;
+    Some(newline + 1)
+}
+
+fn v2_length(bytes: &[u8]) -> Option<usize> {
+    let [_command, _family, high, low] = *bytes.strip_prefix(SIGNATURE)?.first_chunk()?;
+    let remaining = u16::from_be_bytes([high, low]);
+    Some(SIGNATURE.len() + 4 + usize::from(remaining))
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! Recognizes Kafka requests, and determines the direction of a PDU.
+//! Heuristics that recognize Kafka requests, and determine the direction of a PDU.
 //!
-//! Kafka's framing does not say whether a PDU is a request or a response. The content nearly always does, because a request
-//! contains its API, version and client id. Ports are used only if the content is not enough. They can be wrong: with *Decode
-//! As*, inside TLS, or if both ports are configured as Kafka's.
+//! Kafka's framing does not say whether a PDU is a request or a response. The content nearly always does, because a
+//! request contains its API key, version and client id. Ports are used only if the content is not enough. They can
+//! mislead: with *Decode As*, inside TLS, or if both ports are configured for Kafka.
 
 use crate::bytes::expert::Severity;
 use crate::bytes::fault::StopReason;
@@ -12,12 +12,45 @@ use crate::decode::message::decode;
 use crate::schema::messages::{PRODUCE_REQUEST, REQUEST_HEADER};
 use crate::schema::{Direction, MessageSpec, api, header};
 
+/// The offset of the client id's length in a request: after the size prefix, API key, version and correlation id.
+const CLIENT_ID_OFFSET: u32 = 12;
+
+/// The number of bytes before the text of the client id. With fewer bytes, a request cannot be recognized.
+pub(crate) const HEADER_TO_CLIENT_ID: u32 = 14;
+
+/// A version is plausible if it exceeds the newest known version by at most this much.
+const FUTURE_VERSIONS: i16 = 2;
+
+/// The length in bytes of the longest plausible client id.
+const MAX_CLIENT_ID: usize = 255;
+
+/// A segment that carries part of a longer message has at least this many bytes: the default MSS of RFC 9293.
+const FULL_SEGMENT: u32 = 536;
+
+/// The largest size prefix that is plausible for a first request that does not end in its segment.
+const MAX_SPLIT_REQUEST_SIZE: u32 = 1 << 20;
+
+/// The API keys of a broker's first request to a controller: ApiVersions, BrokerRegistration or BrokerHeartbeat.
+const FIRST_REQUEST_KEYS: [i16; 3] = [18, 62, 63];
+
+/// The first version of Produce that carries record batches.
+const FIRST_VERSION_WITH_BATCHES: u8 = 3;
+
+/// The magic byte of a record batch, and its offset in the batch.
+const BATCH_MAGIC: u8 = 2;
+const BATCH_MAGIC_OFFSET: usize = 16;
+
+/// How many bytes of a Produce request are decoded to recognize it. The limit keeps a search in hostile data linear.
+const PRODUCE_PREFIX_LENGTH: usize = 1024;
+
+const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
+
 /// One end of a connection. It does not matter which end is `A`, as long as it never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// The one end.
+    /// The first end.
     A = 0,
-    /// The other end.
+    /// The second end.
     B = 1,
 }
 
@@ -31,329 +64,363 @@ impl Side {
     }
 }
 
-/// The sender of the first known bytes of a connection.
+/// The role of the side that sent the first captured bytes of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SenderRole {
-    /// The client, because the start of the connection was captured.
+    /// The client. This is known because the start of the connection was captured.
     Client,
     /// The client of a server that has used Kafka on another connection.
     ClientOfKnownServer,
-    /// Either end.
+    /// Either the client or the server.
     Unknown,
 }
 
-const ACKS: u16 = PRODUCE_REQUEST.ord("Acks");
+/// How likely it is that a PDU is a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RequestLikelihood {
+    /// The PDU cannot be a request of a known API.
+    None,
+    /// The PDU may be a request, but its client id is empty, null or not captured. Some responses look the same.
+    Weak,
+    /// The PDU has a known API key, a plausible version and a client id. Responses almost never do.
+    Strong,
+}
 
-/// Whether a request gets no response: a Produce request with acks=0.
+/// Whether a request gets no response, which is the case for Produce with acks=0.
 pub(crate) fn expects_no_response<'a>(message: &MessageSpec, view: impl FnOnce() -> StructView<'a>) -> bool {
     message.id == PRODUCE_REQUEST.id && view().int(ACKS) == Some(0)
 }
 
-/// How likely a PDU is a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RequestLikelihood {
-    /// It cannot be a request of a known API.
-    None,
-    /// It may be a request, but its client id is empty, null or not captured. Some responses look the same.
-    Weak,
-    /// It has a known API, a plausible version and a client id. Responses almost never look like that.
-    Strong,
+/// The API key and version of a request that starts with its size prefix. Returns `None` if they were not captured.
+fn api_key_and_version(request: &[u8]) -> Option<(i16, i16)> {
+    let [key_high, key_low, version_high, version_low] = *request.get(4..)?.first_chunk()?;
+    let key = i16::from_be_bytes([key_high, key_low]);
+    let version = i16::from_be_bytes([version_high, version_low]);
+    Some((key, version))
 }
 
-/// A version is plausible if it is at most this much newer than the newest known one.
-const FUTURE_VERSIONS: i16 = 2;
-/// Longer client ids are not plausible.
-const MAX_CLIENT_ID: usize = 255;
-
-/// How likely a PDU is a request. `captured` starts with the size prefix; `length` is the length of the whole PDU.
+/// How likely it is that a PDU is a request. `captured` starts with the size prefix, and `length` is the length of the
+/// whole PDU in bytes.
 pub fn request_likelihood(captured: &[u8], length: u32) -> RequestLikelihood {
-    let Some(&[_, _, _, _, k0, k1, v0, v1, _, _, _, _]) = captured.first_chunk::<12>() else {
+    let Some(client_id) = captured.get(CLIENT_ID_OFFSET as usize..) else {
         return RequestLikelihood::None;
     };
-    let key = i16::from_be_bytes([k0, k1]);
-    let version = i16::from_be_bytes([v0, v1]);
-    match api(key) {
-        Some(api) if 0 <= version && version <= api.versions().last.saturating_add(FUTURE_VERSIONS) => {}
-        _ => return RequestLikelihood::None,
+    let Some((key, version)) = api_key_and_version(captured) else {
+        return RequestLikelihood::None;
+    };
+    let Some(api) = api(key) else {
+        return RequestLikelihood::None;
+    };
+    if version < 0 || version > api.versions().last.saturating_add(FUTURE_VERSIONS) {
+        return RequestLikelihood::None;
     }
+
+    // Version 0 of the request header has no client id.
     if header::request_version(key, version) == 0 {
         return RequestLikelihood::Weak;
     }
-    client_id_likelihood(&captured[12..], length.saturating_sub(12) as usize)
+    client_id_likelihood(client_id, length.saturating_sub(CLIENT_ID_OFFSET) as usize)
 }
 
-/// How likely a client id follows. `rest` starts at its length; `left` is the number of bytes left in the frame.
-pub(crate) fn client_id_likelihood(rest: &[u8], left: usize) -> RequestLikelihood {
-    let Some(&[l0, l1]) = rest.first_chunk::<2>() else {
-        return if left < 2 {
-            RequestLikelihood::None
-        } else {
-            RequestLikelihood::Weak
-        };
+/// How likely it is that `bytes` start with a client id, including its length. `remaining` is the number of bytes from
+/// there to the end of the PDU on the wire.
+pub(crate) fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLikelihood {
+    let Some((length, text)) = bytes.split_first_chunk::<2>() else {
+        return if remaining < 2 { RequestLikelihood::None } else { RequestLikelihood::Weak };
     };
-    let Ok(len) = usize::try_from(i16::from_be_bytes([l0, l1])) else {
-        return if [l0, l1] == [0xff, 0xff] {
-            RequestLikelihood::Weak
-        } else {
-            RequestLikelihood::None
-        };
+    let length = match i16::from_be_bytes(*length) {
+        // A null client id.
+        -1 => return RequestLikelihood::Weak,
+        ..-1 => return RequestLikelihood::None,
+        length => length as usize,
     };
-    if len > MAX_CLIENT_ID || 2 + len > left {
+    if length > MAX_CLIENT_ID || 2 + length > remaining {
         return RequestLikelihood::None;
     }
-    match rest.get(2..2 + len) {
+
+    match text.get(..length) {
         Some([]) | None => RequestLikelihood::Weak,
-        Some(id) if std::str::from_utf8(id).is_ok_and(|id| !id.chars().any(char::is_control)) => {
-            RequestLikelihood::Strong
-        }
+        Some(client_id) if is_printable(client_id) => RequestLikelihood::Strong,
         Some(_) => RequestLikelihood::None,
     }
 }
 
-/// Whether a connection that starts with these bytes uses Kafka. A wrong answer would take the whole connection away from
-/// another protocol, so this is stricter than [`request_likelihood`]: the complete header must be valid, the body must not
-/// contain anything that Kafka rejects, and further PDUs in the segment must be valid, too. If the sender may be the server,
-/// only requests that end in the segment count, and Produce requests, which seldom do.
-///
-/// `length` is the length of the segment on the wire, `max_size` the maximum size prefix.
-pub fn is_kafka_connection(captured: &[u8], length: u32, max_size: u32, sender: SenderRole, tape: &mut Tape) -> bool {
-    let mut at = 0u32;
-    while at < length {
-        let is_snapped = captured.len() < length as usize;
-        let enough = if is_snapped { HEADER_TO_CLIENT_ID as usize } else { 4 };
-        let Some(rest) = captured
-            .get(at as usize..)
-            .filter(|rest| at == 0 || rest.len() >= enough)
-        else {
-            // The next PDU has too few bytes here to judge.
-            return at > 0;
-        };
-        match opening_request(rest, length - at, max_size, sender, tape) {
-            Some(pdu_length) => at = at.saturating_add(pdu_length),
-            None => return at > 0 && is_cut(rest, length - at, max_size),
-        }
-    }
-    at > 0
+fn is_printable(bytes: &[u8]) -> bool {
+    std::str::from_utf8(bytes).is_ok_and(|text| !text.chars().any(char::is_control))
 }
 
-/// Whether `rest` starts with a PDU that has a plausible size and continues in the next segment.
-fn is_cut(rest: &[u8], left: u32, max_size: u32) -> bool {
-    rest.first_chunk().is_some_and(|size| {
-        let size = u32::from_be_bytes(*size);
-        size <= max_size.min(MAX_CUT_OPENING) && left < size + 4
+/// Whether a connection that starts with these bytes uses Kafka.
+///
+/// A false positive would take the whole connection away from another dissector, so this is stricter than
+/// [`request_likelihood`]: the complete header must be valid, the body must not contain anything that Kafka rejects,
+/// and further PDUs in the segment must be valid, too. If the sender may be the server, only requests that end in the
+/// segment count, and Produce requests, which seldom do.
+///
+/// `length` is the length of the segment on the wire, and `max_size` is the largest plausible size prefix. `tape` is
+/// scratch space.
+pub fn is_kafka_connection(captured: &[u8], length: u32, max_size: u32, sender: SenderRole, tape: &mut Tape) -> bool {
+    let is_truncated = captured.len() < length as usize;
+    let min_bytes = if is_truncated { HEADER_TO_CLIENT_ID as usize } else { 4 };
+
+    let mut offset = 0u32;
+    while offset < length {
+        let follows_request = offset > 0;
+        let rest = captured.get(offset as usize..).unwrap_or_default();
+        if follows_request && rest.len() < min_bytes {
+            // Too little of the next PDU is here to check it.
+            return true;
+        }
+        let remaining = length - offset;
+        match first_request_length(rest, remaining, max_size, sender, tape) {
+            Some(pdu_length) => offset = offset.saturating_add(pdu_length),
+            None => return follows_request && continues_in_next_segment(rest, remaining, max_size),
+        }
+    }
+    offset > 0
+}
+
+/// Whether `bytes` start with a plausible size prefix of a PDU that is longer than the `remaining` segment.
+fn continues_in_next_segment(bytes: &[u8], remaining: u32, max_size: u32) -> bool {
+    let Some(size) = bytes.first_chunk() else {
+        return false;
+    };
+    let size = u32::from_be_bytes(*size);
+    size <= max_size.min(MAX_SPLIT_REQUEST_SIZE) && remaining < size + 4
+}
+
+/// The length of the request at the start of `bytes`, or `None` if they do not start a request. `remaining` is the
+/// number of bytes from there to the end of the segment on the wire.
+fn first_request_length(bytes: &[u8], remaining: u32, max_size: u32, sender: SenderRole, tape: &mut Tape) -> Option<u32> {
+    let size = u32::from_be_bytes(*bytes.first_chunk()?);
+    if size > max_size {
+        return None;
+    }
+    let length = size.checked_add(4)?;
+
+    let ends_before_client_id = (bytes.len() as u32) < HEADER_TO_CLIENT_ID && remaining < length;
+    if ends_before_client_id {
+        let is_request = sender != SenderRole::Unknown && is_start_of_first_request(bytes, size);
+        return if is_request { Some(length) } else { None };
+    }
+
+    let likelihood = request_likelihood(bytes, length);
+    if likelihood == RequestLikelihood::None {
+        return None;
+    }
+    // A client that already knows the API versions of a server does not ask again, and may start with any request.
+    if sender == SenderRole::ClientOfKnownServer || is_produce(bytes, max_size, tape) {
+        return Some(length);
+    }
+
+    let candidate = RequestCandidate { bytes, length, remaining, likelihood, sender };
+    if candidate.is_valid(tape) { Some(length) } else { None }
+}
+
+/// Bytes with a plausible request header, which have to be decoded to decide whether they are a request.
+struct RequestCandidate<'a> {
+    /// The captured bytes, from the size prefix on.
+    bytes: &'a [u8],
+    /// The length of the PDU, including its size prefix.
+    length: u32,
+    /// The number of bytes from the size prefix to the end of the segment on the wire.
+    remaining: u32,
+    likelihood: RequestLikelihood,
+    sender: SenderRole,
+}
+
+impl RequestCandidate<'_> {
+    fn is_valid(&self, tape: &mut Tape) -> bool {
+        tape.clear();
+        let mut reader = ByteReader::new(self.bytes, self.length);
+        if reader.array::<4>().is_err() {
+            return false;
+        }
+        let Some((key, version)) = api_key_and_version(self.bytes) else {
+            return false;
+        };
+        let is_strong = self.likelihood == RequestLikelihood::Strong;
+        let ends_in_segment = self.remaining >= self.length;
+
+        // APIs that only brokers support (Produce, ListGroups) have keys such as 0 or 16, and so look like the messages
+        // of many other protocols. They need more proof.
+        let is_broker_only = !api(key).is_some_and(|api| api.on_controllers);
+        if is_broker_only && (self.sender == SenderRole::Unknown || !ends_in_segment || !is_strong) {
+            return false;
+        }
+
+        let header_version = header::request_version(key, version);
+        let is_header_valid = decode(&REQUEST_HEADER, header_version, &mut reader, tape).is_ok();
+        let body_bytes = self.bytes.get(reader.pos() as usize..).unwrap_or_default();
+        let body = api(key).map(|api| api.request).filter(|request| request.versions.contains(version));
+        let is_body_valid = match body {
+            Some(body) if is_header_valid => decode(body, version, &mut reader, tape).is_ok(),
+            _ => false,
+        };
+        if has_error(tape) {
+            return false;
+        }
+
+        let Some(body) = body else {
+            // The schema lacks this version. So the header must contain a client id, and the segment must either
+            // contain the whole request or be full-with_size_prefix.
+            let has_plausible_length = ends_in_segment || self.remaining >= FULL_SEGMENT;
+            return self.sender != SenderRole::Unknown && !is_broker_only && is_header_valid && is_strong && has_plausible_length;
+        };
+        let is_exact = is_body_valid && reader.remaining() == 0;
+
+        if self.sender == SenderRole::Unknown {
+            // The sender may be the server, and some responses look like requests: a topic name is read as the client
+            // id. A few even pass as complete requests, but never as flexible ones whose body is not all zeros. All
+            // requests that brokers send to controllers are flexible.
+            let has_content = body_bytes.iter().any(|byte| *byte != 0);
+            // If a snap length hides the end of the request, its length has to be that of the segment.
+            let has_right_length = is_exact || (ran_out_of_bytes(tape) && self.remaining == self.length);
+            return has_right_length && is_strong && body.flexible.contains(version) && has_content;
+        }
+        if is_broker_only {
+            // An empty body proves nothing.
+            return is_exact && !body_bytes.is_empty();
+        }
+        // The body has to be valid up to its end, or up to the end of the segment. Without a client id, a run of zeros
+        // in another protocol is a valid start of a request, so the whole request must be there.
+        let is_valid_start = ran_out_of_bytes(tape) && has_client_id(self.bytes) && self.length - 4 <= MAX_SPLIT_REQUEST_SIZE;
+        is_valid_start || is_exact || (is_body_valid && is_strong)
+    }
+}
+
+/// Whether a segment that ends before the client id starts a request. With so few bytes, only the usual first requests
+/// of a broker are accepted.
+fn is_start_of_first_request(bytes: &[u8], size: u32) -> bool {
+    let Some((key, version)) = api_key_and_version(bytes) else {
+        return false;
+    };
+    size <= MAX_SPLIT_REQUEST_SIZE
+        && FIRST_REQUEST_KEYS.contains(&key)
+        && api(key).is_some_and(|api| api.request.versions.contains(version))
+}
+
+/// Whether the length of the client id is positive.
+fn has_client_id(request: &[u8]) -> bool {
+    let length = request.get(CLIENT_ID_OFFSET as usize..).and_then(<[u8]>::first_chunk);
+    length.is_some_and(|length| i16::from_be_bytes(*length) > 0)
+}
+
+/// Whether decoding stopped only because the captured bytes ended.
+fn ran_out_of_bytes(tape: &Tape) -> bool {
+    tape.stop().is_some_and(|stop| matches!(stop.reason, StopReason::NotCaptured { .. }))
+}
+
+/// Whether decoding found a fault with the severity *Error*.
+fn has_error(tape: &Tape) -> bool {
+    tape.events().iter().any(|event| match event {
+        TapeEvent::Fault { fault, .. } => fault.expert_info().severity == Severity::Error,
+        _ => false,
     })
 }
 
-/// The length of the request at the start of `rest`; `None` if it is not a request.
-fn opening_request(rest: &[u8], left: u32, max_size: u32, sender: SenderRole, tape: &mut Tape) -> Option<u32> {
-    let size = u32::from_be_bytes(*rest.first_chunk()?);
-    let length = size.checked_add(4).filter(|_| size <= max_size)?;
-    if (rest.len() as u32) < HEADER_TO_CLIENT_ID && left < length {
-        return (sender != SenderRole::Unknown && is_short_opening(rest, size)).then_some(length);
-    }
-    let likeness = request_likelihood(rest, length);
-    if likeness == RequestLikelihood::None {
-        return None;
-    }
-    // Clients that know the versions of a server already do not ask again. Some begin with any request.
-    if sender == SenderRole::ClientOfKnownServer || is_produce(rest, max_size, tape) {
-        return Some(length);
-    }
-    tape.clear();
-    let mut reader = ByteReader::new(rest, length);
-    reader.array::<4>().ok()?;
-    let [k0, k1, v0, v1] = *rest.get(4..)?.first_chunk()?;
-    let key = i16::from_be_bytes([k0, k1]);
-    let version = i16::from_be_bytes([v0, v1]);
-    // Requests that only brokers support (Produce, ListGroups) start with key 0 or 16, like many messages of other protocols.
-    let is_usual = api(key).is_some_and(|api| api.on_controllers);
-    if !is_usual && (sender == SenderRole::Unknown || left < length || likeness != RequestLikelihood::Strong) {
-        return None;
-    }
-    let header = decode(
-        &REQUEST_HEADER,
-        header::request_version(key, version),
-        &mut reader,
-        tape,
-    );
-    let body_at = reader.pos() as usize;
-    let body = api(key)
-        .map(|api| api.request)
-        .filter(|request| request.versions.contains(version));
-    let whole = header.is_ok() && body.is_some_and(|body| decode(body, version, &mut reader, tape).is_ok());
-    if tape.events().iter().any(is_fault) {
-        return None;
-    }
-    let cut = is_cut_off(tape);
-    let is_request = match body {
-        // The sender may be the server, and some responses look like requests: the name of a topic is read as the client id. A
-        // few even pass as complete requests, but never as flexible ones with a body that is not all zeros. All requests that
-        // brokers send to controllers are flexible.
-        _ if sender == SenderRole::Unknown => {
-            let is_flexible = body.is_some_and(|body| body.flexible.contains(version));
-            let says_anything = rest
-                .get(body_at..)
-                .is_some_and(|body| body.iter().any(|byte| *byte != 0));
-            // If a snap length hides its end, its size has to be that of the segment.
-            let ends = (whole && reader.remaining() == 0) || (cut && left == length);
-            ends && likeness == RequestLikelihood::Strong && is_flexible && says_anything
-        }
-        // An empty body proves nothing.
-        Some(_) if !is_usual => whole && reader.remaining() == 0 && rest.len() > body_at,
-        None if !is_usual => false,
-        // The body is valid up to its end, or up to the end of the segment. Without a client id, many zeros of other protocols are
-        // the start of a request, so the whole request must be there.
-        Some(_) => {
-            (cut && has_client_id(rest) && size <= MAX_CUT_OPENING)
-                || (whole && (reader.remaining() == 0 || likeness == RequestLikelihood::Strong))
-        }
-        // The body is unknown, so the header must contain a client id, and the segment must contain the whole request or be
-        // full.
-        None => header.is_ok() && likeness == RequestLikelihood::Strong && (left >= length || left >= FULL_SEGMENT),
-    };
-    is_request.then_some(length)
-}
-
-/// Whether decoding has stopped only because the bytes end.
-fn is_cut_off(tape: &Tape) -> bool {
-    tape.stop()
-        .is_some_and(|stop| matches!(stop.reason, StopReason::NotCaptured { .. }))
-}
-
-/// The first version of Produce that has record batches.
-const FIRST_WITH_BATCHES: u8 = 3;
-/// The version of a record batch, and where that stands in it.
-const MAGIC: u8 = 2;
-const MAGIC_AT: usize = 16;
-/// How much of a Produce request is decoded to recognize it. The limit keeps a search in hostile bytes linear.
-const PRODUCE_BEGINNING: usize = 1024;
-
-/// The offset of the first Produce request that begins in these bytes. Only a producer sends so much that its requests begin in the
-/// middle of segments.
+/// The offset of the first Produce request that starts in these bytes, or `None` if there is none. Only a producer
+/// sends so much that its requests start in the middle of segments.
 pub(crate) fn find_produce(captured: &[u8], max_size: u32) -> Option<u32> {
     let mut tape = Tape::new();
-    let at = (0..captured.len()).find(|at| is_produce(&captured[*at..], max_size, &mut tape))?;
-    Some(at as u32)
+    for offset in 0..captured.len() {
+        if is_produce(&captured[offset..], max_size, &mut tape) {
+            return Some(offset as u32);
+        }
+    }
+    None
 }
 
-/// Whether a Produce request begins here, whoever the sender is, and wherever the request ends.
+/// Whether `bytes` start with a Produce request, whoever the sender is and wherever the request ends.
 #[inline]
-fn is_produce(rest: &[u8], max_size: u32, tape: &mut Tape) -> bool {
-    let Some(&[s0, s1, s2, s3, 0, 0, 0, version @ (FIRST_WITH_BATCHES..)]) = rest.first_chunk() else {
+fn is_produce(bytes: &[u8], max_size: u32, tape: &mut Tape) -> bool {
+    // The size prefix, API key 0, and a version below 256.
+    let Some(&[s0, s1, s2, s3, 0, 0, 0, version @ (FIRST_VERSION_WITH_BATCHES..)]) = bytes.first_chunk() else {
         return false;
     };
     let size = u32::from_be_bytes([s0, s1, s2, s3]);
     let version = i16::from(version);
-    let length = size.saturating_add(4);
-    let beginning = &rest[..rest.len().min(length as usize).min(PRODUCE_BEGINNING)];
-    size <= max_size && PRODUCE_REQUEST.versions.contains(version) && leads_to_batch(beginning, length, version, tape)
-}
-
-/// Whether a Produce request is valid up to its first batch. If the bytes end before the version of that batch, it needs a client id.
-fn leads_to_batch(beginning: &[u8], length: u32, version: i16, tape: &mut Tape) -> bool {
-    let likeness = request_likelihood(beginning, length);
-    let mut reader = ByteReader::new(beginning, length);
-    let header_version = header::request_version(PRODUCE_REQUEST.key, version);
-    tape.clear();
-    if likeness == RequestLikelihood::None
-        || reader.array::<4>().is_err()
-        || decode(&REQUEST_HEADER, header_version, &mut reader, tape).is_err()
-    {
+    if size > max_size || !PRODUCE_REQUEST.versions.contains(version) {
         return false;
     }
+    let length = size.saturating_add(4);
+    let prefix_length = bytes.len().min(length as usize).min(PRODUCE_PREFIX_LENGTH);
+    is_valid_up_to_first_batch(&bytes[..prefix_length], length, version, tape)
+}
+
+/// Whether the first bytes of a Produce request are valid up to its first record batch. If they end before the magic
+/// byte of that batch, the request must have a client id.
+fn is_valid_up_to_first_batch(prefix: &[u8], length: u32, version: i16, tape: &mut Tape) -> bool {
+    tape.clear();
+    let likelihood = request_likelihood(prefix, length);
+    if likelihood == RequestLikelihood::None {
+        return false;
+    }
+    let mut reader = ByteReader::new(prefix, length);
+    if reader.array::<4>().is_err() {
+        return false;
+    }
+    let header_version = header::request_version(PRODUCE_REQUEST.key, version);
+    if decode(&REQUEST_HEADER, header_version, &mut reader, tape).is_err() {
+        return false;
+    }
+
     tape.begin_body();
-    let is_whole = decode(&PRODUCE_REQUEST, version, &mut reader, tape).is_ok() && reader.remaining() == 0;
-    let is_valid = (is_whole || is_cut_off(tape)) && !tape.events().iter().any(is_fault);
-    let batch = first_batch(&StructView::new(tape.body(), beginning, PRODUCE_REQUEST.id), version);
-    match batch.filter(|_| is_valid).map(|batch| beginning.get(batch + MAGIC_AT)) {
-        Some(Some(magic)) => *magic == MAGIC,
-        Some(None) => likeness == RequestLikelihood::Strong && !is_whole,
-        None => false,
+    let body = decode(&PRODUCE_REQUEST, version, &mut reader, tape);
+    let is_complete = body.is_ok() && reader.remaining() == 0;
+    if !(is_complete || ran_out_of_bytes(tape)) || has_error(tape) {
+        return false;
+    }
+
+    let request = StructView::new(tape.body(), prefix, PRODUCE_REQUEST.id);
+    let Some(batch_offset) = first_batch_offset(&request, version) else {
+        return false;
+    };
+    match prefix.get(batch_offset + BATCH_MAGIC_OFFSET) {
+        Some(magic) => *magic == BATCH_MAGIC,
+        None => likelihood == RequestLikelihood::Strong && !is_complete,
     }
 }
 
-/// Where the first batch of a Produce request begins, if a producer may have written the fields before it.
-fn first_batch(request: &StructView, version: i16) -> Option<usize> {
+/// The offset of the first record batch in a Produce request. Returns `None` if a field before it is missing, or has a
+/// value that no producer sends.
+fn first_batch_offset(request: &StructView, version: i16) -> Option<usize> {
     const TIMEOUT: u16 = PRODUCE_REQUEST.ord("TimeoutMs");
     const TOPICS: u16 = PRODUCE_REQUEST.ord("TopicData");
     const PARTITIONS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData");
     const INDEX: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index");
-    let index = request
-        .structs(TOPICS)
-        .next()?
-        .structs(PARTITIONS)
-        .next()?
-        .find(INDEX)?;
-    let is_plausible = (-1..=1).contains(&request.int(ACKS)?) && request.int(TIMEOUT)? >= 0 && index.int()? >= 0;
-    // Records that are cut are not on the tape. They follow the index, behind their length.
-    let records = index.range().at as usize + size_of::<i32>();
-    let prefix = match PRODUCE_REQUEST.flexible.contains(version) {
-        true => {
-            1 + request
-                .pdu()
-                .get(records..)?
-                .iter()
-                .take_while(|byte| **byte >= 0x80)
-                .count()
-        }
-        false => size_of::<i32>(),
-    };
-    is_plausible.then_some(records + prefix)
-}
 
-/// Whether the length of the client id is more than 0.
-fn has_client_id(rest: &[u8]) -> bool {
-    rest.get(12..14)
-        .is_some_and(|length| length != [0, 0] && length[0] < 0x80)
-}
-
-/// A segment of a longer message has at least this many bytes (the MSS that every host must accept, RFC 9293).
-const FULL_SEGMENT: u32 = 536;
-
-/// The number of bytes before the text of the client id. With fewer bytes, a request cannot be recognized.
-pub(crate) const HEADER_TO_CLIENT_ID: u32 = 14;
-/// The largest size prefix that is plausible if the segment ends before the request does.
-const MAX_CUT_OPENING: u32 = 1 << 20;
-
-/// The first request of a broker to a controller: ApiVersions, or without it a registration or heartbeat.
-const OPENERS: [i16; 3] = [18, 62, 63];
-
-/// Whether a segment that ends before the client id is the start of a request. With so few bytes, only the usual first requests
-/// of a broker are accepted.
-fn is_short_opening(rest: &[u8], size: u32) -> bool {
-    let Some(&[k0, k1, v0, v1]) = rest.get(4..).and_then(|rest| rest.first_chunk()) else {
-        return false;
-    };
-    let version = i16::from_be_bytes([v0, v1]);
-    size <= MAX_CUT_OPENING
-        && OPENERS.contains(&i16::from_be_bytes([k0, k1]))
-        && api(i16::from_be_bytes([k0, k1])).is_some_and(|api| api.request.versions.contains(version))
-}
-
-fn is_fault(event: &TapeEvent) -> bool {
-    matches!(event, TapeEvent::Fault { fault, .. } if fault.expert_info().severity == Severity::Error)
-}
-
-/// The direction of a PDU.
-///
-/// `client` is the side that is known to be the client; `server` is the side that is the server according to its port.
-pub(crate) fn direction(
-    sender: Side,
-    client: Option<Side>,
-    server: Option<Side>,
-    likeness: RequestLikelihood,
-) -> Direction {
-    let is_request = match (client, server) {
-        (Some(client), _) => sender == client,
-        (None, _) if likeness == RequestLikelihood::Strong => true,
-        (None, Some(server)) => sender != server,
-        (None, None) => likeness != RequestLikelihood::None,
-    };
-    if is_request {
-        Direction::Request
-    } else {
-        Direction::Response
+    let topic = request.structs(TOPICS).next()?;
+    let partition = topic.structs(PARTITIONS).next()?;
+    let index = partition.find(INDEX)?;
+    if !(-1..=1).contains(&request.int(ACKS)?) || request.int(TIMEOUT)? < 0 || index.int()? < 0 {
+        return None;
     }
+
+    // Truncated records are not on the tape. They follow the partition index and their own length.
+    let length_offset = index.range().at as usize + size_of::<i32>();
+    let length_size = if PRODUCE_REQUEST.flexible.contains(version) {
+        let varint = request.pdu().get(length_offset..)?;
+        1 + varint.iter().take_while(|byte| **byte >= 0x80).count()
+    } else {
+        size_of::<i32>()
+    };
+    Some(length_offset + length_size)
+}
+
+/// Whether a PDU from `sender` is a request or a response.
+///
+/// `client` is the side that is known to be the client. `server` is the side that is the server according to its port.
+pub(crate) fn direction(sender: Side, client: Option<Side>, server: Option<Side>, likelihood: RequestLikelihood) -> Direction {
+    let is_request = if let Some(client) = client {
+        sender == client
+    } else if likelihood == RequestLikelihood::Strong {
+        true
+    } else if let Some(server) = server {
+        sender != server
+    } else {
+        likelihood == RequestLikelihood::Weak
+    };
+    if is_request { Direction::Request } else { Direction::Response }
 }
 
 #[cfg(test)]
@@ -371,15 +438,15 @@ mod tests {
         pdu
     }
 
-    fn likeness(pdu: &[u8]) -> RequestLikelihood {
+    fn likelihood_of(pdu: &[u8]) -> RequestLikelihood {
         request_likelihood(pdu, pdu.len() as u32)
     }
 
     #[test]
-    fn a_named_client_is_strong_and_an_unnamed_one_weak() {
-        assert_eq!(likeness(&request(62, 4, b"3")), RequestLikelihood::Strong);
-        assert_eq!(likeness(&request(62, 4, b"")), RequestLikelihood::Weak);
-        assert_eq!(likeness(&request(7, 0, b"")), RequestLikelihood::Weak);
+    fn only_a_request_with_a_client_id_is_strong() {
+        assert_eq!(likelihood_of(&request(62, 4, b"3")), RequestLikelihood::Strong);
+        assert_eq!(likelihood_of(&request(62, 4, b"")), RequestLikelihood::Weak);
+        assert_eq!(likelihood_of(&request(7, 0, b"")), RequestLikelihood::Weak);
     }
 
     #[test]
@@ -390,20 +457,20 @@ mod tests {
             request(62, 7, b"3"),
             request(62, -1, b"3"),
         ] {
-            assert_eq!(likeness(&pdu), RequestLikelihood::None);
+            assert_eq!(likelihood_of(&pdu), RequestLikelihood::None);
         }
-        assert_eq!(likeness(&request(62, 4, b"\x01\x02")), RequestLikelihood::None);
-        assert_eq!(likeness(&request(62, 4, b"3")[..14]), RequestLikelihood::None);
+        assert_eq!(likelihood_of(&request(62, 4, b"\x01\x02")), RequestLikelihood::None);
+        assert_eq!(likelihood_of(&request(62, 4, b"3")[..14]), RequestLikelihood::None);
     }
 
     #[test]
     fn a_registration_response_is_not_strong() {
         let mut pdu = vec![0, 0, 0, 20, 0, 0, 0, 1, 0];
         pdu.extend([0; 15]);
-        assert!(likeness(&pdu) < RequestLikelihood::Strong);
+        assert!(likelihood_of(&pdu) < RequestLikelihood::Strong);
     }
 
-    fn opens(segment: &[u8]) -> bool {
+    fn is_kafka(segment: &[u8]) -> bool {
         is_kafka_connection(
             segment,
             segment.len() as u32,
@@ -413,38 +480,38 @@ mod tests {
         )
     }
 
-    fn sized(mut pdu: Vec<u8>) -> Vec<u8> {
+    fn with_size_prefix(mut pdu: Vec<u8>) -> Vec<u8> {
         let size = pdu.len() as u32 - 4;
         pdu[..4].copy_from_slice(&size.to_be_bytes());
         pdu
     }
 
     #[test]
-    fn a_connection_opens_with_a_whole_request_or_the_beginning_of_one() {
-        // A version newer than the schema: of its body nothing is known.
-        let vote = sized(request(52, 4, b"raft-client-1"));
-        assert!(opens(&vote));
-        assert!(opens(&[&vote[..], &vote[..]].concat()));
-        assert!(opens(&[&vote[..], &vote[..2]].concat()));
+    fn a_complete_or_split_request_identifies_kafka() {
+        // A version newer than the schema: its body cannot be decoded.
+        let vote = with_size_prefix(request(52, 4, b"raft-client-1"));
+        assert!(is_kafka(&vote));
+        assert!(is_kafka(&[&vote[..], &vote[..]].concat()));
+        assert!(is_kafka(&[&vote[..], &vote[..2]].concat()));
         let mut long = vote.clone();
         long[2] = 9;
         assert!(
-            !opens(&long),
+            !is_kafka(&long),
             "a short segment of a longer request of which only the header is known"
         );
-        assert!(opens(&[&long[..], &[0; 536]].concat()[..600.min(long.len() + 536)]));
+        assert!(is_kafka(&[&long[..], &[0; 536]].concat()[..600.min(long.len() + 536)]));
     }
 
-    /// The beginning of a registration with this size prefix.
+    /// The start of a BrokerRegistration request with this size prefix.
     fn registration_of(size: u32) -> Vec<u8> {
         [&size.to_be_bytes()[..], &request(62, 4, b"1")[4..]].concat()
     }
 
     #[test]
-    fn near_misses_do_not_open_a_connection() {
-        // A version newer than the schema: of its body nothing is known.
-        let vote = sized(request(52, 4, b"raft-client-1"));
-        let registration = sized(request(62, 4, b"1"));
+    fn near_misses_are_not_kafka() {
+        // A version newer than the schema: its body cannot be decoded.
+        let vote = with_size_prefix(request(52, 4, b"raft-client-1"));
+        let registration = with_size_prefix(request(62, 4, b"1"));
         let other = b"GET / HTTP/1.1\r\n\r\n".to_vec();
         // The start of an unnamed client's Fetch, or zeros of AFP.
         let zeros = [0, 3, 104, 121, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
@@ -456,7 +523,7 @@ mod tests {
             &zeros,
             &[&vote[..], &[9; 9]].concat(),
         ] {
-            assert!(!opens(bytes), "{bytes:02x?}");
+            assert!(!is_kafka(bytes), "{bytes:02x?}");
         }
         assert!(
             is_kafka_connection(
@@ -478,8 +545,8 @@ mod tests {
             ),
             "too short to tell"
         );
-        let unnamed = sized(request(0, 9, b""));
-        assert!(!opens(&unnamed), "an unnamed client of an API without schema");
+        let unnamed = with_size_prefix(request(0, 9, b""));
+        assert!(!is_kafka(&unnamed), "an unnamed client of an API without schema");
     }
 
     #[test]

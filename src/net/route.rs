@@ -1,45 +1,46 @@
-//! Where a packet comes from and goes to, and which end is the client.
+//! The addresses of a packet, and which end of its connection is the client.
 
 use std::net::{IpAddr, SocketAddr};
 
 use super::ports::Ports;
 use super::recognize::Side;
 
-/// The ends of a packet, each by its [`Side`].
+/// The two ends of a packet. Arrays are indexed by [`Side`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
-    /// The addresses, if they are IP addresses.
+    /// The IP addresses. `None` if the network layer is not IP.
     pub(crate) hosts: Option<[IpAddr; 2]>,
-    /// The ports.
+    /// The TCP ports.
     pub(crate) ports: [u16; 2],
-    /// The side that sends the packet.
+    /// The side that sent the packet.
     pub(crate) sender: Side,
-    /// The port that the connection was opened to, if its handshake was captured.
+    /// The destination port of the SYN. `None` if the handshake was not captured.
     pub(crate) server_port: Option<u16>,
 }
 
 impl Route {
-    /// Addresses and ports.
+    /// The address and port of each side. Returns `None` if the network layer is not IP.
     pub(crate) fn socket_addrs(&self) -> Option<[SocketAddr; 2]> {
-        self.hosts
-            .map(|hosts| [0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
+        let hosts = self.hosts?;
+        Some([0, 1].map(|side| SocketAddr::new(hosts[side], self.ports[side])))
     }
 
-    /// The side that has opened the connection, if that is known.
+    /// The side that opened the connection. Returns `None` if the handshake was not captured, or both ports are equal.
     pub(crate) fn initiator(&self) -> Option<Side> {
-        self.other_than(|port| Some(port) == self.server_port)
+        self.client_by_port(|port| Some(port) == self.server_port)
     }
 
-    /// The side that must be the client: it has opened the connection, or only the other side has the port of a server.
+    /// The side that must be the client, because it opened the connection or only its peer has a server port. Returns
+    /// `None` if neither applies.
     pub(crate) fn client(&self, ports: &Ports) -> Option<Side> {
         self.initiator()
-            .or_else(|| self.other_than(|port| ports.is_server_port(port)))
-            .or_else(|| self.other_than(|port| ports.is_tls_only_port(port)))
+            .or_else(|| self.client_by_port(|port| ports.is_server_port(port)))
+            .or_else(|| self.client_by_port(|port| ports.is_tls_only_port(port)))
     }
 
-    /// The side whose port is not that of a server, if the other one's is.
-    fn other_than(&self, is_servers: impl Fn(u16) -> bool) -> Option<Side> {
-        match self.ports.map(is_servers) {
+    /// The side without a server port, if exactly one side has such a port.
+    fn client_by_port(&self, is_server_port: impl Fn(u16) -> bool) -> Option<Side> {
+        match self.ports.map(is_server_port) {
             [true, false] => Some(Side::B),
             [false, true] => Some(Side::A),
             _ => None,

@@ -1,8 +1,10 @@
-//! Reassembles record batches of snapshots. A snapshot is fetched in chunks that can end anywhere, so a batch may start in one
-//! response and end in a later one. It is shown in the response that completes it.
+//! Reassembles the record batches in FetchSnapshot responses.
 //!
-//! For each snapshot being fetched, the incomplete batch is stored. For each response, the first pass stores what it completes,
-//! so that later passes show the same.
+//! A snapshot is fetched in chunks that can end anywhere, so a batch may start in one response and end in a later one.
+//! The batch is shown in the response that completes it.
+//!
+//! For each snapshot that is being fetched, the incomplete batch is stored. For each response, the first pass stores
+//! the earlier bytes of the batch that it completes, so that later passes show the same.
 
 use std::rc::Rc;
 
@@ -11,54 +13,58 @@ use foldhash::HashMap;
 use crate::bytes::pdu::{ConnectionId, PduId};
 use crate::decode::records::batch_size;
 
-/// The maximum size of a reassembled batch in bytes. Kafka's batches have up to 8 MiB (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`).
-const MAX_BATCH: usize = 16 << 20;
+/// The maximum size of a reassembled batch in bytes. Kafka's batches have up to 8 MiB
+/// (`KafkaRaftClient.MAX_BATCH_SIZE_BYTES`).
+const MAX_BATCH_BYTES: usize = 16 << 20;
 /// The maximum number of bytes that are stored in total.
-const MAX_KEPT: usize = 64 << 20;
-/// The maximum number of bytes of earlier chunks that are read again for a chunk that is sent again.
-const MAX_AGAIN: usize = 16 << 10;
-/// The maximum number of snapshots that are tracked, and of responses that are remembered.
+const MAX_STORED_BYTES: usize = 64 << 20;
+/// The maximum number of bytes from earlier chunks that are decoded again when a chunk is sent twice.
+const MAX_REPEATED_BYTES: usize = 16 << 10;
+/// The maximum number of snapshots that are tracked.
 const MAX_SNAPSHOTS: usize = 1000;
+/// The maximum number of responses that are remembered for later passes.
 const MAX_RESPONSES: usize = 1_000_000;
+/// The number of bytes at the start of a batch that determine its size: the base offset and the length.
+const BATCH_PREFIX_LENGTH: usize = 12;
 
-/// A snapshot that is being fetched on a connection.
+/// Identifies a snapshot that is being fetched on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SnapshotKey {
-    /// The connection.
+    /// The connection of the FetchSnapshot requests.
     pub(crate) connection: ConnectionId,
-    /// The partition. There is only one, that of the metadata log.
+    /// The partition index. In practice there is only one partition, that of the metadata log.
     pub(crate) partition: i32,
     /// The offset after the last record of the snapshot.
     pub(crate) end_offset: i64,
-    /// The epoch of its last record.
+    /// The leader epoch of the last record.
     pub(crate) epoch: i32,
 }
 
-/// A chunk of a snapshot.
+/// The part of a snapshot that one FetchSnapshot response carries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SnapshotChunk<'a> {
-    /// The snapshot.
+    /// The snapshot that the chunk belongs to.
     pub(crate) snapshot: SnapshotKey,
-    /// Position of the chunk in the snapshot, in bytes.
+    /// The position of the chunk in the snapshot, in bytes.
     pub(crate) position: i64,
-    /// The bytes.
+    /// The content of the chunk.
     pub(crate) bytes: &'a [u8],
 }
 
-/// What is at the start of a chunk.
+/// How the first bytes of a chunk relate to the record batches of the snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ChunkBeginning {
     /// The start of a batch.
     Batch,
     /// The end of a batch that started in an earlier response. Contains the earlier bytes.
     BatchEnd(Rc<[u8]>),
-    /// The end of a large batch that an earlier response already contained.
+    /// The end of a large batch that an earlier response has already completed.
     RepeatedBatchEnd,
-    /// The middle of a batch that also continues after the chunk.
+    /// The middle of a batch that continues after the chunk.
     BatchMiddle,
     /// The middle of a batch whose start was not captured.
     Unknown,
-    /// The middle of a batch that is too large to be reassembled.
+    /// The middle of a batch that is too large to reassemble.
     TooLarge,
 }
 
@@ -66,169 +72,170 @@ pub(crate) enum ChunkBeginning {
 #[derive(Debug)]
 struct SnapshotTransfer {
     /// The expected position of the next chunk.
-    next: i64,
-    /// The bytes of the incomplete batch; `None` if it is too large.
-    tail: Option<Vec<u8>>,
-    /// Position, length and start of the last chunk, because it may be sent again.
-    last: (i64, usize, ChunkBeginning),
+    next_position: i64,
+    /// The bytes of the incomplete batch. `None` if the batch is too large.
+    partial_batch: Option<Vec<u8>>,
+    /// The last chunk, which may be sent again.
+    last_position: i64,
+    last_length: usize,
+    last_beginning: ChunkBeginning,
 }
 
-/// The snapshots of one capture file.
+impl SnapshotTransfer {
+    fn stored_bytes(&self) -> usize {
+        self.partial_batch.as_ref().map_or(0, Vec::len)
+    }
+
+    /// The beginning of a chunk that repeats earlier bytes. Returns `None` if the chunk is new or restarts the transfer.
+    fn beginning_of_repeated(&self, chunk: &SnapshotChunk) -> Option<ChunkBeginning> {
+        if chunk.position == self.last_position && chunk.bytes.len() == self.last_length {
+            // A large batch is not reassembled twice, because the chunk that ends it may be tiny.
+            return match &self.last_beginning {
+                ChunkBeginning::BatchEnd(earlier) if earlier.len() > MAX_REPEATED_BYTES => Some(ChunkBeginning::RepeatedBatchEnd),
+                beginning => Some(beginning.clone()),
+            };
+        }
+        if (1..self.next_position).contains(&chunk.position) {
+            return Some(ChunkBeginning::Unknown);
+        }
+        None
+    }
+}
+
+/// Reassembles the snapshots in one capture.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotReassembler {
-    fetches: HashMap<SnapshotKey, SnapshotTransfer>,
-    starts: HashMap<PduId, ChunkBeginning>,
-    /// The number of stored bytes, for responses and incomplete batches.
-    kept: usize,
+    transfers: HashMap<SnapshotKey, SnapshotTransfer>,
+    /// The beginning of the chunk in each response.
+    beginnings: HashMap<PduId, ChunkBeginning>,
+    /// The number of bytes in `transfers` and `beginnings`.
+    stored_bytes: usize,
 }
 
 impl SnapshotReassembler {
-    /// Processes a chunk in the first pass.
-    pub(crate) fn add_chunk(&mut self, pdu: PduId, chunk: &SnapshotChunk) {
-        let start = self.advance(chunk);
+    /// Processes the chunk in a response, in the first pass.
+    pub(crate) fn add_chunk(&mut self, response: PduId, chunk: &SnapshotChunk) {
+        let beginning = self.advance(chunk);
         // The first chunk always starts with a batch, so there is nothing to store.
-        let is_known = start == ChunkBeginning::Batch && chunk.position == 0;
-        if !is_known && self.starts.len() < MAX_RESPONSES {
-            self.starts.insert(pdu, start);
+        let is_implied = beginning == ChunkBeginning::Batch && chunk.position == 0;
+        if !is_implied && self.beginnings.len() < MAX_RESPONSES {
+            self.beginnings.insert(response, beginning);
         }
     }
 
-    /// What is at the start of the chunk in a response.
-    pub(crate) fn chunk_start(&self, pdu: Option<PduId>, position: i64) -> ChunkBeginning {
-        match pdu.and_then(|pdu| self.starts.get(&pdu)) {
-            Some(start) => start.clone(),
+    /// The beginning of the chunk in a response. `position` is the chunk's position in the snapshot, in bytes.
+    pub(crate) fn chunk_start(&self, response: Option<PduId>, position: i64) -> ChunkBeginning {
+        match response.and_then(|response| self.beginnings.get(&response)) {
+            Some(beginning) => beginning.clone(),
             None if position == 0 => ChunkBeginning::Batch,
             None => ChunkBeginning::Unknown,
         }
     }
 
-    /// Forgets what only later looks at a response need.
+    /// Evicts the data that is only needed to dissect a response again.
     pub(crate) fn forget_responses(&mut self) {
-        self.starts.clear();
-        self.kept = self
-            .fetches
-            .values()
-            .filter_map(|transfer| transfer.tail.as_ref())
-            .map(Vec::len)
-            .sum();
+        self.beginnings.clear();
+        self.stored_bytes = self.transfers.values().map(SnapshotTransfer::stored_bytes).sum();
     }
 
     fn advance(&mut self, chunk: &SnapshotChunk) -> ChunkBeginning {
-        let SnapshotChunk {
-            snapshot: fetch,
-            position,
-            bytes,
-        } = *chunk;
-        let before = self.fetches.remove(&fetch);
-        self.kept -= before
-            .as_ref()
-            .and_then(|before| before.tail.as_ref())
-            .map_or(0, Vec::len);
-        let (start, tail) = match before {
-            // The same chunk was sent again: nothing changes. A large batch is not put together again, because the chunk that ends it
-            // may be tiny.
-            Some(before) if before.last.0 == position && before.last.1 == bytes.len() => {
-                let start = match &before.last.2 {
-                    ChunkBeginning::BatchEnd(beginning) if beginning.len() > MAX_AGAIN => {
-                        ChunkBeginning::RepeatedBatchEnd
-                    }
-                    start => start.clone(),
-                };
-                return self.keep_state(fetch, before, start);
-            }
-            Some(before) if (1..before.next).contains(&position) => {
-                return self.keep_state(fetch, before, ChunkBeginning::Unknown);
-            }
-            _ if position == 0 => self.begin(bytes),
-            Some(before) if before.next == position => match before.tail {
-                Some(tail) => self.continue_batch(tail, bytes),
+        let SnapshotChunk { snapshot, position, bytes } = *chunk;
+        let repeated = self.transfers.get(&snapshot).and_then(|transfer| transfer.beginning_of_repeated(chunk));
+        if let Some(beginning) = repeated {
+            return beginning;
+        }
+
+        let (beginning, partial_batch) = match self.remove_transfer(&snapshot) {
+            _ if position == 0 => self.start_batch(bytes),
+            Some(transfer) if transfer.next_position == position => match transfer.partial_batch {
+                Some(partial_batch) => self.continue_batch(partial_batch, bytes),
                 None => (ChunkBeginning::TooLarge, None),
             },
             // A chunk is missing, so the start of the next batch is unknown.
             _ => return ChunkBeginning::Unknown,
         };
-        self.kept += tail.as_ref().map_or(0, Vec::len);
-        if self.fetches.len() >= MAX_SNAPSHOTS {
-            self.forget_one();
+
+        if self.transfers.len() >= MAX_SNAPSHOTS {
+            self.evict_any_transfer();
         }
-        let next = position.saturating_add(bytes.len() as i64);
-        self.fetches.insert(
-            fetch,
-            SnapshotTransfer {
-                next,
-                tail,
-                last: (position, bytes.len(), start.clone()),
-            },
-        );
-        start
+        let transfer = SnapshotTransfer {
+            next_position: position.saturating_add(bytes.len() as i64),
+            partial_batch,
+            last_position: position,
+            last_length: bytes.len(),
+            last_beginning: beginning.clone(),
+        };
+        self.insert_transfer(snapshot, transfer);
+        beginning
     }
 
-    /// Keeps the previous state.
-    fn keep_state(&mut self, fetch: SnapshotKey, before: SnapshotTransfer, start: ChunkBeginning) -> ChunkBeginning {
-        self.kept += before.tail.as_ref().map_or(0, Vec::len);
-        self.fetches.insert(fetch, before);
-        start
+    fn insert_transfer(&mut self, snapshot: SnapshotKey, transfer: SnapshotTransfer) {
+        self.stored_bytes += transfer.stored_bytes();
+        self.transfers.insert(snapshot, transfer);
     }
 
-    /// Processes a chunk that starts with a batch.
-    fn begin(&self, bytes: &[u8]) -> (ChunkBeginning, Option<Vec<u8>>) {
-        (ChunkBeginning::Batch, self.keep(behind_batches(bytes)))
+    fn remove_transfer(&mut self, snapshot: &SnapshotKey) -> Option<SnapshotTransfer> {
+        let transfer = self.transfers.remove(snapshot)?;
+        self.stored_bytes -= transfer.stored_bytes();
+        Some(transfer)
     }
 
-    /// Processes a chunk that continues the batch in `tail`.
-    fn continue_batch(&mut self, mut tail: Vec<u8>, bytes: &[u8]) -> (ChunkBeginning, Option<Vec<u8>>) {
-        if tail.is_empty() {
-            return self.begin(bytes);
-        }
-        match bytes_to_complete_batch(&tail, bytes) {
-            Some(taken) => {
-                let rest = behind_batches(&bytes[taken..]);
-                self.kept += tail.len();
-                (ChunkBeginning::BatchEnd(tail.into()), self.keep(rest))
-            }
-            None if tail.len() + bytes.len() > MAX_BATCH || self.kept + tail.len() + bytes.len() > MAX_KEPT => {
-                (ChunkBeginning::TooLarge, None)
-            }
-            None => {
-                tail.extend_from_slice(bytes);
-                (ChunkBeginning::BatchMiddle, Some(tail))
-            }
+    fn evict_any_transfer(&mut self) {
+        if let Some(snapshot) = self.transfers.keys().next().copied() {
+            self.remove_transfer(&snapshot);
         }
     }
 
-    /// A copy of the remaining bytes, if they fit into the limit.
-    fn keep(&self, rest: &[u8]) -> Option<Vec<u8>> {
-        (rest.len() <= MAX_BATCH && self.kept + rest.len() <= MAX_KEPT).then(|| rest.to_vec())
+    /// Processes a chunk that starts with a batch. Returns its beginning, and the incomplete batch at its end.
+    fn start_batch(&self, bytes: &[u8]) -> (ChunkBeginning, Option<Vec<u8>>) {
+        (ChunkBeginning::Batch, self.copy_within_limits(after_complete_batches(bytes)))
     }
 
-    fn forget_one(&mut self) {
-        if let Some(fetch) = self.fetches.keys().next().copied() {
-            let tail = self.fetches.remove(&fetch).and_then(|progress| progress.tail);
-            self.kept -= tail.map_or(0, |tail| tail.len());
+    /// Processes a chunk that continues `partial_batch`. Returns its beginning, and the incomplete batch at its end.
+    fn continue_batch(&mut self, mut partial_batch: Vec<u8>, bytes: &[u8]) -> (ChunkBeginning, Option<Vec<u8>>) {
+        if partial_batch.is_empty() {
+            return self.start_batch(bytes);
         }
+        if let Some(used) = bytes_to_complete_batch(&partial_batch, bytes) {
+            self.stored_bytes += partial_batch.len();
+            let next_batch = self.copy_within_limits(after_complete_batches(&bytes[used..]));
+            return (ChunkBeginning::BatchEnd(partial_batch.into()), next_batch);
+        }
+        if !self.can_store(partial_batch.len() + bytes.len()) {
+            return (ChunkBeginning::TooLarge, None);
+        }
+        partial_batch.extend_from_slice(bytes);
+        (ChunkBeginning::BatchMiddle, Some(partial_batch))
+    }
+
+    fn can_store(&self, batch_bytes: usize) -> bool {
+        batch_bytes <= MAX_BATCH_BYTES && self.stored_bytes + batch_bytes <= MAX_STORED_BYTES
+    }
+
+    fn copy_within_limits(&self, partial_batch: &[u8]) -> Option<Vec<u8>> {
+        if self.can_store(partial_batch.len()) { Some(partial_batch.to_vec()) } else { None }
     }
 }
 
-/// The number of bytes of the chunk that complete the batch in `tail`; `None` if the batch continues after the chunk. If the
-/// batch has an invalid length, it ends with its chunk.
-pub(crate) fn bytes_to_complete_batch(tail: &[u8], bytes: &[u8]) -> Option<usize> {
-    let mut head = [0; 12];
-    let of_tail = tail.len().min(head.len());
-    let of_bytes = bytes.len().min(head.len() - of_tail);
-    head[..of_tail].copy_from_slice(&tail[..of_tail]);
-    head[of_tail..of_tail + of_bytes].copy_from_slice(&bytes[..of_bytes]);
-    if of_tail + of_bytes < head.len() {
-        return None;
-    }
-    let Some(size) = batch_size(&head) else {
-        return Some(bytes.len());
+/// The number of bytes at the start of `chunk` that complete `partial_batch`. Returns `None` if the batch continues
+/// after the chunk. A batch with an invalid length ends with its chunk.
+pub(crate) fn bytes_to_complete_batch(partial_batch: &[u8], chunk: &[u8]) -> Option<usize> {
+    // The length of the batch may itself be split between two chunks.
+    let mut prefix = [0; BATCH_PREFIX_LENGTH];
+    let from_batch = partial_batch.len().min(BATCH_PREFIX_LENGTH);
+    prefix[..from_batch].copy_from_slice(&partial_batch[..from_batch]);
+    prefix[from_batch..].copy_from_slice(chunk.get(..BATCH_PREFIX_LENGTH - from_batch)?);
+
+    let Some(size) = batch_size(&prefix) else {
+        return Some(chunk.len());
     };
-    size.checked_sub(tail.len()).filter(|taken| *taken <= bytes.len())
+    let missing = size.checked_sub(partial_batch.len())?;
+    if missing <= chunk.len() { Some(missing) } else { None }
 }
 
-/// The bytes after the last complete batch; empty if a batch has an invalid length.
-fn behind_batches(mut bytes: &[u8]) -> &[u8] {
-    while bytes.len() >= 12 {
+/// The bytes after the last complete batch. The result is empty if a batch has an invalid length.
+fn after_complete_batches(mut bytes: &[u8]) -> &[u8] {
+    while bytes.len() >= BATCH_PREFIX_LENGTH {
         match batch_size(bytes) {
             Some(size) if size <= bytes.len() => bytes = &bytes[size..],
             Some(_) => break,

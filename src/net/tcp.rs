@@ -1,7 +1,8 @@
-//! What TCP reveals about connections besides their data: failed connection attempts, and which side closes a connection.
+//! Connection-level events that TCP reveals: failed connection attempts, retransmissions, and which side closes.
 //!
-//! A host passes [`TcpValues`], as Wireshark's analysis of TCP has them. A [`TcpFrame`] is what they say about the connection after a
-//! frame, and a [`TcpEvent`] is what the frame has changed.
+//! The host (Wireshark or the offline reader) passes [`TcpValues`], which correspond to Wireshark's TCP analysis. They
+//! are turned into a [`TcpFrame`], the state of the connection after a frame, and a [`TcpEvent`], the change that the
+//! frame has caused.
 
 use std::net::SocketAddr;
 
@@ -12,13 +13,27 @@ use crate::bytes::numbered::NumberedList;
 use crate::bytes::pdu::FrameRef;
 use crate::bytes::time::{TimeDelta, Timestamp};
 
-/// The bits of `tcp.completeness`.
+/// The payload size in bytes from which a segment counts as large. Every network should carry packets of 1280 bytes
+/// (RFC 8200), including the IP and TCP headers.
+pub(crate) const LARGE_SEGMENT: u32 = 1200;
+
+/// A connection counts as idle after this time without a message. Load balancers and firewalls wait longer.
+pub(crate) const IDLE_THRESHOLD: TimeDelta = TimeDelta::from_secs(2);
+
+/// A segment that does not arrive within this time counts as lost.
+pub(crate) const LOSS_TIMEOUT: TimeDelta = TimeDelta::from_secs(1);
+
+/// A capture on several interfaces may contain each packet more than once. A second SYN within this time is such a
+/// duplicate, because TCP waits longer before it retransmits a SYN.
+const DUPLICATE_SYN_WINDOW: TimeDelta = TimeDelta::from_millis(100);
+
+/// The bits of Wireshark's `tcp.completeness`, which records what has been seen on a connection.
 pub mod seen {
     /// The client has sent a SYN.
     pub const SYN: u8 = 1;
     /// The server has accepted the connection.
     pub const SYN_ACK: u8 = 2;
-    /// A side has acknowledged something without sending data.
+    /// A side has sent an ACK without data.
     pub(crate) const ACK: u8 = 4;
     /// A side has sent data.
     pub const DATA: u8 = 8;
@@ -28,158 +43,178 @@ pub mod seen {
     pub const RST: u8 = 32;
 }
 
-/// How far the sequence number `to` is ahead of `from`. The numbers wrap around, so it is negative if `to` is behind.
+/// The number of bytes by which the sequence number `to` is ahead of `from`, allowing for wraparound. The result is
+/// negative if `to` is behind.
 pub(crate) const fn seq_distance(to: u32, from: u32) -> i32 {
     to.wrapping_sub(from) as i32
 }
 
-/// The sequence numbers of one side. Each is unknown until a segment shows it.
+/// The sequence numbers of a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SeqRange {
+    /// The sequence number of the first byte.
+    pub start: u32,
+    /// The sequence number after the last byte. After a wraparound it is smaller than `start`.
+    pub end: u32,
+}
+
+impl SeqRange {
+    /// The number of bytes in the range.
+    pub(crate) const fn length(self) -> u32 {
+        self.end.wrapping_sub(self.start)
+    }
+}
+
+/// The sequence numbers of one side of a connection. Each is `None` until a segment reveals it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SequenceNumbers {
-    /// The number before its first byte: that of its SYN.
+    /// The sequence number of the SYN, which precedes the first byte.
     pub(crate) base: Option<u32>,
-    /// The number behind all that it has sent. A FIN counts as a byte.
+    /// The sequence number after everything that the side has sent. A FIN counts as one byte.
     pub(crate) next: Option<u32>,
-    /// What it has last acknowledged of the other side.
+    /// The last acknowledgment number that the side has sent.
     pub(crate) last_ack: Option<u32>,
-    /// See [`lost_segment_size`].
+    /// The result of [`lost_segment_size`] for this side.
     pub(crate) lost_segment_size: u32,
 }
 
 impl SequenceNumbers {
-    fn sent(&self) -> Option<u32> {
-        Some(seq_distance(self.next?, self.base?.wrapping_add(1)).max(0) as u32)
+    fn bytes_sent(&self) -> Option<u32> {
+        let first_byte = self.base?.wrapping_add(1);
+        Some(seq_distance(self.next?, first_byte).max(0) as u32)
     }
 
-    /// Whether the other side has acknowledged more than was captured of this one.
-    fn is_behind(&self, other: &SequenceNumbers) -> bool {
-        self.next
-            .zip(other.last_ack)
-            .is_some_and(|(next, acknowledged)| seq_distance(acknowledged, next) > 0)
+    /// Whether `peer` has acknowledged more than was captured of this side.
+    fn has_unseen_data_acked_by(&self, peer: &SequenceNumbers) -> bool {
+        match (self.next, peer.last_ack) {
+            (Some(next), Some(ack)) => seq_distance(ack, next) > 0,
+            _ => false,
+        }
     }
 
-    fn unacknowledged_by(&self, other: &SequenceNumbers) -> Option<u32> {
-        self.sent().and(other.sent())?;
-        Some(seq_distance(self.next?, other.last_ack?).max(0) as u32)
+    /// The number of bytes that `peer` has not acknowledged. Returns `None` unless both sides were captured.
+    fn bytes_unacknowledged_by(&self, peer: &SequenceNumbers) -> Option<u32> {
+        if self.bytes_sent().is_none() || peer.bytes_sent().is_none() {
+            return None;
+        }
+        Some(seq_distance(self.next?, peer.last_ack?).max(0) as u32)
     }
 }
 
-/// The size of the first segment that is not acknowledged, if it was sent at least three times. Otherwise, 0. The list has each time that
-/// such a segment was sent, with the number of its first byte and the one behind its last.
-pub(crate) fn lost_segment_size(unacknowledged: impl Iterator<Item = (u32, u32)>) -> u32 {
-    const MANY: u32 = 3;
-    let first = unacknowledged
-        .map(|segment| (segment, 1))
-        .reduce(|(first, times), (segment, _)| match seq_distance(segment.0, first.0) {
-            0 => (first, times + 1),
-            ..0 => (segment, 1),
-            _ => (first, times),
-        });
-    first
-        .filter(|(_, times)| *times >= MANY)
-        .map_or(0, |((begin, end), _)| end.wrapping_sub(begin))
+/// The size in bytes of the first unacknowledged segment, if it was sent at least three times, and 0 otherwise.
+/// `unacknowledged` has one item for each transmission.
+pub(crate) fn lost_segment_size(mut unacknowledged: impl Iterator<Item = SeqRange>) -> u32 {
+    const MIN_TRANSMISSIONS: u32 = 3;
+
+    let Some(mut first) = unacknowledged.next() else {
+        return 0;
+    };
+    let mut transmissions = 1;
+    for segment in unacknowledged {
+        if segment.start == first.start {
+            transmissions += 1;
+        } else if seq_distance(segment.start, first.start) < 0 {
+            first = segment;
+            transmissions = 1;
+        }
+    }
+    if transmissions >= MIN_TRANSMISSIONS { first.length() } else { 0 }
 }
 
-/// How a frame fits the ones that were captured before it.
+/// How the sequence numbers of a frame relate to earlier frames, like Wireshark's `tcp.analysis` flags.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeqAnalysis {
-    /// It begins behind bytes of its sender that were not captured.
+    /// The frame starts after bytes of its sender that were not captured.
     pub previous_not_captured: bool,
-    /// It acknowledges bytes that were not captured.
+    /// The frame acknowledges bytes that were not captured.
     pub acks_unseen: bool,
-    /// It has bytes from before the newest ones of its sender.
+    /// The frame has bytes from before the newest ones of its sender: it is retransmitted or out of order.
     pub is_retransmission: bool,
 }
 
 impl SeqAnalysis {
-    /// Whether it shows that segments before it are not in the capture, at least not yet.
+    /// Whether the frame shows that earlier segments are missing from the capture, at least so far.
     pub(crate) const fn follows_gap(self) -> bool {
         self.previous_not_captured || self.acks_unseen
     }
 }
 
-/// What a host has counted of a connection, up to and including a frame.
+/// The host's raw TCP state of a connection, up to and including one frame.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TcpValues {
-    /// The ends of the frame.
+    /// The addresses and the sender of the frame.
     pub(crate) route: Route,
-    /// The frame.
+    /// The number and time of the frame.
     pub(crate) frame_ref: FrameRef,
-    /// The number of the connection (`tcp.stream`).
+    /// The index of the connection (`tcp.stream`).
     pub(crate) stream: u32,
-    /// Bits of [`seen`].
+    /// The bits of [`seen`].
     pub(crate) completeness: u8,
     /// Whether the frame contains TLS.
     pub(crate) is_tls: bool,
-    /// How it fits the frames before it.
+    /// How the frame relates to earlier frames.
     pub(crate) seq_analysis: SeqAnalysis,
-    /// The numbers of each side.
+    /// The sequence numbers, indexed by [`Side`].
     pub(crate) sides: [SequenceNumbers; 2],
 }
 
-/// What TCP knows about a connection after a frame.
+/// The TCP state of a connection after a frame. Arrays are indexed by [`Side`].
 #[derive(Clone, Copy, Debug)]
 pub struct TcpFrame {
-    /// TCP's number of the connection (`tcp.stream`).
+    /// The index of the connection (`tcp.stream`).
     pub stream: u32,
-    /// What has been seen up to and including this frame: bits of [`seen`].
+    /// The bits of [`seen`], up to and including this frame.
     pub completeness: u8,
-    /// The frame.
+    /// The number and time of the frame.
     pub frame_ref: FrameRef,
     /// The sender of the frame.
     pub sender: Side,
-    /// The side that opened the connection, if known.
+    /// The side that opened the connection. `None` if the handshake was not captured.
     pub client: Option<Side>,
-    /// The addresses of both sides.
+    /// The address of each side.
     pub addresses: [SocketAddr; 2],
-    /// Whether the user has configured the server's port as a controller port.
+    /// Whether the server's port is configured as a controller port.
     pub is_controller_port: bool,
     /// Whether the client has started TLS.
     pub is_tls: bool,
     /// The number of bytes that each side has sent, if TCP's analysis knows it.
     pub sent: [Option<u32>; 2],
-    /// The number of them that the other side has not acknowledged.
+    /// The number of each side's bytes that its peer has not acknowledged, if TCP's analysis knows it.
     pub unacknowledged: [Option<u32>; 2],
-    /// The size of the segment that each side sends again and again, because it is never acknowledged. 0 if there is none.
+    /// The size in bytes of the segment that each side keeps retransmitting without an acknowledgment, or 0.
     pub lost_segment_size: [u32; 2],
-    /// How the frame fits the ones before it.
+    /// How the frame relates to earlier frames.
     pub seq_analysis: SeqAnalysis,
-    /// The number that its sender has last acknowledged.
+    /// The last acknowledgment number from the sender of the frame.
     pub last_ack: Option<u32>,
 }
 
 impl TcpFrame {
-    /// What the values of a host say; `None` without IP addresses.
+    /// Interprets the values of a host. Returns `None` if the network layer is not IP.
     pub(crate) fn new(values: &TcpValues, ports: &Ports) -> Option<TcpFrame> {
-        let TcpValues {
-            route,
-            frame_ref: sighting,
-            stream,
-            completeness: bits,
-            is_tls,
-            seq_analysis: fit,
-            sides: sides @ [a, b],
-        } = *values;
-        // The numbers have to agree, so that all hosts count the same.
-        let is_behind = sides[route.sender.other() as usize].is_behind(&sides[route.sender as usize]);
-        let fit = SeqAnalysis {
-            acks_unseen: fit.acks_unseen && is_behind,
-            ..fit
-        };
+        let route = values.route;
+        let [side_a, side_b] = values.sides;
+        let sender = values.sides[route.sender as usize];
+        let receiver = values.sides[route.sender.other() as usize];
+
+        // The sequence numbers have to confirm the host's flag, so that all hosts count the same gaps.
+        let mut seq_analysis = values.seq_analysis;
+        seq_analysis.acks_unseen &= receiver.has_unseen_data_acked_by(&sender);
+
         Some(TcpFrame {
-            stream,
-            completeness: bits,
-            frame_ref: sighting,
+            stream: values.stream,
+            completeness: values.completeness,
+            frame_ref: values.frame_ref,
             sender: route.sender,
             client: route.initiator(),
             addresses: route.socket_addrs()?,
             is_controller_port: route.server_port.is_some_and(|port| ports.is_controller_port(port)),
-            is_tls,
-            sent: sides.map(|side| side.sent()),
-            unacknowledged: [a.unacknowledged_by(&b), b.unacknowledged_by(&a)],
-            lost_segment_size: sides.map(|side| side.lost_segment_size),
-            seq_analysis: fit,
-            last_ack: sides[route.sender as usize].last_ack,
+            is_tls: values.is_tls,
+            sent: [side_a.bytes_sent(), side_b.bytes_sent()],
+            unacknowledged: [side_a.bytes_unacknowledged_by(&side_b), side_b.bytes_unacknowledged_by(&side_a)],
+            lost_segment_size: [side_a.lost_segment_size, side_b.lost_segment_size],
+            seq_analysis,
+            last_ack: sender.last_ack,
         })
     }
 
@@ -189,95 +224,111 @@ impl TcpFrame {
     }
 }
 
-/// What has changed with a frame.
+/// A change in the state of a TCP connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TcpEvent {
     /// The client tries to open the connection.
     Syn,
-    /// It repeats its SYN, because that was not answered.
+    /// The client retransmits its SYN, because there was no response.
     SynRetransmitted,
     /// The server accepts the connection.
     Accepted,
     /// The server refuses the connection.
     Refused,
-    /// One side closes the connection first.
+    /// The first FIN or RST of the connection.
     Closed,
-    /// The client sends data again and again, and the server does not acknowledge it.
+    /// The client keeps retransmitting data that the server does not acknowledge.
     DataRetransmitted,
 }
 
-/// A capture of several interfaces may have each packet more than once. TCP waits longer before it repeats a SYN.
-const COPY: TimeDelta = TimeDelta::from_millis(100);
+/// The three bytes that are stored for every TCP connection.
+#[derive(Clone, Copy, Debug, Default)]
+struct TcpStreamFlags {
+    /// The bits of [`seen`] after the last processed frame.
+    completeness: u8,
+    /// Whether the client's first data was TLS.
+    is_tls: bool,
+    /// Whether every frame is relevant, not only those that change `completeness`.
+    is_watched: bool,
+}
 
-/// All TCP connections of a capture, also those of other programs. Each needs three bytes.
+/// All TCP connections of a capture, including those of other protocols, by `tcp.stream`.
 #[derive(Debug, Default)]
 pub(crate) struct TcpStreams {
-    /// The known bits of each, whether its client has begun with TLS, and whether each of its frames matters.
-    known: NumberedList<(u8, bool, bool)>,
+    streams: NumberedList<TcpStreamFlags>,
     /// The stream and the time of the last SYN.
     last_syn: Option<(u32, Timestamp)>,
 }
 
 impl TcpStreams {
-    /// Whether a frame may be relevant: it has changed the bits of its connection, or it repeats an unanswered SYN.
-    pub(crate) fn is_relevant(&self, stream: u32, bits: u8) -> bool {
-        bits == seen::SYN
-            || self
-                .known
-                .get(stream)
-                .is_none_or(|(known, _, is_watched)| *known != bits || *is_watched)
-    }
-
-    /// Whether the client has begun a connection with TLS.
-    pub(crate) fn is_tls(&self, stream: u32) -> bool {
-        self.known.get(stream).is_some_and(|(_, is_tls, _)| *is_tls)
-    }
-
-    /// Says whether each frame of a connection is relevant for now.
-    pub(crate) fn watch(&mut self, stream: u32, is_watched: bool) {
-        self.known
-            .get_mut(stream)
-            .into_iter()
-            .for_each(|known| known.2 = is_watched);
-    }
-
-    /// Forgets the streams of which no frame will come any more.
-    pub(crate) fn retain(&mut self, goes_on: impl Fn(u32) -> bool) {
-        self.known.retain(|stream, _| goes_on(stream));
-    }
-
-    /// Processes a frame in the first pass, and returns what has changed.
-    pub(crate) fn on_frame(&mut self, frame: &TcpFrame) -> Option<TcpEvent> {
-        (self.known.next_number()..=frame.stream).for_each(|_| _ = self.known.push((0, false, false)));
-        let (known, is_tls, _) = self.known.get_mut(frame.stream)?;
-        let before = std::mem::replace(known, frame.completeness);
-        let new = frame.completeness & !before;
-        let by_client = frame.client == Some(frame.sender);
-        *is_tls |= frame.is_tls && by_client && new & seen::DATA != 0;
-        if frame.completeness == seen::SYN {
-            let time = frame.frame_ref.time;
-            let last = self.last_syn.replace((frame.stream, time));
-            let is_copy = last.is_some_and(|(of, last)| of == frame.stream && time - last < COPY);
-            by_client.then_some(if before == seen::SYN && !is_copy {
-                TcpEvent::SynRetransmitted
-            } else {
-                TcpEvent::Syn
-            })
-        } else if new & seen::SYN_ACK != 0 && frame.has(seen::SYN) {
-            Some(TcpEvent::Accepted)
-        } else if new & seen::RST != 0 && frame.has(seen::SYN) && !frame.has(seen::SYN_ACK | seen::DATA) {
-            (!by_client).then_some(TcpEvent::Refused)
-        } else if new == 0 && by_client && frame.lost_segment_size[frame.sender as usize] > 0 {
-            Some(TcpEvent::DataRetransmitted)
-        } else {
-            (new & (seen::FIN | seen::RST) != 0 && before & (seen::FIN | seen::RST) == 0).then_some(TcpEvent::Closed)
+    /// Whether a frame has to be processed: it changes the completeness of its connection, it may be a retransmitted
+    /// SYN, or the connection is [watched](TcpStreams::watch).
+    pub(crate) fn is_relevant(&self, stream: u32, completeness: u8) -> bool {
+        if completeness == seen::SYN {
+            return true;
+        }
+        match self.streams.get(stream) {
+            Some(flags) => flags.completeness != completeness || flags.is_watched,
+            None => true,
         }
     }
-}
 
-/// The size of a large segment. Every network should carry 1280 bytes (RFC 8200), with the headers of IP and TCP.
-pub(crate) const LARGE_SEGMENT: u32 = 1200;
-/// After this time without any message, a connection was idle. Load balancers and firewalls wait longer.
-pub(crate) const IDLE_THRESHOLD: TimeDelta = TimeDelta::from_secs(2);
-/// If a segment does not arrive within this time, it is lost.
-pub(crate) const LOSS_TIMEOUT: TimeDelta = TimeDelta::from_secs(1);
+    /// Whether the client's first data on a connection was TLS.
+    pub(crate) fn is_tls(&self, stream: u32) -> bool {
+        self.streams.get(stream).is_some_and(|flags| flags.is_tls)
+    }
+
+    /// Sets whether every frame of a connection is relevant for now.
+    pub(crate) fn watch(&mut self, stream: u32, is_watched: bool) {
+        if let Some(flags) = self.streams.get_mut(stream) {
+            flags.is_watched = is_watched;
+        }
+    }
+
+    /// Evicts the streams for which `is_live` is false. No more frames of them may follow.
+    pub(crate) fn retain(&mut self, is_live: impl Fn(u32) -> bool) {
+        self.streams.retain(|stream, _| is_live(stream));
+    }
+
+    /// Processes a frame in the first pass. Returns the event that it causes, if any.
+    pub(crate) fn on_frame(&mut self, frame: &TcpFrame) -> Option<TcpEvent> {
+        const CLOSE: u8 = seen::FIN | seen::RST;
+
+        for _ in self.streams.next_number()..=frame.stream {
+            self.streams.push(TcpStreamFlags::default());
+        }
+        let flags = self.streams.get_mut(frame.stream)?;
+        let old_bits = flags.completeness;
+        let new_bits = frame.completeness & !old_bits;
+        let from_client = frame.client == Some(frame.sender);
+        flags.completeness = frame.completeness;
+        flags.is_tls |= frame.is_tls && from_client && new_bits & seen::DATA != 0;
+
+        if frame.completeness == seen::SYN {
+            let event = self.on_syn(frame, old_bits);
+            return if from_client { Some(event) } else { None };
+        }
+        if new_bits & seen::SYN_ACK != 0 && frame.has(seen::SYN) {
+            return Some(TcpEvent::Accepted);
+        }
+        let is_connecting = frame.has(seen::SYN) && !frame.has(seen::SYN_ACK | seen::DATA);
+        if new_bits & seen::RST != 0 && is_connecting {
+            return if from_client { None } else { Some(TcpEvent::Refused) };
+        }
+        if new_bits == 0 && from_client && frame.lost_segment_size[frame.sender as usize] > 0 {
+            return Some(TcpEvent::DataRetransmitted);
+        }
+        if new_bits & CLOSE != 0 && old_bits & CLOSE == 0 {
+            return Some(TcpEvent::Closed);
+        }
+        None
+    }
+
+    /// Distinguishes a retransmitted SYN from the first one and from its duplicates in the capture.
+    fn on_syn(&mut self, frame: &TcpFrame, old_bits: u8) -> TcpEvent {
+        let now = frame.frame_ref.time;
+        let is_duplicate = self.last_syn.is_some_and(|(stream, time)| stream == frame.stream && now - time < DUPLICATE_SYN_WINDOW);
+        self.last_syn = Some((frame.stream, now));
+        if old_bits == seen::SYN && !is_duplicate { TcpEvent::SynRetransmitted } else { TcpEvent::Syn }
+    }
+}

@@ -1,10 +1,10 @@
-//! Tells whether a TLS handshake works, and if not, who refuses what. This needs no secrets.
+//! Determines whether a TLS handshake succeeds, and if not, which side rejects what. No keys are needed.
 //!
-//! Up to TLS 1.2, the handshake and its alerts are readable. In TLS 1.3, everything after the server's choice is encrypted, but the
-//! lengths of the records give it away: an alert has two bytes, and an empty list of certificates has eight.
+//! Up to TLS 1.2, the handshake and its alerts are in plaintext. In TLS 1.3, everything after the ServerHello is
+//! encrypted, but the record lengths give it away: an alert has two bytes, and an empty certificate list has eight.
 //!
-//! A server that refuses a client in TLS 1.3 sends an alert and closes the connection. Only both together count, because a short
-//! answer has the same length. Sources: RFC 5246 and RFC 8446.
+//! A TLS 1.3 server that rejects a client sends an alert and closes the connection. Only both together count, because
+//! a short response has the same length as an alert. Sources: RFC 5246 and RFC 8446.
 
 use super::certificate::{Certificate, parse_host_name};
 use super::framing::{PduLength, Segment};
@@ -12,307 +12,352 @@ use super::recognize::Side;
 use super::tls_session::TlsSession;
 use crate::bytes::time::Timestamp;
 
-/// What becomes clear on a connection.
+/// An observation about a TLS connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TlsEvent {
-    /// The handshake works.
+    /// The handshake has succeeded.
     Established,
-    /// The handshake fails.
+    /// The handshake has failed.
     Failed(TlsFailure),
-    /// Nobody can read the requests, and the client sends another one although the last is overdue.
+    /// On a connection that cannot be decrypted, the client sends another request although the last one is overdue.
     RequestRetried,
-    /// Requests were sent and answered, but nobody could read them.
+    /// Requests and responses were exchanged, but could not be decrypted.
     Undecrypted {
-        /// Whether the handshake was captured. Without it, secrets do not help.
+        /// Whether the handshake was captured. Without it, keys do not help.
         has_start: bool,
     },
 }
 
-/// Why a handshake fails.
+/// The details of a failed handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFailure {
-    /// The cause.
+    /// Why the handshake failed.
     pub cause: TlsFailureCause,
-    /// The number of the alert, if it was readable.
+    /// The alert description. `None` if the alert was encrypted.
     pub alert: Option<u8>,
-    /// The refused certificate, if it was readable.
+    /// The rejected certificate, if it was sent in plaintext.
     pub certificate: Option<Certificate>,
-    /// The name of the server that the client looks for.
+    /// The server name in the ClientHello (SNI).
     pub host: Option<Box<str>>,
 }
 
 /// The cause of a failed handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TlsFailureCause {
-    /// The client refuses the server's certificate.
+    /// The client rejects the server's certificate.
     ServerCertificate,
-    /// The server refuses the client's certificate.
+    /// The server rejects the client's certificate.
     ClientCertificate,
-    /// The server requires a certificate, and the client sends none.
+    /// The server requires a client certificate, and the client sends none.
     NoClientCertificate,
-    /// There is no common version or cipher.
+    /// The sides have no protocol version or cipher suite in common.
     NoCommonVersionOrCipher,
 }
 
-/// Alerts that are used here (RFC 8446, 6).
+/// Alert descriptions (RFC 8446, section 6).
 pub mod alert {
-    /// The sides have no cipher in common. Some servers also refuse a certificate like this.
+    /// The sides have no cipher suite in common. Some servers also use this alert to reject a certificate.
     pub const HANDSHAKE_FAILURE: u8 = 40;
-    /// The authority is unknown.
+    /// The certificate authority is unknown.
     pub const UNKNOWN_CA: u8 = 48;
-    /// The sides have no version in common.
+    /// The sides have no protocol version in common.
     pub const PROTOCOL_VERSION: u8 = 70;
     pub(super) const INSUFFICIENT_SECURITY: u8 = 71;
 
-    /// Whether an alert is about a certificate: bad, unsupported, revoked, expired, unknown, or of an unknown authority.
-    pub(super) const fn is_of_certificate(alert: u8) -> bool {
+    /// Whether an alert rejects a certificate as bad, unsupported, revoked, expired, unknown, or from an unknown CA.
+    pub(super) const fn rejects_certificate(alert: u8) -> bool {
         matches!(alert, 42..=46 | UNKNOWN_CA)
     }
 }
 
-/// The types of records.
-mod kind {
-    pub(crate) const CHANGE_CIPHER: u8 = 20;
+/// The content types of records.
+mod content_type {
+    pub(crate) const CHANGE_CIPHER_SPEC: u8 = 20;
     pub(crate) const ALERT: u8 = 21;
     pub(crate) const HANDSHAKE: u8 = 22;
-    pub(crate) const DATA: u8 = 23;
+    pub(crate) const APPLICATION_DATA: u8 = 23;
+
+    pub(crate) const fn is_valid(content_type: u8) -> bool {
+        matches!(content_type, CHANGE_CIPHER_SPEC..=APPLICATION_DATA)
+    }
 }
 
 /// The types of handshake messages.
-mod message {
+mod handshake_type {
     pub(crate) const CLIENT_HELLO: u8 = 1;
     pub(crate) const SERVER_HELLO: u8 = 2;
     pub(crate) const CERTIFICATE: u8 = 11;
 }
 
-/// A record. The body may be cut off in the capture.
+/// The possible lengths of a TLS 1.3 Finished message: a header and a SHA-256 or SHA-384 hash.
+const FINISHED_LENGTHS: [usize; 2] = [4 + 32, 4 + 48];
+
 #[derive(Clone, Copy, Debug)]
 struct TlsRecord<'a> {
-    kind: u8,
+    content_type: u8,
+    /// The length of the body on the wire.
     length: usize,
+    /// The captured part of the body.
     body: &'a [u8],
 }
 
 impl<'a> TlsRecord<'a> {
-    const HEADER: usize = 5;
-    /// The maximum length: 16 KiB of data and 2 KiB for the encryption.
+    const HEADER_LENGTH: usize = 5;
+    /// 16 KiB of plaintext and 2 KiB of encryption overhead.
     const MAX_LENGTH: usize = (16 + 2) * 1024;
 
-    /// The complete records of a segment. One that continues in the next segment comes again as a whole.
-    fn all(segment: &Segment<'a>) -> impl Iterator<Item = TlsRecord<'a>> + use<'a> {
-        let captured = segment.captured;
-        let mut left = segment.length as usize;
-        let mut at = 0;
+    /// The records that end in a segment. A record that continues in the next segment is passed again once it is
+    /// reassembled.
+    fn iter(segment: &Segment<'a>) -> impl Iterator<Item = TlsRecord<'a>> + use<'a> {
+        let segment = *segment;
+        let mut offset = 0;
         std::iter::from_fn(move || {
-            let &[kind, 3, _, high, low] = captured.get(at..at + TlsRecord::HEADER)?.first_chunk()? else {
-                return None;
-            };
-            let length = usize::from(u16::from_be_bytes([high, low]));
-            left = left.checked_sub(TlsRecord::HEADER + length)?;
-            let start = at + TlsRecord::HEADER;
-            at = start + length;
-            let body = &captured[start..at.min(captured.len())];
-            let is_one = (kind::CHANGE_CIPHER..=kind::DATA).contains(&kind) && length <= TlsRecord::MAX_LENGTH;
-            is_one.then_some(TlsRecord { kind, length, body })
+            let record = TlsRecord::parse(&segment, offset)?;
+            offset += TlsRecord::HEADER_LENGTH + record.length;
+            Some(record)
         })
     }
 
-    /// Whether an encrypted record of TLS 1.3 has content of this length. Before the encryption, the type is added, and behind
-    /// it a tag. Java also adds 16 zeros.
-    fn has(&self, content: usize) -> bool {
-        const ADDED: usize = 1 + 16;
-        const PADDING: usize = 16;
-        self.kind == kind::DATA && [content + ADDED, content + ADDED + PADDING].contains(&self.length)
-    }
-
-    /// Whether it is an encrypted alert of TLS 1.3.
-    fn is_alert(&self) -> bool {
-        self.has(2)
-    }
-
-    /// Whether it is the end of the client's handshake in TLS 1.3, without any certificate.
-    fn is_finished(&self) -> bool {
-        FINISHED.iter().any(|finished| self.has(*finished))
-    }
-
-    /// Whether it is an empty list of certificates in TLS 1.3, alone or with the end of the handshake.
-    fn is_empty_list(&self) -> bool {
-        const EMPTY_LIST: usize = 8;
-        self.has(EMPTY_LIST) || FINISHED.iter().any(|finished| self.has(EMPTY_LIST + finished))
-    }
-}
-
-/// Whether bytes begin with the header of a record.
-pub(crate) fn starts_with_record(bytes: &[u8]) -> bool {
-    matches!(*bytes, [kind::CHANGE_CIPHER..=kind::DATA, 3, 0..=4, high, low, ..]
-        if usize::from(u16::from_be_bytes([high, low])) <= TlsRecord::MAX_LENGTH)
-}
-
-/// Whether a segment has more than alerts.
-pub(crate) fn has_application_data(segment: &Segment) -> bool {
-    let mut records = TlsRecord::all(segment).peekable();
-    records.peek().is_none() || records.any(|record| record.kind == kind::DATA && !record.is_alert())
-}
-
-/// The length of the record that a segment starts with. If there is none, the rest of the segment counts as one.
-pub(crate) fn record_length(segment: &Segment) -> PduLength {
-    match *segment.captured {
-        [kind::CHANGE_CIPHER..=kind::DATA, 3, _, high, low, ..] => {
-            PduLength::Known(TlsRecord::HEADER as u32 + u32::from(u16::from_be_bytes([high, low])))
+    /// Parses the record at `offset`. Returns `None` if its header is invalid, or if it does not end in the segment.
+    fn parse(segment: &Segment<'a>, offset: usize) -> Option<TlsRecord<'a>> {
+        let (&[content_type, 3, _, high, low], rest) = segment.captured.get(offset..)?.split_first_chunk()? else {
+            return None;
+        };
+        let length = usize::from(u16::from_be_bytes([high, low]));
+        let end = offset + TlsRecord::HEADER_LENGTH + length;
+        if !content_type::is_valid(content_type) || length > TlsRecord::MAX_LENGTH || end > segment.length as usize {
+            return None;
         }
-        [_, _, _, _, _, ..] => PduLength::Known(segment.length),
-        _ => segment.missing_header(),
+        let body = &rest[..length.min(rest.len())];
+        Some(TlsRecord { content_type, length, body })
+    }
+
+    /// Whether this is an encrypted TLS 1.3 record whose plaintext has this length. Encryption adds the content type
+    /// and an authentication tag. Java also adds 16 bytes of padding.
+    fn has_plaintext_length(&self, plaintext: usize) -> bool {
+        const OVERHEAD: usize = 1 + 16;
+        const JAVA_PADDING: usize = 16;
+        self.content_type == content_type::APPLICATION_DATA
+            && (self.length == plaintext + OVERHEAD || self.length == plaintext + OVERHEAD + JAVA_PADDING)
+    }
+
+    /// Whether the record has the length of an encrypted TLS 1.3 alert.
+    fn looks_like_alert(&self) -> bool {
+        self.has_plaintext_length(2)
+    }
+
+    /// Whether the record has the length of a TLS 1.3 Finished message without a certificate.
+    fn looks_like_finished(&self) -> bool {
+        FINISHED_LENGTHS.iter().any(|finished| self.has_plaintext_length(*finished))
+    }
+
+    /// Whether the record has the length of an empty TLS 1.3 certificate list, alone or with a Finished message.
+    fn looks_like_empty_certificate_list(&self) -> bool {
+        const EMPTY_LIST: usize = 8;
+        self.has_plaintext_length(EMPTY_LIST)
+            || FINISHED_LENGTHS.iter().any(|finished| self.has_plaintext_length(EMPTY_LIST + finished))
     }
 }
 
-/// The length of the message *Finished* in TLS 1.3: a header and a hash, SHA-256 or SHA-384.
-const FINISHED: [usize; 2] = [4 + 32, 4 + 48];
+/// Whether `bytes` start with a valid TLS record header.
+pub(crate) fn starts_with_record(bytes: &[u8]) -> bool {
+    let [content_type, 3, 0..=4, high, low, ..] = *bytes else {
+        return false;
+    };
+    let length = usize::from(u16::from_be_bytes([high, low]));
+    content_type::is_valid(content_type) && length <= TlsRecord::MAX_LENGTH
+}
 
-/// What the TLS records of a connection have revealed.
+/// Whether a segment has application data, not counting encrypted alerts. A segment without a complete record counts.
+pub(crate) fn has_application_data(segment: &Segment) -> bool {
+    let mut records = TlsRecord::iter(segment).peekable();
+    if records.peek().is_none() {
+        return true;
+    }
+    records.any(|record| record.content_type == content_type::APPLICATION_DATA && !record.looks_like_alert())
+}
+
+/// The length of the TLS record at the start of a segment, including its header. If the header is invalid, the rest of
+/// the segment counts as one record.
+pub(crate) fn record_length(segment: &Segment) -> PduLength {
+    let [content_type, major_version, _, high, low, ..] = *segment.captured else {
+        return segment.missing_header();
+    };
+    if !content_type::is_valid(content_type) || major_version != 3 {
+        return PduLength::Known(segment.length);
+    }
+    let body_length = u16::from_be_bytes([high, low]);
+    PduLength::Known(TlsRecord::HEADER_LENGTH as u32 + u32::from(body_length))
+}
+
 #[derive(Debug, Default)]
-pub(crate) struct TlsReader(TlsState);
+enum TlsState {
+    /// No record was captured yet.
+    #[default]
+    New,
+    Active {
+        session: Box<TlsSession>,
+        /// `None` once the handshake has succeeded, or if it was not captured.
+        handshake: Option<Box<TlsHandshake>>,
+    },
+    /// Further records cannot reveal anything.
+    Done,
+}
+
+impl TlsState {
+    /// The state in which the first captured record is processed.
+    fn for_first_record(record: &TlsRecord, sender: Side, now: Timestamp, client: Option<Side>) -> TlsState {
+        let is_client_hello = record.content_type == content_type::HANDSHAKE
+            && record.body.first() == Some(&handshake_type::CLIENT_HELLO);
+        if is_client_hello {
+            return TlsState::Active {
+                session: Box::new(TlsSession::new(sender, true, now)),
+                handshake: Some(Box::new(TlsHandshake::new(sender))),
+            };
+        }
+        match client {
+            Some(client) => TlsState::Active { session: Box::new(TlsSession::new(client, false, now)), handshake: None },
+            None => TlsState::Done,
+        }
+    }
+}
+
+/// Follows the TLS records of one connection.
+#[derive(Debug, Default)]
+pub(crate) struct TlsReader {
+    state: TlsState,
+}
 
 impl TlsReader {
-    /// Reads the records of a segment that begins with one. `client` is the side that opened the connection, and `is_readable`
-    /// tells whether messages were decoded on it. Returns the client, and what becomes clear.
+    /// Processes a segment that starts with a record. `client` is the side that opened the connection, if known.
+    /// `is_decrypted` is true if Kafka messages were decoded on the connection.
+    ///
+    /// Returns the side of the client and the event that the segment causes, if it causes one.
     pub(crate) fn read(
         &mut self,
         segment: &Segment,
         (sender, now): (Side, Timestamp),
         client: Option<Side>,
-        is_readable: bool,
+        is_decrypted: bool,
     ) -> Option<(Side, TlsEvent)> {
-        // A segment never has two events: after a handshake, both sides have to send something.
-        let news = TlsRecord::all(segment)
-            .filter_map(|record| self.hear(&record, (sender, now), client, is_readable))
-            .last();
-        if let TlsState::Active(exchange, _) = &mut self.0 {
-            exchange.is_truncated |= segment.captured.len() < segment.length as usize;
+        // A segment never causes two events: after the handshake, the next event needs data from both sides.
+        let mut last_event = None;
+        for record in TlsRecord::iter(segment) {
+            if matches!(self.state, TlsState::New) {
+                self.state = TlsState::for_first_record(&record, sender, now, client);
+            }
+            if let Some(event) = self.on_record(&record, sender, now, is_decrypted) {
+                last_event = Some(event);
+            }
         }
-        news
+        if let TlsState::Active { session, .. } = &mut self.state {
+            session.is_truncated |= segment.captured.len() < segment.length as usize;
+        }
+        last_event
     }
 
-    fn hear(
-        &mut self,
-        record: &TlsRecord,
-        (sender, now): (Side, Timestamp),
-        client: Option<Side>,
-        is_readable: bool,
-    ) -> Option<(Side, TlsEvent)> {
-        if matches!(self.0, TlsState::New) {
-            self.0 = TlsState::first(record, (sender, now), client);
-        }
-        let TlsState::Active(exchange, unfinished) = &mut self.0 else {
+    fn on_record(&mut self, record: &TlsRecord, sender: Side, now: Timestamp, is_decrypted: bool) -> Option<(Side, TlsEvent)> {
+        let TlsState::Active { session, handshake: pending_handshake } = &mut self.state else {
             return None;
         };
-        let client = exchange.client;
-        let Some(handshake) = unfinished else {
-            return follow(exchange, record, (sender, now))
-                .filter(|_| !is_readable)
-                .map(|event| (client, event));
+        let client = session.client;
+        let Some(handshake) = pending_handshake else {
+            let event = on_record_after_handshake(session, record, sender, now)?;
+            return if is_decrypted { None } else { Some((client, event)) };
         };
-        let event = handshake.hear(sender, record);
-        exchange.on_handshake_record(sender, now);
-        exchange.host = exchange.host.take().or_else(|| handshake.host.clone());
-        exchange.may_send_tickets = handshake.is_1_3 == Some(true) && handshake.shown == ClientCertificate::Nothing;
-        match event {
-            Some(TlsEvent::Established) => *unfinished = None,
-            None if !handshake.is_foreign => {}
-            _ => self.0 = TlsState::Done,
+
+        let event = handshake.on_record(sender, record);
+        session.on_handshake_record(sender, now);
+        if session.host.is_none() {
+            session.host = handshake.host.clone();
+        }
+        session.may_send_tickets = handshake.is_tls_1_3 && handshake.client_certificate == ClientCertificate::Nothing;
+
+        if matches!(event, Some(TlsEvent::Established)) {
+            *pending_handshake = None;
+        } else if event.is_some() || handshake.is_other_protocol {
+            self.state = TlsState::Done;
         }
         Some((client, event?))
     }
 
-    /// What both sides have sent, unless the handshake has failed or is that of another protocol.
+    /// The traffic pattern of the connection. Returns `None` before the first record, if the handshake has failed, and
+    /// if the connection carries another protocol.
     pub(crate) fn session(&self) -> Option<&TlsSession> {
-        if let TlsState::Active(exchange, _) = &self.0 {
-            Some(exchange)
-        } else {
-            None
+        match &self.state {
+            TlsState::Active { session, .. } => Some(session),
+            TlsState::New | TlsState::Done => None,
         }
     }
 
-    /// Whether more records could tell something.
+    /// Whether further records can reveal anything.
     pub(crate) fn needs_more(&self) -> bool {
-        !matches!(self.0, TlsState::Done)
+        !matches!(self.state, TlsState::Done)
     }
 
-    /// The connection ends. Returns the client, and what becomes clear.
+    /// Processes the end of the connection. If that shows a failed handshake, returns the client's side and the event.
     pub(crate) fn on_close(&mut self) -> Option<(Side, TlsEvent)> {
-        let TlsState::Active(exchange, Some(handshake)) = &mut self.0 else {
+        let TlsState::Active { session, handshake: Some(handshake) } = &mut self.state else {
             return None;
         };
-        let news = handshake.end().map(|event| (exchange.client, event));
-        self.0 = TlsState::Done;
-        news
+        let client = session.client;
+        let event = handshake.on_close();
+        self.state = TlsState::Done;
+        Some((client, event?))
     }
 }
 
-/// Passes on a record behind the handshake. Returns what becomes clear if nobody can read it.
-fn follow(exchange: &mut TlsSession, record: &TlsRecord, (sender, now): (Side, Timestamp)) -> Option<TlsEvent> {
-    if record.kind == kind::ALERT || record.is_alert() {
-        exchange.on_alert(sender, now);
+/// Passes a record to the session. Returns the event that applies if the connection cannot be decrypted.
+fn on_record_after_handshake(session: &mut TlsSession, record: &TlsRecord, sender: Side, now: Timestamp) -> Option<TlsEvent> {
+    if record.content_type == content_type::ALERT || record.looks_like_alert() {
+        session.on_alert(sender, now);
         return None;
     }
-    (record.kind == kind::DATA).then_some(())?;
-    match exchange.on_application_data(sender, record.length, now) {
-        true => (exchange.responses == 1).then_some(TlsEvent::Undecrypted {
-            has_start: exchange.has_client_hello,
-        }),
-        false => exchange.is_overdue(now).then_some(TlsEvent::RequestRetried),
+    if record.content_type != content_type::APPLICATION_DATA {
+        return None;
+    }
+
+    let starts_response = session.on_application_data(sender, record.length, now);
+    if starts_response && session.responses == 1 {
+        Some(TlsEvent::Undecrypted { has_start: session.has_client_hello })
+    } else if !starts_response && session.is_overdue(now) {
+        Some(TlsEvent::RequestRetried)
+    } else {
+        None
     }
 }
 
-#[derive(Debug, Default)]
-enum TlsState {
-    #[default]
-    New,
-    /// With the handshake, as long as that goes on.
-    Active(Box<TlsSession>, Option<Box<TlsHandshake>>),
-    /// Nothing more can become clear.
-    Done,
-}
-
-impl TlsState {
-    /// The state that the first captured record is read in.
-    fn first(record: &TlsRecord, (sender, now): (Side, Timestamp), client: Option<Side>) -> TlsState {
-        let is_hello = record.kind == kind::HANDSHAKE && record.body.first() == Some(&message::CLIENT_HELLO);
-        let Some(client) = is_hello.then_some(sender).or(client) else {
-            return TlsState::Done;
-        };
-        TlsState::Active(
-            Box::new(TlsSession::new(client, is_hello, now)),
-            is_hello.then(|| Box::new(TlsHandshake::new(client))),
-        )
-    }
-}
-
-/// What a client has answered to the server in TLS 1.3, or sent as its certificate before.
+/// The client's Certificate message. In TLS 1.3 it is inferred from the length of the client's first encrypted record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClientCertificate {
+    /// No such message was sent so far.
     Nothing,
+    /// The server has asked for a certificate, and the client has none.
     EmptyList,
+    /// The client has sent a certificate.
     Certificate,
 }
 
+/// A handshake in progress. Arrays are indexed by [`Side`].
 #[derive(Debug)]
 struct TlsHandshake {
     client: Side,
+    /// The server name in the ClientHello (SNI).
     host: Option<Box<str>>,
-    /// Whether the client offers another protocol than Kafka's.
-    is_foreign: bool,
-    /// Whether the server has chosen TLS 1.3, if it has chosen.
-    is_1_3: Option<bool>,
-    /// Whether a side has begun to encrypt, before TLS 1.3.
-    is_sealed: [bool; 2],
+    /// Whether the client offers an application protocol that is not Kafka (ALPN).
+    is_other_protocol: bool,
+    /// Whether the server has selected TLS 1.3.
+    is_tls_1_3: bool,
+    /// Whether a side has switched to encryption, up to TLS 1.2.
+    is_encrypting: [bool; 2],
     has_finished: [bool; 2],
-    /// The readable certificates.
+    /// The certificates that were sent in plaintext.
     certificates: [Option<Certificate>; 2],
-    shown: ClientCertificate,
-    /// Whether the last record of the server can be an alert.
-    is_alerted: bool,
-    /// How much of a message continues in the next record.
-    continues: [usize; 2],
+    client_certificate: ClientCertificate,
+    /// Whether the server's last record may be an encrypted alert.
+    server_may_have_alerted: bool,
+    /// The number of bytes of a handshake message that continue in the next record.
+    pending_bytes: [usize; 2],
 }
 
 impl TlsHandshake {
@@ -320,234 +365,245 @@ impl TlsHandshake {
         TlsHandshake {
             client,
             host: None,
-            is_foreign: false,
-            is_1_3: None,
-            is_sealed: [false; 2],
+            is_other_protocol: false,
+            is_tls_1_3: false,
+            is_encrypting: [false; 2],
             has_finished: [false; 2],
             certificates: [None, None],
-            shown: ClientCertificate::Nothing,
-            is_alerted: false,
-            continues: [0; 2],
+            client_certificate: ClientCertificate::Nothing,
+            server_may_have_alerted: false,
+            pending_bytes: [0; 2],
         }
     }
 
-    fn hear(&mut self, sender: Side, record: &TlsRecord) -> Option<TlsEvent> {
-        let by_client = sender == self.client;
+    fn on_record(&mut self, sender: Side, record: &TlsRecord) -> Option<TlsEvent> {
+        let from_client = sender == self.client;
         let side = sender as usize;
-        match record.kind {
-            kind::DATA if self.is_1_3 == Some(true) && by_client => self.hear_client(record),
-            kind::DATA if self.is_1_3 == Some(true) => self.hear_server(record),
-            kind::DATA => Some(TlsEvent::Established),
-            kind::CHANGE_CIPHER => {
-                self.is_sealed[side] = self.is_1_3 != Some(true);
+        match record.content_type {
+            content_type::APPLICATION_DATA if !self.is_tls_1_3 => Some(TlsEvent::Established),
+            content_type::APPLICATION_DATA if from_client => self.on_encrypted_client_record(record),
+            content_type::APPLICATION_DATA => self.on_encrypted_server_record(record),
+            content_type::CHANGE_CIPHER_SPEC => {
+                self.is_encrypting[side] = !self.is_tls_1_3;
                 None
             }
-            kind::ALERT if !self.is_sealed[side] => self.alerted(by_client, record),
-            kind::HANDSHAKE if self.is_sealed[side] => {
+            content_type::ALERT if !self.is_encrypting[side] => self.on_plaintext_alert(from_client, record),
+            content_type::HANDSHAKE if self.is_encrypting[side] => {
                 self.has_finished[side] = true;
-                (self.has_finished == [true; 2]).then_some(TlsEvent::Established)
+                if self.has_finished == [true; 2] { Some(TlsEvent::Established) } else { None }
             }
-            kind::HANDSHAKE => {
-                self.read(sender, record.body, record.length);
+            content_type::HANDSHAKE => {
+                self.on_plaintext_handshake(sender, record);
                 None
             }
             _ => None,
         }
     }
 
-    /// An encrypted record of the client in TLS 1.3.
-    fn hear_client(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
-        match self.shown {
-            ClientCertificate::Nothing if record.is_alert() => {
-                Some(self.fails(TlsFailureCause::ServerCertificate, None))
-            }
-            ClientCertificate::Nothing if record.is_finished() => Some(TlsEvent::Established),
-            ClientCertificate::Nothing => {
-                self.shown = if record.is_empty_list() {
-                    ClientCertificate::EmptyList
-                } else {
-                    ClientCertificate::Certificate
-                };
-                None
-            }
-            // The client says goodbye, so nothing has failed.
-            _ => record.is_alert().then_some(TlsEvent::Established),
+    /// Processes an encrypted TLS 1.3 record from the client.
+    fn on_encrypted_client_record(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
+        if self.client_certificate != ClientCertificate::Nothing {
+            // An alert at this point is the client's `close_notify`, so nothing has failed.
+            return if record.looks_like_alert() { Some(TlsEvent::Established) } else { None };
         }
+        if record.looks_like_alert() {
+            return Some(self.fail(TlsFailureCause::ServerCertificate, None));
+        }
+        if record.looks_like_finished() {
+            return Some(TlsEvent::Established);
+        }
+        self.client_certificate = if record.looks_like_empty_certificate_list() {
+            ClientCertificate::EmptyList
+        } else {
+            ClientCertificate::Certificate
+        };
+        None
     }
 
-    /// An encrypted record of the server in TLS 1.3.
-    fn hear_server(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
-        let goes_on = self.shown != ClientCertificate::Nothing && (self.is_alerted || !record.is_alert());
-        self.is_alerted = self.shown != ClientCertificate::Nothing;
-        goes_on.then_some(TlsEvent::Established)
+    /// Processes an encrypted TLS 1.3 record from the server.
+    fn on_encrypted_server_record(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
+        if self.client_certificate == ClientCertificate::Nothing {
+            return None;
+        }
+        // The server has accepted the client, unless a single record with the length of an alert is all that it sends.
+        let is_accepted = self.server_may_have_alerted || !record.looks_like_alert();
+        self.server_may_have_alerted = true;
+        if is_accepted { Some(TlsEvent::Established) } else { None }
     }
 
-    /// The connection ends.
-    fn end(&mut self) -> Option<TlsEvent> {
-        let cause = self.refused_client()?;
-        self.is_alerted.then(|| self.fails(cause, None))
+    fn on_close(&mut self) -> Option<TlsEvent> {
+        if !self.server_may_have_alerted {
+            return None;
+        }
+        let cause = self.client_rejection_cause()?;
+        Some(self.fail(cause, None))
     }
 
-    /// Why the server refuses the client, if it has asked for a certificate.
-    const fn refused_client(&self) -> Option<TlsFailureCause> {
-        match self.shown {
+    /// The cause that applies if the server rejects the client. Returns `None` if no client certificate was requested.
+    const fn client_rejection_cause(&self) -> Option<TlsFailureCause> {
+        match self.client_certificate {
             ClientCertificate::Nothing => None,
             ClientCertificate::EmptyList => Some(TlsFailureCause::NoClientCertificate),
             ClientCertificate::Certificate => Some(TlsFailureCause::ClientCertificate),
         }
     }
 
-    /// A readable alert.
-    fn alerted(&mut self, by_client: bool, record: &TlsRecord) -> Option<TlsEvent> {
+    fn on_plaintext_alert(&mut self, from_client: bool, record: &TlsRecord) -> Option<TlsEvent> {
         const FATAL: u8 = 2;
-        let &[FATAL, alert] = record.body else { return None };
-        let is_of_choice = matches!(
-            alert,
-            alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY
-        );
-        let is_of_certificate = alert::is_of_certificate(alert);
-        let cause = match (by_client, self.refused_client()) {
-            (true, _) if is_of_certificate => TlsFailureCause::ServerCertificate,
-            (false, Some(cause)) if is_of_certificate || alert == alert::HANDSHAKE_FAILURE => cause,
-            _ if is_of_choice => TlsFailureCause::NoCommonVersionOrCipher,
+        let &[FATAL, alert] = record.body else {
+            return None;
+        };
+        let rejects_certificate = alert::rejects_certificate(alert);
+        let rejects_parameters = matches!(alert, alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY);
+        let rejects_client = !from_client && (rejects_certificate || alert == alert::HANDSHAKE_FAILURE);
+
+        let cause = match self.client_rejection_cause() {
+            Some(cause) if rejects_client => cause,
+            _ if from_client && rejects_certificate => TlsFailureCause::ServerCertificate,
+            _ if rejects_parameters => TlsFailureCause::NoCommonVersionOrCipher,
             _ => return None,
         };
-        Some(self.fails(cause, Some(alert)))
+        Some(self.fail(cause, Some(alert)))
     }
 
-    fn fails(&mut self, cause: TlsFailureCause, alert: Option<u8>) -> TlsEvent {
-        let owner = match cause {
-            TlsFailureCause::ServerCertificate => Some(self.client.other()),
-            TlsFailureCause::ClientCertificate => Some(self.client),
+    fn fail(&mut self, cause: TlsFailureCause, alert: Option<u8>) -> TlsEvent {
+        let certificate = match cause {
+            TlsFailureCause::ServerCertificate => self.certificates[self.client.other() as usize].take(),
+            TlsFailureCause::ClientCertificate => self.certificates[self.client as usize].take(),
             TlsFailureCause::NoClientCertificate | TlsFailureCause::NoCommonVersionOrCipher => None,
         };
-        let certificate = owner.and_then(|owner| self.certificates[owner as usize].take());
-        TlsEvent::Failed(TlsFailure {
-            cause,
-            alert,
-            certificate,
-            host: self.host.take(),
-        })
+        TlsEvent::Failed(TlsFailure { cause, alert, certificate, host: self.host.take() })
     }
 
-    /// Reads the handshake messages in a record of this length.
-    fn read(&mut self, sender: Side, body: &[u8], length: usize) {
-        let continues = &mut self.continues[sender as usize];
-        let skipped = (*continues).min(length);
-        *continues -= skipped;
-        let mut rest = HandshakeReader(body.get(skipped..).unwrap_or_default());
-        let mut left = length - skipped;
-        while let (Some(kind), Some(size)) = (rest.number(1), rest.number(3)) {
-            left = left.saturating_sub(4);
-            let message = rest.take(size.min(rest.0.len())).unwrap_or_default();
-            self.note(sender, kind, HandshakeReader(message));
-            if size > left {
-                self.continues[sender as usize] = size - left;
+    /// Processes the handshake messages that start in a record.
+    fn on_plaintext_handshake(&mut self, sender: Side, record: &TlsRecord) {
+        const MESSAGE_HEADER_LENGTH: usize = 4;
+
+        // Skip the rest of a message that started in an earlier record.
+        let side = sender as usize;
+        let skipped = self.pending_bytes[side].min(record.length);
+        self.pending_bytes[side] -= skipped;
+        let mut reader = HandshakeReader(record.body.get(skipped..).unwrap_or_default());
+        let mut remaining = record.length - skipped;
+
+        while let (Some(message_type), Some(length)) = (reader.uint(1), reader.uint(3)) {
+            remaining = remaining.saturating_sub(MESSAGE_HEADER_LENGTH);
+            let captured = reader.take(length.min(reader.0.len())).unwrap_or_default();
+            self.on_message(sender, message_type as u8, captured);
+            if length > remaining {
+                self.pending_bytes[side] = length - remaining;
                 return;
             }
-            left -= size;
+            remaining -= length;
         }
     }
 
-    /// Remembers what a message says. If a part is missing, nothing is known of it.
-    fn note(&mut self, sender: Side, kind: usize, mut message: HandshakeReader) {
-        let by_client = sender == self.client;
-        match u8::try_from(kind) {
-            Ok(message::CLIENT_HELLO) if by_client => {
-                self.is_foreign |= HandshakeReader(message.0).offers_other_protocol() == Some(true);
-                self.host = message.host_of_hello().or(self.host.take());
-            }
-            Ok(message::SERVER_HELLO) if !by_client => self.is_1_3 = Some(message.chooses_1_3() == Some(true)),
-            Ok(message::CERTIFICATE) => {
-                let is_empty = message.number(3) == Some(0);
-                if by_client {
-                    self.shown = if is_empty {
-                        ClientCertificate::EmptyList
-                    } else {
-                        ClientCertificate::Certificate
-                    };
+    /// Processes a plaintext handshake message. Fields beyond the end of `body` count as absent.
+    fn on_message(&mut self, sender: Side, message_type: u8, body: &[u8]) {
+        let from_client = sender == self.client;
+        match message_type {
+            handshake_type::CLIENT_HELLO if from_client => {
+                // Kafka has no ALPN name, but Istio offers its own for whatever it carries.
+                if first_alpn_protocol(body).is_some_and(|protocol| !protocol.starts_with(b"istio")) {
+                    self.is_other_protocol = true;
                 }
-                self.certificates[sender as usize] = message.list(3).and_then(Certificate::parse);
+                if let Some(host) = server_name(body) {
+                    self.host = Some(host);
+                }
+            }
+            handshake_type::SERVER_HELLO if !from_client => {
+                const TLS_1_3: usize = 0x0304;
+                self.is_tls_1_3 = selected_version(body).is_some_and(|version| version >= TLS_1_3);
+            }
+            handshake_type::CERTIFICATE => {
+                let mut reader = HandshakeReader(body);
+                let is_empty = reader.uint(3) == Some(0);
+                if from_client {
+                    self.client_certificate = if is_empty { ClientCertificate::EmptyList } else { ClientCertificate::Certificate };
+                }
+                self.certificates[sender as usize] = reader.vector(3).and_then(Certificate::parse);
             }
             _ => {}
         }
     }
 }
 
-/// The rest of a message. Lists begin with their length.
+/// The first application protocol that a ClientHello offers (RFC 7301).
+fn first_alpn_protocol(client_hello: &[u8]) -> Option<&[u8]> {
+    const ALPN: usize = 16;
+    let mut extension = client_hello_extension(client_hello, ALPN)?;
+    let mut protocols = HandshakeReader(extension.vector(2)?);
+    protocols.vector(1)
+}
+
+/// The host name in the `server_name` extension of a ClientHello (RFC 6066, section 3).
+fn server_name(client_hello: &[u8]) -> Option<Box<str>> {
+    const SERVER_NAME: usize = 0;
+    const HOST_NAME: usize = 0;
+    let mut extension = client_hello_extension(client_hello, SERVER_NAME)?;
+    let mut names = HandshakeReader(extension.vector(2)?);
+    let name_type = names.uint(1)?;
+    if name_type != HOST_NAME {
+        return None;
+    }
+    parse_host_name(names.vector(2)?)
+}
+
+fn client_hello_extension(client_hello: &[u8], extension_type: usize) -> Option<HandshakeReader<'_>> {
+    let mut reader = HandshakeReader::after_session_id(client_hello)?;
+    let _cipher_suites = reader.vector(2)?;
+    let _compression_methods = reader.vector(1)?;
+    reader.find_extension(extension_type)
+}
+
+/// The version in the `supported_versions` extension of a ServerHello. Before TLS 1.3 there is no such extension.
+fn selected_version(server_hello: &[u8]) -> Option<usize> {
+    const SUPPORTED_VERSIONS: usize = 43;
+    let mut reader = HandshakeReader::after_session_id(server_hello)?;
+    let _cipher_suite_and_compression = reader.take(3)?;
+    reader.find_extension(SUPPORTED_VERSIONS)?.uint(2)
+}
+
+/// Reads the fields of a handshake message. Each method returns `None` if the bytes end too early.
 struct HandshakeReader<'a>(&'a [u8]);
 
 impl<'a> HandshakeReader<'a> {
+    /// A reader positioned after the fields that start both hellos: version, random bytes and session id.
+    fn after_session_id(hello: &'a [u8]) -> Option<HandshakeReader<'a>> {
+        let mut reader = HandshakeReader(hello);
+        let _version_and_random = reader.take(2 + 32)?;
+        let _session_id = reader.vector(1)?;
+        Some(reader)
+    }
+
     fn take(&mut self, length: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;
         Some(taken)
     }
 
-    fn number(&mut self, bytes: usize) -> Option<usize> {
-        Some(
-            self.take(bytes)?
-                .iter()
-                .fold(0, |number, byte| number << 8 | usize::from(*byte)),
-        )
+    /// Reads a big-endian integer of `size` bytes.
+    fn uint(&mut self, size: usize) -> Option<usize> {
+        let bytes = self.take(size)?;
+        Some(bytes.iter().fold(0, |number, byte| number << 8 | usize::from(*byte)))
     }
 
-    fn list(&mut self, bytes: usize) -> Option<&'a [u8]> {
-        let length = self.number(bytes)?;
+    /// Reads a variable-length vector whose length prefix has `prefix_size` bytes.
+    fn vector(&mut self, prefix_size: usize) -> Option<&'a [u8]> {
+        let length = self.uint(prefix_size)?;
         self.take(length)
     }
 
-    /// The version and the random bytes, with which both hellos begin, and the id of the session.
-    fn skip_beginning(&mut self) -> Option<()> {
-        self.take(2 + 32)?;
-        self.list(1).map(|_| ())
-    }
-
-    /// The content of an extension. Extensions are the last part of both hellos.
-    fn extension(&mut self, wanted: usize) -> Option<HandshakeReader<'a>> {
-        let mut all = HandshakeReader(self.list(2)?);
+    /// Reads the extension list that ends both hellos, and returns a reader for the data of one extension.
+    fn find_extension(&mut self, wanted_type: usize) -> Option<HandshakeReader<'a>> {
+        let mut extensions = HandshakeReader(self.vector(2)?);
         loop {
-            let kind = all.number(2)?;
-            let content = all.list(2)?;
-            if kind == wanted {
-                return Some(HandshakeReader(content));
+            let extension_type = extensions.uint(2)?;
+            let data = extensions.vector(2)?;
+            if extension_type == wanted_type {
+                return Some(HandshakeReader(data));
             }
         }
-    }
-
-    /// The same, from the beginning of a client's hello.
-    fn extension_of_client(&mut self, wanted: usize) -> Option<HandshakeReader<'a>> {
-        self.skip_beginning()?;
-        let _ciphers = self.list(2)?;
-        let _compressions = self.list(1)?;
-        self.extension(wanted)
-    }
-
-    /// Whether a client names an application protocol (RFC 7301). Kafka has no such name, but Istio has one for whatever it carries.
-    fn offers_other_protocol(&mut self) -> Option<bool> {
-        const ALPN: usize = 16;
-        Some(
-            !HandshakeReader(self.extension_of_client(ALPN)?.list(2)?)
-                .list(1)?
-                .starts_with(b"istio"),
-        )
-    }
-
-    /// The name of the server that a client looks for (RFC 6066, 3).
-    fn host_of_hello(&mut self) -> Option<Box<str>> {
-        const SERVER_NAME: usize = 0;
-        const HOST: usize = 0;
-        let mut names = HandshakeReader(self.extension_of_client(SERVER_NAME)?.list(2)?);
-        (names.number(1)? == HOST).then(|| parse_host_name(names.list(2)?))?
-    }
-
-    /// Whether a server chooses TLS 1.3.
-    fn chooses_1_3(&mut self) -> Option<bool> {
-        const SUPPORTED_VERSIONS: usize = 43;
-        const TLS_1_3: usize = 0x0304;
-        self.skip_beginning()?;
-        let _cipher_and_compression = self.take(3)?;
-        Some(self.extension(SUPPORTED_VERSIONS)?.number(2)? >= TLS_1_3)
     }
 }
 
@@ -564,34 +620,34 @@ mod tests {
     }
 
     /// An encrypted record of this length in TLS 1.3.
-    fn sealed(length: usize) -> Vec<u8> {
-        record(kind::DATA, &vec![0; length])
+    fn encrypted(length: usize) -> Vec<u8> {
+        record(content_type::APPLICATION_DATA, &vec![0; length])
     }
 
     fn fatal(alert: u8) -> Vec<u8> {
-        record(kind::ALERT, &[2, alert])
+        record(content_type::ALERT, &[2, alert])
     }
 
     /// A handshake message in a record of its own.
     fn message(kind: u8, body: &[u8]) -> Vec<u8> {
         record(
-            kind::HANDSHAKE,
+            content_type::HANDSHAKE,
             &[&[kind], &(body.len() as u32).to_be_bytes()[1..], body].concat(),
         )
     }
 
-    /// A hello with one extension. `choice` is what is between the id of the session and the extensions.
-    fn hello(kind: u8, choice: &[u8], (extension, content): (u8, &[u8])) -> Vec<u8> {
+    /// A hello with one extension. `parameters` are the fields between the session id and the extensions.
+    fn hello(kind: u8, parameters: &[u8], (extension, content): (u8, &[u8])) -> Vec<u8> {
         let extension = [&[0, extension, 0, content.len() as u8], content].concat();
         message(
             kind,
-            &[&[3; 34][..], &[0], choice, &[0, extension.len() as u8], &extension].concat(),
+            &[&[3; 34][..], &[0], parameters, &[0, extension.len() as u8], &extension].concat(),
         )
     }
 
     fn client_hello() -> Vec<u8> {
         hello(
-            message::CLIENT_HELLO,
+            handshake_type::CLIENT_HELLO,
             &[0, 2, 0x13, 1, 1, 0],
             (0, b"\0\x07\0\0\x04host"),
         )
@@ -599,7 +655,7 @@ mod tests {
 
     fn server_hello(is_1_3: bool) -> Vec<u8> {
         hello(
-            message::SERVER_HELLO,
+            handshake_type::SERVER_HELLO,
             &[0x13, 1, 0],
             if is_1_3 { (43, &[3, 4]) } else { (23, &[]) },
         )
@@ -614,17 +670,17 @@ mod tests {
         }
     }
 
-    /// What becomes clear after the hellos: with these segments, and at the end of the connection.
+    /// The events from both hellos, these segments, and the end of the connection.
     fn after_hellos(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<TlsEvent> {
         let mut reader = TlsReader::default();
         let hellos = [(CLIENT, client_hello()), (SERVER, server_hello(is_1_3))];
         let read = |(sender, bytes): &(Side, Vec<u8>)| {
             reader.read(&segment(bytes), (*sender, Timestamp(0)), Some(CLIENT), false)
         };
-        let mut news: Vec<_> = hellos.iter().chain(segments).filter_map(read).collect();
-        news.extend(reader.on_close());
-        assert!(news.iter().all(|(client, _)| *client == CLIENT));
-        news.into_iter().map(|(_, event)| event).collect()
+        let mut events: Vec<_> = hellos.iter().chain(segments).filter_map(read).collect();
+        events.extend(reader.on_close());
+        assert!(events.iter().all(|(client, _)| *client == CLIENT));
+        events.into_iter().map(|(_, event)| event).collect()
     }
 
     fn causes(is_1_3: bool, segments: &[(Side, Vec<u8>)]) -> Vec<Option<TlsFailureCause>> {
@@ -636,8 +692,8 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_refuses_the_certificate_sends_an_alert_first() {
-        let flight = (SERVER, sealed(1327));
+    fn a_client_that_rejects_the_certificate_sends_an_alert_first() {
+        let flight = (SERVER, encrypted(1327));
         for alert in [19, 35] {
             let failure = TlsFailure {
                 cause: TlsFailureCause::ServerCertificate,
@@ -646,7 +702,7 @@ mod tests {
                 host: Some("host".into()),
             };
             assert_eq!(
-                after_hellos(true, &[flight.clone(), (CLIENT, sealed(alert))]),
+                after_hellos(true, &[flight.clone(), (CLIENT, encrypted(alert))]),
                 [TlsEvent::Failed(failure)]
             );
         }
@@ -655,19 +711,19 @@ mod tests {
             [Some(TlsFailureCause::ServerCertificate)]
         );
         assert_eq!(
-            after_hellos(true, &[flight.clone(), (CLIENT, sealed(53))]),
+            after_hellos(true, &[flight.clone(), (CLIENT, encrypted(53))]),
             [TlsEvent::Established]
         );
         assert_eq!(after_hellos(true, &[flight]), [], "a probe that leaves");
     }
 
     #[test]
-    fn a_server_refuses_a_client_only_if_it_closes_the_connection() {
-        let flight = (SERVER, sealed(1327));
-        let after = |shown, rest: &[(Side, Vec<u8>)]| {
-            causes(true, &[&[flight.clone(), (CLIENT, sealed(shown))], rest].concat())
+    fn a_server_rejects_a_client_only_if_it_closes_the_connection() {
+        let flight = (SERVER, encrypted(1327));
+        let after = |client_record, rest: &[(Side, Vec<u8>)]| {
+            causes(true, &[&[flight.clone(), (CLIENT, encrypted(client_record))], rest].concat())
         };
-        let alert = (SERVER, sealed(35));
+        let alert = (SERVER, encrypted(35));
         for empty in [25, 41, 61, 93] {
             assert_eq!(
                 after(empty, std::slice::from_ref(&alert)),
@@ -675,36 +731,36 @@ mod tests {
             );
         }
         assert_eq!(
-            after(900, &[(CLIENT, sealed(86)), alert.clone()]),
+            after(900, &[(CLIENT, encrypted(86)), alert.clone()]),
             [Some(TlsFailureCause::ClientCertificate)]
         );
         assert_eq!(
-            after(900, &[alert.clone(), (SERVER, sealed(200))]),
+            after(900, &[alert.clone(), (SERVER, encrypted(200))]),
             [None],
-            "a short answer"
+            "a short response"
         );
         assert_eq!(
-            after(900, &[(SERVER, sealed(200)), alert.clone()]),
+            after(900, &[(SERVER, encrypted(200)), alert.clone()]),
             [None],
             "it ends later"
         );
-        assert_eq!(after(93, &[(CLIENT, sealed(35)), alert]), [None], "the client ends it");
+        assert_eq!(after(93, &[(CLIENT, encrypted(35)), alert]), [None], "the client ends it");
     }
 
     #[test]
-    fn alerts_before_tls_1_3_tell_who_refuses_what() {
-        let certificate = |list: &[u8]| message(message::CERTIFICATE, list);
+    fn plaintext_alerts_show_the_cause() {
+        let certificate = |list: &[u8]| message(handshake_type::CERTIFICATE, list);
         let empty = certificate(&[0, 0, 0]);
         let full = certificate(&[0, 0, 4, 0, 0, 1, 9]);
         let finished = |sender| {
             (
                 sender,
-                [record(kind::CHANGE_CIPHER, &[1]), record(kind::HANDSHAKE, &[7; 40])].concat(),
+                [record(content_type::CHANGE_CIPHER_SPEC, &[1]), record(content_type::HANDSHAKE, &[7; 40])].concat(),
             )
         };
-        let refused = |shown: &[u8], alert| causes(false, &[(CLIENT, shown.to_vec()), (SERVER, fatal(alert))]);
-        assert_eq!(refused(&empty, 42), [Some(TlsFailureCause::NoClientCertificate)]);
-        assert_eq!(refused(&full, 48), [Some(TlsFailureCause::ClientCertificate)]);
+        let rejected = |client_record: &[u8], alert| causes(false, &[(CLIENT, client_record.to_vec()), (SERVER, fatal(alert))]);
+        assert_eq!(rejected(&empty, 42), [Some(TlsFailureCause::NoClientCertificate)]);
+        assert_eq!(rejected(&full, 48), [Some(TlsFailureCause::ClientCertificate)]);
         assert_eq!(
             causes(false, &[(SERVER, full), (CLIENT, fatal(46))]),
             [Some(TlsFailureCause::ServerCertificate)]
@@ -718,33 +774,33 @@ mod tests {
             [TlsEvent::Established]
         );
         assert_eq!(
-            after_hellos(false, &[(CLIENT, record(kind::ALERT, &[1, 0]))]),
+            after_hellos(false, &[(CLIENT, record(content_type::ALERT, &[1, 0]))]),
             [],
-            "it says goodbye"
+            "close_notify"
         );
     }
 
     #[test]
-    fn answers_that_nobody_can_read_are_noticed() {
-        let request = (CLIENT, sealed(200));
-        let answer = (SERVER, sealed(300));
-        let bye = sealed(19);
-        let last = |segments: &[(Side, Vec<u8>)], is_readable| {
+    fn undecrypted_responses_are_reported() {
+        let request = (CLIENT, encrypted(200));
+        let response = (SERVER, encrypted(300));
+        let close_notify = encrypted(19);
+        let last = |segments: &[(Side, Vec<u8>)], is_decrypted| {
             let mut reader = TlsReader::default();
             let read = |(sender, bytes): &(Side, Vec<u8>)| {
-                reader.read(&segment(bytes), (*sender, Timestamp(0)), Some(CLIENT), is_readable)
+                reader.read(&segment(bytes), (*sender, Timestamp(0)), Some(CLIENT), is_decrypted)
             };
             segments.iter().filter_map(read).map(|(_, event)| event).next()
         };
-        let unreadable = |has_start| Some(TlsEvent::Undecrypted { has_start });
-        assert_eq!(last(&[request.clone(), answer.clone()], false), unreadable(false));
-        assert_eq!(last(&[request, answer.clone()], true), None);
-        assert_eq!(last(&[(CLIENT, bye), answer], false), None);
+        let undecrypted = |has_start| Some(TlsEvent::Undecrypted { has_start });
+        assert_eq!(last(&[request.clone(), response.clone()], false), undecrypted(false));
+        assert_eq!(last(&[request, response.clone()], true), None);
+        assert_eq!(last(&[(CLIENT, close_notify), response], false), None);
         let works = [
-            (SERVER, sealed(1327)),
-            (CLIENT, sealed(53)),
-            (CLIENT, sealed(200)),
-            (SERVER, sealed(300)),
+            (SERVER, encrypted(1327)),
+            (CLIENT, encrypted(53)),
+            (CLIENT, encrypted(200)),
+            (SERVER, encrypted(300)),
         ];
         assert_eq!(
             after_hellos(true, &works),
@@ -757,19 +813,19 @@ mod tests {
         let hello = client_hello();
         let (first, rest) = hello[5..].split_at(40);
         let split = [
-            record(kind::HANDSHAKE, first),
-            record(kind::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat()),
+            record(content_type::HANDSHAKE, first),
+            record(content_type::HANDSHAKE, &[rest, &[1, 0, 0, 1, 9]].concat()),
         ];
         let mut handshake = TlsHandshake::new(CLIENT);
-        for record in TlsRecord::all(&segment(&split.concat())) {
-            assert_eq!(handshake.hear(CLIENT, &record), None);
+        for record in TlsRecord::iter(&segment(&split.concat())) {
+            assert_eq!(handshake.on_record(CLIENT, &record), None);
         }
-        assert_eq!(handshake.continues, [0; 2]);
+        assert_eq!(handshake.pending_bytes, [0; 2]);
     }
 
     #[test]
-    fn any_bytes_are_read() {
-        let whole = [client_hello(), server_hello(true), sealed(20), fatal(42)].concat();
+    fn damaged_records_do_not_panic() {
+        let whole = [client_hello(), server_hello(true), encrypted(20), fatal(42)].concat();
         for at in 0..whole.len() {
             for value in [0, 1, 0x7f, 0xff] {
                 let mut damaged = whole.clone();

@@ -1,86 +1,95 @@
-//! Follows the requests and answers of a TLS connection by the times and lengths of their records. This needs no secrets.
+//! Infers the requests and responses of a TLS connection from the times and lengths of its records, without keys.
 //!
-//! A request is what the client sends until the server sends something, and that is its answer. So requests that are sent together count
-//! as one. With acks=0 none is answered, and the session ticket of TLS 1.3 may look like the first answer.
+//! A request is everything that the client sends until the server sends something, which is taken as the response. So
+//! pipelined requests count as one. With acks=0 there are no responses, and a TLS 1.3 session ticket may look like the
+//! first response.
 
 use super::recognize::Side;
 use crate::bytes::time::{TimeDelta, Timestamp};
 
-/// Kafka has requests and answers whose record is at most this long. Those of HTTP are longer, unless they have hardly any headers.
+/// Kafka has requests and responses whose TLS record has at most this many bytes. HTTP messages are longer, unless they
+/// have hardly any headers.
 pub(crate) const MAX_SHORT_RECORD: usize = 90;
-/// A broker answers within this time, also a Fetch request that waits for records.
-const PROMPT: TimeDelta = TimeDelta::from_secs(1);
-/// A client at work sends its next request within this time.
-const PAUSE: TimeDelta = TimeDelta::from_secs(2);
 
-/// A request that has no answer yet.
+/// A healthy broker responds within this time, even to a Fetch long poll.
+const MAX_STEADY_LATENCY: TimeDelta = TimeDelta::from_secs(1);
+
+/// A busy client sends its next request within this time.
+const MAX_STEADY_IDLE: TimeDelta = TimeDelta::from_secs(2);
+
+/// An encrypted request that has no response yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingTlsRequest {
-    /// When it began.
+    /// The time of the first record of the request.
     pub(crate) started_at: Timestamp,
-    /// For how long nothing was sent before.
+    /// How long the connection was idle before the request.
     pub(crate) idle_before: TimeDelta,
 }
 
-/// The answer to a request.
+/// An encrypted response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TlsResponse {
-    /// When it began.
+    /// The time of the first record of the response.
     pub(crate) started_at: Timestamp,
-    /// How much longer it took than the fastest one before it, which is about the time of the network.
+    /// The latency minus the lowest latency so far, which approximates the network round trip.
     pub(crate) delay: TimeDelta,
-    /// The length of its records.
+    /// The total length of the records in bytes.
     pub(crate) length: usize,
 }
 
-/// What both sides of a TLS connection have sent.
+/// Consecutive requests without a long idle time before them and without a slow response.
+#[derive(Clone, Copy, Debug)]
+struct SteadyTraffic {
+    requests: u32,
+    since: Timestamp,
+}
+
+/// The traffic pattern of one TLS connection.
 #[derive(Debug)]
 pub(crate) struct TlsSession {
     /// The side of the client.
     pub(crate) client: Side,
-    /// The name of the server that the client looks for (SNI).
+    /// The server name in the ClientHello (SNI).
     pub(crate) host: Option<Box<str>>,
-    /// Whether the client's hello was captured.
+    /// Whether the ClientHello was captured.
     pub(crate) has_client_hello: bool,
-    /// How long the server took to answer that.
+    /// The time from the ClientHello to the server's first record.
     pub(crate) hello_latency: Option<TimeDelta>,
-    /// The number of requests that were answered after the handshake.
+    /// The number of responses after the handshake.
     pub(crate) responses: u32,
-    /// The hello or the request that waits.
+    /// The ClientHello or request that is waiting for a response.
     pub(crate) pending_request: Option<PendingTlsRequest>,
-    /// The last answer.
+    /// The most recent response.
     pub(crate) last_response: Option<TlsResponse>,
-    /// The side that has sent the first alert, and when. The first FIN tells less: a broker often sends it after the client's goodbye.
+    /// The sender and the time of the first alert. This shows who closed the connection more reliably than the first
+    /// FIN, which a broker often sends after the client's `close_notify`.
     pub(crate) alert: Option<(Side, Timestamp)>,
-    /// Whether a request or an answer was too short for HTTP.
+    /// Whether a request or a response was too short to be HTTP.
     pub(crate) has_short_record: bool,
-    /// Whether the capture has only the beginning of a segment, so that records may be missing.
+    /// Whether a segment was captured only in part, so that records may be missing.
     pub(crate) is_truncated: bool,
-    /// Whether the server may send a session ticket as its first encrypted record.
+    /// Whether the server's first encrypted record may be a session ticket.
     pub(crate) may_send_tickets: bool,
     /// Whether the client has sent a record after the handshake.
     has_client_data: bool,
-    /// The number of the server's records after the handshake.
+    /// The number of records from the server after the handshake.
     server_records: u32,
     min_latency: TimeDelta,
-    /// The number of requests in a row that came and were answered without a pause, and when the first one came.
-    steady: (u32, Timestamp),
+    steady: SteadyTraffic,
     last_record_at: Timestamp,
 }
 
 impl TlsSession {
-    /// The first record of a connection comes.
-    pub(crate) fn new(client: Side, has_start: bool, now: Timestamp) -> TlsSession {
+    /// Starts a session at the first captured record of a connection.
+    pub(crate) fn new(client: Side, has_client_hello: bool, now: Timestamp) -> TlsSession {
+        let hello = PendingTlsRequest { started_at: now, idle_before: TimeDelta::ZERO };
         TlsSession {
             client,
             host: None,
-            has_client_hello: has_start,
+            has_client_hello,
             hello_latency: None,
             responses: 0,
-            pending_request: has_start.then_some(PendingTlsRequest {
-                started_at: now,
-                idle_before: TimeDelta::ZERO,
-            }),
+            pending_request: if has_client_hello { Some(hello) } else { None },
             last_response: None,
             alert: None,
             has_short_record: false,
@@ -89,110 +98,125 @@ impl TlsSession {
             has_client_data: false,
             server_records: 0,
             min_latency: TimeDelta::MAX,
-            steady: (0, now),
+            steady: SteadyTraffic { requests: 0, since: now },
             last_record_at: now,
         }
     }
 
-    /// A side sends a record of the handshake.
+    /// Processes a record of the handshake.
     pub(crate) fn on_handshake_record(&mut self, sender: Side, now: Timestamp) {
         self.last_record_at = now;
-        if let Some(hello) = self.pending_request.take_if(|_| sender != self.client) {
-            self.hello_latency = Some(now - hello.started_at);
-            self.min_latency = now - hello.started_at;
+        if sender == self.client {
+            return;
+        }
+        if let Some(hello) = self.pending_request.take() {
+            let latency = now - hello.started_at;
+            self.hello_latency = Some(latency);
+            self.min_latency = latency;
         }
     }
 
-    /// A side sends a record that is an alert, or has the length of one.
+    /// Processes an alert, or an encrypted record with the length of an alert.
     pub(crate) fn on_alert(&mut self, sender: Side, now: Timestamp) {
         self.alert.get_or_insert((sender, now));
     }
 
-    /// A side sends a record with data. Returns whether an answer begins with it.
+    /// Processes an application data record of `length` bytes. Returns whether the record starts a response.
     pub(crate) fn on_application_data(&mut self, sender: Side, length: usize, now: Timestamp) -> bool {
-        // Nothing follows a real alert.
-        self.alert.take_if(|(by, _)| *by == sender);
-        let silence = now - std::mem::replace(&mut self.last_record_at, now);
+        // No data follows a real alert, so that record only had the length of one.
+        if self.alert.is_some_and(|(alert_sender, _)| alert_sender == sender) {
+            self.alert = None;
+        }
+        let idle_before = now - self.last_record_at;
+        self.last_record_at = now;
+
         if sender == self.client {
             self.has_client_data = true;
-            self.has_short_record |= self.pending_request.is_none() && length <= MAX_SHORT_RECORD;
-            self.pending_request.get_or_insert(PendingTlsRequest {
-                started_at: now,
-                idle_before: silence,
-            });
+            if self.pending_request.is_none() {
+                self.has_short_record |= length <= MAX_SHORT_RECORD;
+                self.pending_request = Some(PendingTlsRequest { started_at: now, idle_before });
+            }
             return false;
         }
+
         self.server_records = self.server_records.saturating_add(1);
-        let Some(question) = self.pending_request.take() else {
-            self.last_response
-                .iter_mut()
-                .for_each(|reply| reply.length = reply.length.saturating_add(length));
-            return false;
-        };
-        let took = now - question.started_at;
+        if let Some(request) = self.pending_request.take() {
+            self.start_response(request, length, now);
+            return true;
+        }
+        if let Some(response) = &mut self.last_response {
+            response.length = response.length.saturating_add(length);
+        }
+        false
+    }
+
+    fn start_response(&mut self, request: PendingTlsRequest, length: usize, now: Timestamp) {
+        let latency = now - request.started_at;
         self.responses = self.responses.saturating_add(1);
         self.has_short_record |= length <= MAX_SHORT_RECORD && !self.may_be_ticket();
-        self.min_latency = self.min_latency.min(took);
-        self.steady = match took <= PROMPT && question.idle_before <= PAUSE {
-            true => (self.steady.0.saturating_add(1), self.steady.1),
-            false => (0, now),
-        };
-        self.last_response = Some(TlsResponse {
-            started_at: now,
-            delay: TimeDelta(took.0.saturating_sub(self.min_latency.0)),
-            length,
-        });
-        true
+        self.min_latency = self.min_latency.min(latency);
+
+        if latency <= MAX_STEADY_LATENCY && request.idle_before <= MAX_STEADY_IDLE {
+            self.steady.requests = self.steady.requests.saturating_add(1);
+        } else {
+            self.steady = SteadyTraffic { requests: 0, since: now };
+        }
+
+        let delay = TimeDelta(latency.0.saturating_sub(self.min_latency.0));
+        self.last_response = Some(TlsResponse { started_at: now, delay, length });
     }
 
-    /// Whether a request has waited for as long as clients do (30 s), after many that were answered at once. With acks=0, only the few
-    /// at the start are.
+    /// Whether the pending request has waited almost as long as clients do (30 s), after many fast responses. A
+    /// producer with acks=0 does not qualify, because it gets only a few responses at the start.
     pub(crate) fn is_overdue(&self, now: Timestamp) -> bool {
-        const MANY: u32 = 12;
-        const START: TimeDelta = TimeDelta::from_secs(4);
+        const MIN_STEADY_REQUESTS: u32 = 12;
+        const MIN_STEADY_DURATION: TimeDelta = TimeDelta::from_secs(4);
         const TIMEOUT: TimeDelta = TimeDelta::from_secs(25);
-        let (count, since) = self.steady;
-        count >= MANY
-            && self
-                .pending_request
-                .is_some_and(|request| request.started_at - since >= START && now - request.started_at >= TIMEOUT)
+
+        let Some(request) = self.pending_request else {
+            return false;
+        };
+        self.steady.requests >= MIN_STEADY_REQUESTS
+            && request.started_at - self.steady.since >= MIN_STEADY_DURATION
+            && now - request.started_at >= TIMEOUT
     }
 
-    /// Whether messages may have passed although no answer was seen: with acks=0, in one direction, or in packets that are cut.
+    /// Whether messages may have been sent although no response was seen: with acks=0, in a capture of one direction,
+    /// or in truncated packets.
     pub(crate) const fn may_hide_messages(&self) -> bool {
-        /// OpenSSL sends two session tickets without being asked.
-        const TICKETS: u32 = 2;
-        self.responses == 0 && (self.has_client_data || self.server_records > TICKETS || self.is_truncated)
+        /// OpenSSL sends two unsolicited session tickets.
+        const MAX_TICKETS: u32 = 2;
+        self.responses == 0 && (self.has_client_data || self.server_records > MAX_TICKETS || self.is_truncated)
     }
 
-    /// Whether all that the server has sent after the handshake may be its session ticket.
+    /// Whether the only record from the server after the handshake may be a session ticket.
     pub(crate) const fn may_be_ticket(&self) -> bool {
         self.may_send_tickets && self.server_records == 1
     }
 }
 
-/// Notices that the decryption of a direction has stopped. Each record depends on the number of those before it, so it cannot go on
-/// behind a missing one.
+/// Detects that Wireshark has stopped decrypting one direction. Each record is encrypted with its sequence number, so
+/// decryption cannot continue after a missing record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum DecryptionStatus {
-    /// Something was decrypted since the last gap, or there was none.
+    /// There was no gap, or something was decrypted after the last one.
     #[default]
     Working,
-    /// The connection has had a gap, in this direction or the other one.
+    /// The connection had a gap, in either direction.
     AfterGap,
-    /// Data has come since, and nothing was decrypted.
+    /// Encrypted data followed the gap, and none of it was decrypted.
     Stopped,
 }
 
 impl DecryptionStatus {
-    /// TCP shows a gap.
+    /// Records a gap in the TCP sequence numbers.
     pub(crate) fn on_gap(&mut self) {
         if *self == DecryptionStatus::Working {
             *self = DecryptionStatus::AfterGap;
         }
     }
 
-    /// Encrypted data comes. If it can be decrypted, that happens next.
+    /// Records encrypted data. If that data can be decrypted, the caller resets the status right afterwards.
     pub(crate) fn on_encrypted_data(&mut self) {
         if *self == DecryptionStatus::AfterGap {
             *self = DecryptionStatus::Stopped;
