@@ -1,4 +1,4 @@
-//! Passes the data of one connection to the analysis: what `ports.c`, `tls.c` and `tcp_dissect_pdus` do in Wireshark.
+//! Passes the payload of one connection to the analysis. In Wireshark, `ports.c`, `tls.c` and `tcp_dissect_pdus` do this.
 
 use super::reassembly::{PartialPdu, Reassembler};
 use super::reorder::{ReorderBuffer, StreamChunk};
@@ -6,322 +6,268 @@ use crate::analysis::{Analysis, IncomingSegment, Pass, Pdu, SegmentProtocol, Sum
 use crate::bytes::pdu::ConnectionId;
 use crate::bytes::tape::Tape;
 use crate::decode::message::RecordsWanted;
-use crate::net::framing::{MAX_SIZE, PduLength, Segment, pdu_length};
+use crate::net::framing::{PduLength, Segment, pdu_length};
 use crate::net::recognize::Side;
 use crate::net::route::Route;
 use crate::net::tls::record_length;
 
-/// Who gets each PDU after it was dissected.
+/// Receives each PDU after it was dissected.
 pub trait PduObserver {
-    /// Which records it needs.
+    /// Which records have to be decoded for this observer.
     const RECORDS: RecordsWanted;
-    /// Whether it looks up earlier PDUs, so that the analysis must not forget them.
+    /// Whether this observer looks up earlier PDUs, so that the analysis must not evict them.
     const NEEDS_HISTORY: bool;
 
-    /// Takes a PDU.
+    /// Processes a PDU, whose fields are on `tape`.
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis);
 }
 
-/// What all connections feed.
+/// The destination for the PDUs of all connections.
 #[derive(Debug)]
-pub struct PduSink<W> {
-    /// The analysis.
+pub struct PduSink<O> {
+    /// The analysis, which dissects the PDUs.
     pub analysis: Analysis,
-    /// The last PDU.
+    /// The fields of the last PDU.
     pub(crate) tape: Tape,
-    /// Who gets the PDUs.
-    pub observer: W,
+    /// The observer, which gets each PDU after the analysis.
+    pub observer: O,
 }
 
-/// How the data of a connection is read.
+/// How the payload of a connection is dissected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DissectAs {
-    /// As Kafka, because of this port, unless its content is something else.
+    /// As Kafka because of this port, unless the content turns out to be something else.
     KafkaByPort(u16),
-    /// As Kafka, because of its content.
+    /// As Kafka because of its content.
     Kafka,
-    /// As records of TLS.
+    /// As TLS records.
     Tls,
-    /// Not at all: its records can tell nothing more.
+    /// Not at all, because further TLS records cannot reveal anything.
     Nothing,
 }
 
-/// A connection whose data is read.
+/// The buffers for one direction of a connection.
+#[derive(Debug)]
+struct DirectionBuffers {
+    reorder: ReorderBuffer,
+    reassembler: Reassembler,
+}
+
+/// Reorders, reassembles and dissects the payload of one connection.
 #[derive(Debug)]
 pub(crate) struct StreamDissector {
-    /// What the analysis knows it by.
+    /// The id of the connection in the analysis.
     pub(crate) connection: ConnectionId,
     route: Route,
     dissect_as: DissectAs,
-    directions: [(ReorderBuffer, Reassembler); 2],
-}
-
-/// What reads the segments of one direction.
-struct PduSplitter<'a, W> {
-    connection: ConnectionId,
-    route: Route,
-    dissect_as: &'a mut DissectAs,
-    sink: &'a mut PduSink<W>,
+    /// Indexed by the sending [`Side`].
+    directions: [DirectionBuffers; 2],
 }
 
 impl StreamDissector {
-    /// Adds a connection to the analysis. `first_bytes` has the sequence number from which on each side is read, if that is known.
-    pub(crate) fn new(
-        route: Route,
-        reads: DissectAs,
-        first_bytes: [Option<u32>; 2],
-        analysis: &mut Analysis,
-    ) -> StreamDissector {
+    /// Adds a connection to the analysis. `first_seqs` has the sequence number at which each side's data starts, if that
+    /// is known.
+    pub(crate) fn new(route: Route, dissect_as: DissectAs, first_seqs: [Option<u32>; 2], analysis: &mut Analysis) -> StreamDissector {
         let connection = analysis.add_connection(&route);
-        if reads == DissectAs::Kafka {
+        if dissect_as == DissectAs::Kafka {
             analysis.set_client(connection, route.sender);
         }
-        let directions = first_bytes.map(|first| (ReorderBuffer::starting_at(first), Reassembler::default()));
-        StreamDissector {
-            connection,
-            route,
-            dissect_as: reads,
-            directions,
+        let directions = first_seqs.map(|first_seq| DirectionBuffers {
+            reorder: ReorderBuffer::starting_at(first_seq),
+            reassembler: Reassembler::default(),
+        });
+        StreamDissector { connection, route, dissect_as, directions }
+    }
+
+    /// Adds the payload of a segment. `peer_ack` is the receiver's last acknowledgment number, if one was captured.
+    pub(crate) fn add(&mut self, chunk: StreamChunk, sender: Side, peer_ack: Option<u32>, sink: &mut PduSink<impl PduObserver>) {
+        if self.dissect_as == DissectAs::Nothing {
+            return;
+        }
+        sink.analysis.on_segment(self.connection, &chunk.to_segment());
+        let (buffers, mut splitter) = self.direction(sender, sink);
+        buffers.reorder.add(chunk, peer_ack, &mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
+    }
+
+    /// Processes an ACK from `receiver`. Segments no longer wait for a hole that it acknowledges.
+    pub(crate) fn on_ack(&mut self, ack: u32, receiver: Side, sink: &mut PduSink<impl PduObserver>) {
+        let (buffers, mut splitter) = self.direction(receiver.other(), sink);
+        if buffers.reorder.has_hole() {
+            buffers.reorder.release_until(ack, &mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
         }
     }
 
-    /// Adds a segment with data. `acknowledged` is how far its receiver has got, if the capture shows it.
-    pub(crate) fn add(
-        &mut self,
-        chunk: StreamChunk,
-        sender: Side,
-        acknowledged: Option<u32>,
-        sink: &mut PduSink<impl PduObserver>,
-    ) {
-        if self.dissect_as != DissectAs::Nothing {
-            sink.analysis.on_segment(self.connection, &segment(chunk));
-            let (order, mut take) = self.direction(sender, sink);
-            order.add(chunk, acknowledged, &mut take);
-        }
+    /// Processes an ACK from `receiver` that carries data. If it acknowledges a PDU whose end is missing from the
+    /// capture, that PDU is dissected now, because the data may be its response.
+    pub(crate) fn on_ack_with_data(&mut self, ack: u32, receiver: Side, sink: &mut PduSink<impl PduObserver>) {
+        let (buffers, mut splitter) = self.direction(receiver.other(), sink);
+        buffers.reassembler.give_up_until(ack, &mut |chunk| splitter.split(chunk));
     }
 
-    /// A side acknowledges what the other one has sent.
-    pub(crate) fn acknowledge(&mut self, number: u32, by: Side, sink: &mut PduSink<impl PduObserver>) {
-        if self.directions[by.other() as usize].0.has_hole() {
-            let (order, mut take) = self.direction(by.other(), sink);
-            order.release_until(number, &mut take);
-        }
-    }
-
-    /// A side sends data, and has all before a sequence number. If the end of a PDU before that is not in the capture, the PDU is read
-    /// now, because the data may be its response.
-    pub(crate) fn give_up_until(&mut self, number: u32, by: Side, sink: &mut PduSink<impl PduObserver>) {
-        let route = Route {
-            sender: by.other(),
-            ..self.route
-        };
-        let mut splitter = PduSplitter {
-            connection: self.connection,
-            route,
-            dissect_as: &mut self.dissect_as,
-            sink,
-        };
-        self.directions[route.sender as usize]
-            .1
-            .give_up_until(number, &mut |chunk| splitter.read(chunk));
-    }
-
-    /// Reads all that waits behind holes, requests first.
+    /// Dissects all segments that wait behind holes, requests first.
     pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
-        let client = sink
-            .analysis
-            .state
-            .connection(self.connection)
-            .client
-            .unwrap_or(self.route.sender);
+        let client = sink.analysis.state.connection(self.connection).client.unwrap_or(self.route.sender);
         for sender in [client, client.other()] {
-            let (order, mut take) = self.direction(sender, sink);
-            order.release_all(&mut take);
+            let (buffers, mut splitter) = self.direction(sender, sink);
+            buffers.reorder.release_all(&mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
         }
     }
 
-    /// The number of bytes that its buffers take.
+    /// The size of all buffers in bytes.
     pub(crate) fn memory_usage(&self) -> usize {
-        self.directions
-            .iter()
-            .map(|(order, reassembly)| order.memory_usage() + reassembly.memory_usage())
-            .sum()
+        self.directions.iter().map(|buffers| buffers.reorder.memory_usage() + buffers.reassembler.memory_usage()).sum()
     }
 
     /// Frees the buffers that are empty.
     pub(crate) fn shrink(&mut self) {
-        self.directions
-            .iter_mut()
-            .for_each(|(_, reassembly)| reassembly.shrink());
+        for buffers in &mut self.directions {
+            buffers.reassembler.shrink();
+        }
     }
 
-    /// Frees all buffers.
+    /// Frees all buffers. Incomplete PDUs keep only their first bytes.
     pub(crate) fn evict_buffers(&mut self, sink: &mut PduSink<impl PduObserver>) {
         self.flush(sink);
-        self.directions
-            .iter_mut()
-            .for_each(|(_, reassembly)| reassembly.truncate());
+        for buffers in &mut self.directions {
+            buffers.reassembler.truncate();
+        }
     }
 
-    /// The segments of a side, and what takes them when they are in order.
-    fn direction<'a, W: PduObserver>(
-        &'a mut self,
-        sender: Side,
-        sink: &'a mut PduSink<W>,
-    ) -> (&'a mut ReorderBuffer, impl FnMut(StreamChunk) + use<'a, W>) {
-        let (order, reassembly) = &mut self.directions[sender as usize];
-        let route = Route { sender, ..self.route };
-        let mut splitter = PduSplitter {
+    /// The buffers for the data of `sender`, and the splitter that consumes their output.
+    fn direction<'a, O>(&'a mut self, sender: Side, sink: &'a mut PduSink<O>) -> (&'a mut DirectionBuffers, PduSplitter<'a, O>) {
+        let splitter = PduSplitter {
             connection: self.connection,
-            route,
+            route: Route { sender, ..self.route },
             dissect_as: &mut self.dissect_as,
             sink,
         };
-        (order, move |chunk: StreamChunk| {
-            let was_shortened = reassembly.add(chunk, &mut |chunk| splitter.read(chunk));
-            splitter.sink.analysis.state.coverage.evicted_messages += u64::from(was_shortened);
-        })
+        (&mut self.directions[sender as usize], splitter)
     }
 }
 
-/// A chunk as the analysis takes it.
-pub(crate) fn segment(chunk: StreamChunk<'_>) -> Segment<'_> {
-    let StreamChunk {
-        sequence,
-        captured,
-        length,
-        ..
-    } = chunk;
-    Segment {
-        captured,
-        length,
-        sequence: Some((sequence, chunk.end())),
-        max_size: MAX_SIZE,
-    }
+/// Splits the ordered data of one direction into PDUs or TLS records, and dissects them.
+struct PduSplitter<'a, O> {
+    connection: ConnectionId,
+    route: Route,
+    dissect_as: &'a mut DissectAs,
+    sink: &'a mut PduSink<O>,
 }
 
-impl<W: PduObserver> PduSplitter<'_, W> {
-    /// Reads a segment that continues nothing.
-    fn read(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let (header, owner) = match *self.dissect_as {
-            DissectAs::KafkaByPort(port) => self.owner(chunk, Some(port)),
-            DissectAs::Kafka => self.owner(chunk, None),
+impl<O: PduObserver> PduSplitter<'_, O> {
+    /// Passes the next chunk through the reassembler, and dissects whatever becomes complete.
+    fn reassemble(&mut self, chunk: StreamChunk, reassembler: &mut Reassembler) {
+        let ended_truncated_pdu = reassembler.add(chunk, &mut |chunk| self.split(chunk));
+        if ended_truncated_pdu {
+            self.sink.analysis.state.coverage.evicted_messages += 1;
+        }
+    }
+
+    /// Dissects a chunk that does not continue an earlier PDU. Returns the incomplete PDU at its end, if there is one.
+    fn split(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
+        let (proxy_header_length, protocol) = match *self.dissect_as {
+            DissectAs::KafkaByPort(port) => self.classify(chunk, Some(port)),
+            DissectAs::Kafka => self.classify(chunk, None),
             DissectAs::Tls => (0, SegmentProtocol::Tls),
             DissectAs::Nothing => return None,
         };
-        let unfinished = match owner {
-            SegmentProtocol::Kafka => self.read_pdus(chunk.skip(header)?),
-            SegmentProtocol::Tls => self.read_records(chunk.skip(header)?),
-            SegmentProtocol::Other => None,
+        let payload = chunk.skip(proxy_header_length)?;
+        let partial = match protocol {
+            SegmentProtocol::Kafka => self.split_kafka(payload)?,
+            SegmentProtocol::Tls => self.split_tls(payload)?,
+            SegmentProtocol::Other => return None,
         };
-        unfinished.map(|it| it.shifted_by(header))
+        Some(partial.shifted_by(proxy_header_length))
     }
 
-    /// Whose a segment is. A connection that its port has lost can still be found by its content.
-    fn owner(&mut self, chunk: StreamChunk, found_by_port: Option<u16>) -> (u32, SegmentProtocol) {
+    /// The length of a chunk's PROXY header, and the protocol after it.
+    fn classify(&mut self, chunk: StreamChunk, found_by_port: Option<u16>) -> (u32, SegmentProtocol) {
         let PduSink { analysis, tape, .. } = &mut *self.sink;
-        let segment = segment(chunk);
-        let connection = self.connection;
-        let sender = self.route.sender;
-        let arrival = IncomingSegment {
-            segment,
-            connection,
-            sender,
+        let mut incoming = IncomingSegment {
+            segment: chunk.to_segment(),
+            connection: self.connection,
+            sender: self.route.sender,
             frame: chunk.frame_ref.frame,
             is_first_pass: true,
             found_by_port,
         };
-        match analysis.classify_segment(&arrival) {
-            (_, SegmentProtocol::Other) if analysis.starts_kafka(&self.route, &segment, tape) => {
-                analysis.set_client(connection, sender);
-                *self.dissect_as = DissectAs::Kafka;
-                analysis.classify_segment(&IncomingSegment {
-                    found_by_port: None,
-                    ..arrival
-                })
-            }
-            found => found,
+        let (proxy_header_length, protocol) = analysis.classify_segment(&incoming);
+
+        // A connection that was found by its port and then released can still be recognized by its content.
+        if matches!(protocol, SegmentProtocol::Other) && analysis.starts_kafka(&self.route, &incoming.segment, tape) {
+            analysis.set_client(self.connection, self.route.sender);
+            *self.dissect_as = DissectAs::Kafka;
+            incoming.found_by_port = None;
+            return analysis.classify_segment(&incoming);
         }
+        (proxy_header_length, protocol)
     }
 
-    fn read_pdus(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let stray = self
-            .sink
-            .analysis
-            .stray_bytes(self.connection, self.route.sender, &segment(chunk));
-        if stray > 0 {
-            self.dissect(chunk, stray, true);
+    fn split_kafka(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
+        let stray_bytes = self.sink.analysis.stray_bytes(self.connection, self.route.sender, &chunk.to_segment());
+        if stray_bytes > 0 {
+            self.dissect(chunk, stray_bytes, true);
         }
-        let unfinished = units(chunk.skip(stray)?, pdu_length, |pdu, length| {
-            self.dissect(pdu, length, false)
-        });
-        unfinished.map(|it| it.shifted_by(stray))
+        let pdus = chunk.skip(stray_bytes)?;
+        let partial = for_each_pdu(pdus, pdu_length, |pdu, length| self.dissect(pdu, length, false))?;
+        Some(partial.shifted_by(stray_bytes))
     }
 
-    fn dissect(&mut self, chunk: StreamChunk, length: u32, stray: bool) {
-        let PduSink {
-            analysis,
-            tape,
-            observer: watcher,
-        } = &mut *self.sink;
+    /// Dissects the first `length` bytes of a chunk as one PDU.
+    fn dissect(&mut self, chunk: StreamChunk, length: u32, is_stray: bool) {
         let Route { ports, sender, .. } = self.route;
-        let is_server = |side: &Side| *self.dissect_as == DissectAs::KafkaByPort(ports[*side as usize]);
+        let server = match *self.dissect_as {
+            DissectAs::KafkaByPort(port) => [sender.other(), sender].into_iter().find(|side| ports[*side as usize] == port),
+            _ => None,
+        };
+        let captured_length = chunk.captured.len().min(length as usize);
         let pdu = Pdu {
-            captured: &chunk.captured[..chunk.captured.len().min(length as usize)],
+            captured: &chunk.captured[..captured_length],
             length,
             frame: chunk.frame_ref,
             connection: self.connection,
             sender,
-            server: [sender.other(), sender].into_iter().find(is_server),
-            is_stray: stray,
-            wanted_records: || W::RECORDS,
+            server,
+            is_stray,
+            wanted_records: || O::RECORDS,
         };
+
+        let PduSink { analysis, tape, observer } = &mut *self.sink;
         let summary = analysis.dissect(&pdu, Pass::First, tape);
-        watcher.on_pdu(&summary, &pdu, tape, analysis);
+        observer.on_pdu(&summary, &pdu, tape, analysis);
     }
 
-    fn read_records(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let connection = self.connection;
-        let sighting = chunk.frame_ref;
-        let sender = self.route.sender;
+    fn split_tls(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
         let needs_more = self.sink.analysis.on_tls_segment(&TlsSegment {
-            segment: segment(chunk),
-            connection,
-            frame: sighting,
-            sender,
+            segment: chunk.to_segment(),
+            connection: self.connection,
+            frame: chunk.frame_ref,
+            sender: self.route.sender,
         });
-        *self.dissect_as = if needs_more { DissectAs::Tls } else { DissectAs::Nothing };
-        units(chunk, record_length, |_, _| {}).filter(|_| needs_more)
+        if !needs_more {
+            *self.dissect_as = DissectAs::Nothing;
+            return None;
+        }
+        *self.dissect_as = DissectAs::Tls;
+        // The analysis has already processed the complete records.
+        for_each_pdu(chunk, record_length, |_, _| {})
     }
 }
 
-/// Follows the lengths of the PDUs or records in a segment. `whole` gets each one that ends in it, with all behind it, and its length.
-fn units(
-    chunk: StreamChunk,
-    measure: fn(&Segment) -> PduLength,
-    mut whole: impl FnMut(StreamChunk, u32),
-) -> Option<PartialPdu> {
-    let mut at = 0;
-    loop {
-        let rest = chunk.skip(at)?;
-        match measure(&segment(rest)) {
+/// Follows the length fields of the PDUs or TLS records in a chunk, and returns the incomplete one at its end.
+///
+/// For each complete one, `on_complete` gets the chunk from its first byte on, and its length.
+fn for_each_pdu(chunk: StreamChunk, length_of: fn(&Segment) -> PduLength, mut on_complete: impl FnMut(StreamChunk, u32)) -> Option<PartialPdu> {
+    let mut offset = 0;
+    while let Some(rest) = chunk.skip(offset) {
+        match length_of(&rest.to_segment()) {
             PduLength::Known(length) if length <= rest.length => {
-                whole(rest, length);
-                at += length;
+                on_complete(rest, length);
+                offset += length;
             }
-            PduLength::Known(length) => {
-                return Some(PartialPdu {
-                    offset: at,
-                    length: Some(length),
-                });
-            }
-            PduLength::NeedMoreData => {
-                return Some(PartialPdu {
-                    offset: at,
-                    length: None,
-                });
-            }
+            PduLength::Known(length) => return Some(PartialPdu { offset, length: Some(length) }),
+            PduLength::NeedMoreData => return Some(PartialPdu { offset, length: None }),
             PduLength::NotCaptured => return None,
         }
     }
+    None
 }

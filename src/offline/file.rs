@@ -1,4 +1,5 @@
-//! Reads the packets of one capture file: pcap or pcapng, with or without gzip. It never seeks, so the file may be a pipe.
+//! Reads the packets of one capture file: pcap or pcapng, optionally compressed with gzip. The reader never seeks, so
+//! the file may be a pipe.
 
 use std::io::{self, ErrorKind, Read};
 use std::ops::Range;
@@ -11,210 +12,209 @@ use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
 use super::pcapng::{self, PcapNgSection};
 use crate::bytes::time::Timestamp;
 
-/// How much is read at a time. It fits into the cache of a processor, and is the largest packet that tcpdump captures.
-const CHUNK: usize = 256 << 10;
-/// The largest block of pcapng, as in Wireshark's reader for all usual link types. A larger length is damage.
-const MAX_BLOCK: usize = 16 << 20;
+/// The initial size of the read buffer in bytes. This fits into a CPU cache, and is tcpdump's largest snap length.
+const BUFFER_SIZE: usize = 256 << 10;
 
-/// A capture file, and the packet at which its reader stands.
+/// The size in bytes of the largest pcapng block, as in Wireshark's reader for all common link types. A larger length
+/// means that the file is corrupt.
+const MAX_BLOCK_SIZE: usize = 16 << 20;
+
+/// The length in bytes of the header before each packet in a pcap file.
+const PCAP_RECORD_HEADER: usize = 16;
+
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+/// A cursor over the packets of a capture file.
 pub(crate) struct CaptureFile<'a> {
     source: Box<dyn Read + 'a>,
     buffer: Vec<u8>,
-    /// The part of the buffer that is not parsed yet.
+    /// The part of `buffer` that is not parsed yet.
     unread: Range<usize>,
     format: FileFormat,
-    /// The packet without its bytes, and where those are in the buffer.
-    current: (Packet<'static>, Range<usize>),
-    /// Whether it had secrets for TLS so far.
+    /// The current packet, without its bytes.
+    current: Packet<'static>,
+    /// Where the bytes of the current packet are in `buffer`.
+    current_bytes: Range<usize>,
+    /// Whether the file has contained TLS keys so far.
     pub(crate) has_secrets: bool,
 }
 
+/// The kind of block that was parsed last.
+enum ParsedBlock {
+    Packet,
+    Other,
+    EndOfFile,
+}
+
+impl<'a> CaptureFile<'a> {
+    /// Reads the file header, and blocks until the source has delivered it.
+    ///
+    /// # Errors
+    /// Fails if the source fails, or if it is not a capture file.
+    pub(crate) fn open(mut source: impl Read + 'a) -> io::Result<CaptureFile<'a>> {
+        let mut magic = Vec::new();
+        retry_while_blocked(|| {
+            let missing = 4 - magic.len() as u64;
+            source.by_ref().take(missing).read_to_end(&mut magic)
+        })?;
+        let source = io::Cursor::new(magic.clone()).chain(source);
+        let source: Box<dyn Read> = if magic.starts_with(&GZIP_MAGIC) { Box::new(MultiGzDecoder::new(source)) } else { Box::new(source) };
+
+        let mut file = CaptureFile {
+            source,
+            buffer: vec![0; BUFFER_SIZE],
+            unread: 0..0,
+            format: FileFormat::Unknown,
+            current: Packet { link: DataLink::NULL, time: Timestamp(0), captured: &[], length: 0 },
+            current_bytes: 0..0,
+            has_secrets: false,
+        };
+        match retry_while_blocked(|| file.next_block()) {
+            Ok(ParsedBlock::Packet | ParsedBlock::Other) => Ok(file),
+            Err(error) if error.raw_os_error().is_some() => Err(error),
+            Ok(ParsedBlock::EndOfFile) | Err(_) => Err(invalid_data(open_error_text(&magic))),
+        }
+    }
+
+    /// Moves to the next packet. Returns false at the end of the file.
+    ///
+    /// # Errors
+    /// Fails if the file is corrupt or the source fails. After [`ErrorKind::WouldBlock`], the call can be repeated.
+    pub(crate) fn advance(&mut self) -> io::Result<bool> {
+        loop {
+            match self.next_block()? {
+                ParsedBlock::Packet => return Ok(true),
+                ParsedBlock::Other => {}
+                ParsedBlock::EndOfFile => return Ok(false),
+            }
+        }
+    }
+
+    /// The packet that [`advance`](CaptureFile::advance) has moved to.
+    pub(crate) fn packet(&self) -> Packet<'_> {
+        Packet { captured: &self.buffer[self.current_bytes.clone()], ..self.current }
+    }
+
+    /// Parses the next header or block, reading more of the source as needed.
+    fn next_block(&mut self) -> io::Result<ParsedBlock> {
+        loop {
+            match self.format.parse(&self.buffer[self.unread.clone()]) {
+                Ok((rest, block)) => {
+                    self.unread.start = self.unread.end - rest.len();
+                    self.has_secrets |= matches!(block, FileBlock::Secrets);
+                    let FileBlock::Packet(Packet { link, time, captured, length }) = block else {
+                        return Ok(ParsedBlock::Other);
+                    };
+                    let start = captured.as_ptr().addr() - self.buffer.as_ptr().addr();
+                    self.current_bytes = start..start + captured.len();
+                    self.current = Packet { link, time, captured: &[], length };
+                    return Ok(ParsedBlock::Packet);
+                }
+                Err(PcapError::IncompleteBuffer) => {}
+                Err(PcapError::InvalidField(text)) => return Err(invalid_data(text)),
+                Err(_) => return Err(invalid_data("a block is invalid")),
+            }
+
+            if self.fill_buffer()? == 0 {
+                if self.unread.is_empty() {
+                    return Ok(ParsedBlock::EndOfFile);
+                }
+                return Err(invalid_data("it ends in the middle of a packet"));
+            }
+        }
+    }
+
+    /// Reads more of the source. Returns the number of new bytes, which is 0 at the end.
+    fn fill_buffer(&mut self) -> io::Result<usize> {
+        if self.unread.start > 0 {
+            self.buffer.copy_within(self.unread.clone(), 0);
+            self.unread = 0..self.unread.len();
+        }
+        // The buffer grows only when it is full, whatever a length field in the file claims.
+        if self.unread.end == self.buffer.len() {
+            if self.buffer.len() >= self.format.max_block_size() {
+                return Err(invalid_data("a packet has an impossible length"));
+            }
+            self.buffer.resize(2 * self.buffer.len(), 0);
+        }
+
+        loop {
+            match self.source.read(&mut self.buffer[self.unread.end..]) {
+                Ok(count) => {
+                    self.unread.end += count;
+                    return Ok(count);
+                }
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
 enum FileFormat {
+    /// The file header has not been parsed yet.
     Unknown,
     Pcap(PcapParser),
     PcapNg(PcapNgSection),
 }
 
-impl<'a> CaptureFile<'a> {
-    /// Reads the header. Waits until the source has that much.
-    ///
-    /// # Errors
-    /// The source fails, or is no capture.
-    pub(crate) fn open(mut source: impl Read + 'a) -> io::Result<CaptureFile<'a>> {
-        let mut magic = Vec::new();
-        patiently(|| source.by_ref().take(4 - magic.len() as u64).read_to_end(&mut magic))?;
-        let what = describe(&magic);
-        let source = io::Cursor::new(magic.clone()).chain(source);
-        let source: Box<dyn Read> = match magic[..] {
-            [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(source)),
-            _ => Box::new(source),
-        };
-        let nothing = Packet {
-            link: DataLink::NULL,
-            time: Timestamp(0),
-            captured: &[],
-            length: 0,
-        };
-        let buffer = vec![0; CHUNK];
-        let format = FileFormat::Unknown;
-        let current = (nothing, 0..0);
-        let mut file = CaptureFile {
-            source,
-            buffer,
-            unread: 0..0,
-            format,
-            current,
-            has_secrets: false,
-        };
-        match patiently(|| file.next_part()) {
-            Ok(Some(_)) => Ok(file),
-            Err(error) if error.raw_os_error().is_some() => Err(error),
-
-            Ok(None) | Err(_) => Err(invalid(what)),
-        }
-    }
-
-    /// Goes on to the next packet. Returns false at the end.
-    ///
-    /// # Errors
-    /// The file is damaged, or the source fails. After [`ErrorKind::WouldBlock`], the call can be repeated.
-    pub(crate) fn advance(&mut self) -> io::Result<bool> {
-        loop {
-            match self.next_part()? {
-                None => return Ok(false),
-                Some(true) => return Ok(true),
-                Some(false) => {}
-            }
-        }
-    }
-
-    /// The packet that [`advance`](CaptureFile::advance) has found.
-    pub(crate) fn packet(&self) -> Packet<'_> {
-        Packet {
-            captured: &self.buffer[self.current.1.clone()],
-            ..self.current.0
-        }
-    }
-
-    /// Parses the next header or block. Returns whether it is a packet; `None` at the end.
-    fn next_part(&mut self) -> io::Result<Option<bool>> {
-        loop {
-            match self.format.parse(&self.buffer[self.unread.clone()]) {
-                Ok((rest, part)) => {
-                    self.unread.start = self.unread.end - rest.len();
-                    self.has_secrets |= matches!(part, FileBlock::Secrets);
-                    let FileBlock::Packet(Packet {
-                        link,
-                        time,
-                        captured,
-                        length,
-                    }) = part
-                    else {
-                        return Ok(Some(false));
-                    };
-                    let start = captured.as_ptr().addr() - self.buffer.as_ptr().addr();
-                    self.current = (
-                        Packet {
-                            link,
-                            time,
-                            captured: &[],
-                            length,
-                        },
-                        start..start + captured.len(),
-                    );
-                    return Ok(Some(true));
-                }
-                Err(PcapError::IncompleteBuffer) => {}
-                Err(PcapError::InvalidField(why)) => return Err(invalid(why)),
-                Err(_) => return Err(invalid("a block is invalid")),
-            }
-            if !self.fill()? {
-                return if self.unread.is_empty() {
-                    Ok(None)
-                } else {
-                    Err(invalid("it ends in the middle of a packet"))
-                };
-            }
-        }
-    }
-
-    /// Reads more. Returns false at the end. The buffer only grows if it is full, whatever a length in the file says.
-    fn fill(&mut self) -> io::Result<bool> {
-        if self.unread.start > 0 {
-            self.buffer.copy_within(self.unread.clone(), 0);
-            self.unread = 0..self.unread.len();
-        }
-        if self.unread.end == self.buffer.len() {
-            if self.buffer.len() >= self.format.max_part() {
-                return Err(invalid("a packet has an impossible length"));
-            }
-            self.buffer.resize(2 * self.buffer.len(), 0);
-        }
-        let count = loop {
-            match self.source.read(&mut self.buffer[self.unread.end..]) {
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                result => break result?,
-            }
-        };
-        self.unread.end += count;
-        Ok(count > 0)
-    }
-}
-
 impl FileFormat {
-    /// The size that no packet or block exceeds.
-    fn max_part(&self) -> usize {
+    /// The size in bytes that no valid packet or block exceeds.
+    fn max_block_size(&self) -> usize {
         match self {
-            FileFormat::Pcap(parser) => (parser.header().snaplen as usize).clamp(CHUNK, MAX_BLOCK) + 16,
-            FileFormat::Unknown | FileFormat::PcapNg(_) => MAX_BLOCK,
+            FileFormat::Pcap(parser) => {
+                let snap_length = parser.header().snaplen as usize;
+                snap_length.clamp(BUFFER_SIZE, MAX_BLOCK_SIZE) + PCAP_RECORD_HEADER
+            }
+            FileFormat::Unknown | FileFormat::PcapNg(_) => MAX_BLOCK_SIZE,
         }
     }
 
-    /// The part that the bytes begin with, and what is behind it.
+    /// Parses the header or block at the start of `bytes`. Returns the bytes after it, and the block.
     fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
         match self {
             FileFormat::Unknown if bytes.starts_with(&pcapng::MAGIC) => {
                 let mut section = PcapNgSection::default();
-                section.parse(bytes).inspect(|_| *self = FileFormat::PcapNg(section))
+                let parsed = section.parse(bytes)?;
+                *self = FileFormat::PcapNg(section);
+                Ok(parsed)
             }
             FileFormat::Unknown => {
                 let (rest, parser) = PcapParser::new(bytes)?;
                 *self = FileFormat::Pcap(parser);
                 Ok((rest, FileBlock::Other))
             }
-            FileFormat::Pcap(parser) => pcap_packet(parser, bytes),
+            FileFormat::Pcap(parser) => parse_pcap_packet(parser, bytes),
             FileFormat::PcapNg(section) => section.parse(bytes),
         }
     }
 }
 
-/// The crate's checked packet refuses one that a snap length has cut, so the raw one is taken.
-fn pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
-    let (rest, packet) = parser.next_raw_packet(bytes)?;
+fn parse_pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
+    // `PcapParser::next_packet` would reject a packet that a snap length has truncated.
+    let (rest, raw) = parser.next_raw_packet(bytes)?;
     let header = parser.header();
-    let unit = if header.ts_resolution == TsResolution::MicroSecond {
-        1_000
-    } else {
-        1
-    };
-    // A pcap file has no marks between packets, so damage shows as an impossible header. Its time must not become the end of the capture.
-    let fraction = packet
-        .ts_frac
-        .checked_mul(unit)
-        .filter(|fraction| *fraction <= NANOS_PER_SECOND && packet.orig_len > 0);
-    let fraction = fraction.ok_or(PcapError::InvalidField("the header of a packet is invalid"))?;
+
+    // A pcap file has no markers between packets, so corruption shows as an impossible header. The time in such a
+    // header must not become the end of the capture.
+    let nanos_per_tick = if header.ts_resolution == TsResolution::MicroSecond { 1_000 } else { 1 };
+    let nanos = i64::from(raw.ts_frac) * nanos_per_tick;
+    if nanos > i64::from(NANOS_PER_SECOND) || raw.orig_len == 0 {
+        return Err(PcapError::InvalidField("the header of a packet is invalid"));
+    }
+
     let packet = Packet {
         // The upper bits say whether frames end with a checksum.
         link: (u32::from(header.datalink) & 0xffff).into(),
-        time: Timestamp(i64::from(packet.ts_sec) * i64::from(NANOS_PER_SECOND) + i64::from(fraction)),
-        captured: &bytes[16..16 + packet.data.len()],
-        length: packet.orig_len,
+        time: Timestamp(i64::from(raw.ts_sec) * i64::from(NANOS_PER_SECOND) + nanos),
+        captured: &bytes[PCAP_RECORD_HEADER..PCAP_RECORD_HEADER + raw.data.len()],
+        length: raw.orig_len,
     };
     Ok((rest, FileBlock::Packet(packet)))
 }
 
-/// Repeats a read until it does not have to wait. Sources that say so have waited a while themselves.
-fn patiently<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+/// Repeats a read while it fails with `WouldBlock`. This does not spin, because such sources wait a while themselves.
+fn retry_while_blocked<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     loop {
         match read() {
             Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::yield_now(),
@@ -223,8 +223,8 @@ fn patiently<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     }
 }
 
-/// Why a file with these first bytes could not be opened.
-fn describe(magic: &[u8]) -> &'static str {
+/// Explains why a file that starts with these bytes could not be opened.
+fn open_error_text(magic: &[u8]) -> &'static str {
     match magic {
         [] => "it is empty",
         [0xd4, 0xc3, 0xb2, 0xa1] | [0xa1, 0xb2, ..] | [0x4d, 0x3c, 0xb2, 0xa1] | b"\n\r\r\n" => {
@@ -238,6 +238,6 @@ fn describe(magic: &[u8]) -> &'static str {
     }
 }
 
-fn invalid(why: &'static str) -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, why)
+fn invalid_data(text: &'static str) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, text)
 }

@@ -1,11 +1,12 @@
-//! Makes one capture of several files, in the order of time: the files of a ring buffer, or those of several machines.
+//! Merges several capture files by packet time: the files of a ring buffer, or captures from several machines.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::task::Poll;
 
 use super::file::CaptureFile;
 use super::packet::Packet;
@@ -13,188 +14,223 @@ use crate::bytes::time::Timestamp;
 
 /// Where a capture comes from.
 pub(crate) enum CaptureSource<'a> {
-    /// A file.
+    /// A file, or a named pipe.
     Path(PathBuf),
-    /// Anything else, with its name for messages.
+    /// Any other reader, with its name for error messages.
     Stream(String, Box<dyn Read + 'a>),
+}
+
+impl CaptureSource<'_> {
+    /// The size in bytes. Returns `None` unless the source is a regular file.
+    fn size(&self) -> Option<u64> {
+        let CaptureSource::Path(path) = self else {
+            return None;
+        };
+        let metadata = fs::metadata(path).ok()?;
+        if metadata.is_file() { Some(metadata.len()) } else { None }
+    }
 }
 
 /// A file that could not be read to its end.
 #[derive(Debug)]
 pub(crate) struct DamagedFile {
-    /// Its name.
+    /// The path, or the name of the stream.
     pub(crate) name: String,
-    /// The number of its packets before the fault.
+    /// The number of packets that were read before the error.
     pub(crate) packets: u64,
-    /// The fault.
+    /// The error that ended the file.
     pub(crate) error: io::Error,
 }
 
-/// All inputs.
+/// A file that stays closed until the merge reaches its first packet.
+struct DeferredFile {
+    first_time: Timestamp,
+    path: PathBuf,
+}
+
+/// A cursor over the packets of all captures, in time order.
 #[derive(Default)]
 pub(crate) struct MergedCaptures<'a> {
     open: Vec<OpenCapture<'a>>,
-    /// Files whose time has not come, each with that of its first packet; the next one is last. A ring buffer may have thousands.
-    later: Vec<(Timestamp, PathBuf)>,
-    /// The place in `open` of the file with the current packet.
-    current: usize,
+    /// The files that are not needed yet, with the next one at the end. A ring buffer may have thousands.
+    deferred: Vec<DeferredFile>,
     /// The number of bytes that were read, before any decompression.
-    read: Rc<Cell<u64>>,
-    /// The number of all bytes, if all inputs are files.
+    bytes_read: Rc<Cell<u64>>,
+    /// The total size in bytes. `None` unless all sources are regular files.
     pub(crate) size: Option<u64>,
-    /// The files that have ended too early.
+    /// The files that could not be read to their end.
     pub(crate) damaged_files: Vec<DamagedFile>,
-    /// Whether any had secrets for TLS.
+    /// Whether any file has contained TLS keys so far.
     pub(crate) has_secrets: bool,
+}
+
+impl<'a> MergedCaptures<'a> {
+    /// Checks that each source is a capture, and prepares the merge.
+    ///
+    /// # Errors
+    /// Fails if a source cannot be read or is not a capture. The error message names the source.
+    pub(crate) fn new(sources: Vec<CaptureSource<'a>>) -> io::Result<MergedCaptures<'a>> {
+        let has_several = sources.len() > 1;
+        let mut merged = MergedCaptures { size: Some(0), ..MergedCaptures::default() };
+        for source in sources {
+            let size = source.size();
+            merged.size = match (merged.size, size) {
+                (Some(total), Some(size)) => Some(total + size),
+                _ => None,
+            };
+            match (source, size) {
+                // The newest file of a running ring buffer may still be empty.
+                (CaptureSource::Path(path), Some(0)) if has_several => {
+                    merged.add_unreadable(&path, io::Error::other("it is empty"));
+                }
+                (CaptureSource::Path(path), Some(_)) if has_several => merged.defer(path)?,
+                (source, _) => merged.open.push(OpenCapture::new(source, Rc::clone(&merged.bytes_read))?),
+            }
+        }
+
+        // Reversing first makes files with the same time come out in the order in which they were given.
+        merged.deferred.reverse();
+        merged.deferred.sort_by_key(|file| Reverse(file.first_time));
+        Ok(merged)
+    }
+
+    /// Reads the time of a file's first packet, and closes the file again.
+    fn defer(&mut self, path: PathBuf) -> io::Result<()> {
+        let mut file = OpenCapture::new(CaptureSource::Path(path.clone()), Rc::default())?.file;
+        let first_time = match file.advance() {
+            Ok(true) => file.packet().time,
+            Ok(false) | Err(_) => Timestamp::MIN,
+        };
+        self.deferred.push(DeferredFile { first_time, path });
+        Ok(())
+    }
+
+    fn add_unreadable(&mut self, path: &Path, error: io::Error) {
+        self.damaged_files.push(DamagedFile { name: path.display().to_string(), packets: 0, error });
+    }
+
+    /// Moves to the next packet and returns it. Returns `Ready(None)` after the last packet, and `Pending` if a stream
+    /// has no data yet.
+    pub(crate) fn next_packet(&mut self) -> Poll<Option<Packet<'_>>> {
+        loop {
+            if self.refill().is_pending() {
+                return Poll::Pending;
+            }
+            let earliest = (0..self.open.len()).min_by_key(|index| self.open[*index].packet_time());
+            let earliest_time = earliest.map(|index| self.open[index].packet_time());
+            if let Some(file) = self.pop_deferred_before(earliest_time) {
+                self.open_deferred(&file);
+                continue;
+            }
+
+            let Some(index) = earliest else {
+                return Poll::Ready(None);
+            };
+            let capture = &mut self.open[index];
+            capture.has_packet = false;
+            return Poll::Ready(Some(capture.file.packet()));
+        }
+    }
+
+    /// Removes the next deferred file if it starts before `time`. Without a time, it is always removed.
+    fn pop_deferred_before(&mut self, time: Option<Timestamp>) -> Option<DeferredFile> {
+        let next = self.deferred.last()?;
+        if time.is_some_and(|time| next.first_time >= time) {
+            return None;
+        }
+        self.deferred.pop()
+    }
+
+    fn open_deferred(&mut self, file: &DeferredFile) {
+        match OpenCapture::new(CaptureSource::Path(file.path.clone()), Rc::clone(&self.bytes_read)) {
+            Ok(capture) => self.open.push(capture),
+            // A running ring buffer deletes its oldest file.
+            Err(error) => self.add_unreadable(&file.path, error),
+        }
+    }
+
+    /// Moves each open file to a packet that was not returned yet, or closes it at its end.
+    fn refill(&mut self) -> Poll<()> {
+        while let Some(index) = self.open.iter().position(|capture| !capture.has_packet) {
+            let capture = &mut self.open[index];
+            let result = capture.file.advance();
+            self.has_secrets |= capture.file.has_secrets;
+            match result {
+                Ok(true) => {
+                    capture.has_packet = true;
+                    capture.packets += 1;
+                }
+                Ok(false) => {
+                    self.open.remove(index);
+                }
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return Poll::Pending,
+                Err(error) => {
+                    let capture = self.open.remove(index);
+                    self.damaged_files.push(capture.into_damaged(error));
+                }
+            }
+        }
+        Poll::Ready(())
+    }
+
+    /// Skips the rest of all files, and records the open ones as damaged for this reason.
+    pub(crate) fn abort(&mut self, reason: &'static str) {
+        self.deferred.clear();
+        for capture in self.open.drain(..) {
+            self.damaged_files.push(capture.into_damaged(io::Error::other(reason)));
+        }
+    }
+
+    /// The number of bytes that were read, before any decompression.
+    pub(crate) fn position(&self) -> u64 {
+        self.bytes_read.get()
+    }
 }
 
 struct OpenCapture<'a> {
     name: String,
     file: CaptureFile<'a>,
+    /// The number of packets that were read.
     packets: u64,
-    /// Whether it stands at a packet that was not passed on yet.
-    is_ready: bool,
+    /// Whether the file is at a packet that was not returned yet.
+    has_packet: bool,
 }
 
-/// A source that counts its bytes.
-struct CountingReader<R>(R, Rc<Cell<u64>>);
+impl<'a> OpenCapture<'a> {
+    /// Opens a source and reads its header. All bytes that are read are added to `bytes_read`.
+    fn new(source: CaptureSource<'a>, bytes_read: Rc<Cell<u64>>) -> io::Result<OpenCapture<'a>> {
+        let (name, file) = match source {
+            CaptureSource::Path(path) => {
+                let file = File::open(&path).and_then(|inner| CaptureFile::open(CountingReader { inner, bytes_read }));
+                (path.display().to_string(), file)
+            }
+            CaptureSource::Stream(name, inner) => (name, CaptureFile::open(CountingReader { inner, bytes_read })),
+        };
+        match file {
+            Ok(file) => Ok(OpenCapture { name, file, packets: 0, has_packet: false }),
+            Err(error) => Err(io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))),
+        }
+    }
+
+    fn packet_time(&self) -> Timestamp {
+        self.file.packet().time
+    }
+
+    fn into_damaged(self, error: io::Error) -> DamagedFile {
+        DamagedFile { name: self.name, packets: self.packets, error }
+    }
+}
+
+/// A reader that counts its bytes.
+struct CountingReader<R> {
+    inner: R,
+    bytes_read: Rc<Cell<u64>>,
+}
 
 impl<R: Read> Read for CountingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0
-            .read(buffer)
-            .inspect(|count| self.1.set(self.1.get() + *count as u64))
-    }
-}
-
-impl<'a> MergedCaptures<'a> {
-    /// Checks that each input is a capture.
-    ///
-    /// # Errors
-    /// One is not, or cannot be read. The text names it.
-    pub(crate) fn new(inputs: Vec<CaptureSource<'a>>) -> io::Result<MergedCaptures<'a>> {
-        let mut merge = MergedCaptures {
-            size: Some(0),
-            ..MergedCaptures::default()
-        };
-        let is_alone = inputs.len() == 1;
-        for input in inputs {
-            let size = match &input {
-                CaptureSource::Path(path) => fs::metadata(path)
-                    .ok()
-                    .filter(fs::Metadata::is_file)
-                    .map(|file| file.len()),
-                CaptureSource::Stream(..) => None,
-            };
-            merge.size = merge.size.zip(size).map(|(sum, size)| sum + size);
-            match input {
-                // The newest file of a ring buffer that still runs may have nothing yet.
-                CaptureSource::Path(path) if size == Some(0) && !is_alone => {
-                    let name = path.display().to_string();
-                    let error = io::Error::other("it is empty");
-                    merge.damaged_files.push(DamagedFile {
-                        name,
-                        packets: 0,
-                        error,
-                    });
-                }
-                CaptureSource::Path(path) if size.is_some() && !is_alone => {
-                    let OpenCapture { mut file, .. } = open(CaptureSource::Path(path.clone()), Rc::default())?;
-                    let has_packet = file.advance().unwrap_or(false);
-                    merge
-                        .later
-                        .push((if has_packet { file.packet().time } else { Timestamp::MIN }, path));
-                }
-                input => merge.open.push(open(input, Rc::clone(&merge.read))?),
-            }
-        }
-        merge.later.reverse();
-        merge.later.sort_by_key(|(time, _)| Reverse(*time));
-        Ok(merge)
-    }
-
-    /// Goes on to the next packet. Returns false at the end, and `None` if an input has nothing yet.
-    pub(crate) fn advance(&mut self) -> Option<bool> {
-        loop {
-            self.advance_all()?;
-            let next = self.open.iter().map(|it| it.file.packet().time).zip(0..).min();
-            let is_due = self
-                .later
-                .last()
-                .is_some_and(|(first, _)| next.is_none_or(|(time, _)| *first < time));
-            let Some((_, path)) = is_due.then(|| self.later.pop()).flatten() else {
-                let Some((_, place)) = next else { return Some(false) };
-                (self.current, self.open[place].is_ready) = (place, false);
-                return Some(true);
-            };
-            match open(CaptureSource::Path(path.clone()), Rc::clone(&self.read)) {
-                Ok(file) => self.open.push(file),
-                // A ring buffer that still runs deletes its oldest file.
-                Err(error) => self.damaged_files.push(DamagedFile {
-                    name: path.display().to_string(),
-                    packets: 0,
-                    error,
-                }),
-            }
-        }
-    }
-
-    /// Lets each open file stand at a new packet, or closes it.
-    fn advance_all(&mut self) -> Option<()> {
-        while let Some(place) = self.open.iter().position(|it| !it.is_ready) {
-            let open = &mut self.open[place];
-            let result = open.file.advance();
-            self.has_secrets |= open.file.has_secrets;
-            match result {
-                Ok(true) => (open.is_ready, open.packets) = (true, open.packets + 1),
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return None,
-                _ => {
-                    let OpenCapture { name, packets, .. } = self.open.remove(place);
-                    self.damaged_files
-                        .extend(result.err().map(|error| DamagedFile { name, packets, error }));
-                }
-            }
-        }
-        Some(())
-    }
-
-    /// The packet that [`advance`](Merge::advance) has found.
-    pub(crate) fn packet(&self) -> Packet<'_> {
-        self.open[self.current].file.packet()
-    }
-
-    /// Gives up the rest of all files.
-    pub(crate) fn abort(&mut self, why: &'static str) {
-        self.later.clear();
-        let damage = |OpenCapture { name, packets, .. }| DamagedFile {
-            name,
-            packets,
-            error: io::Error::other(why),
-        };
-        self.damaged_files.extend(self.open.drain(..).map(damage));
-    }
-
-    /// The number of bytes that were read.
-    pub(crate) fn position(&self) -> u64 {
-        self.read.get()
-    }
-}
-
-fn open(input: CaptureSource<'_>, read: Rc<Cell<u64>>) -> io::Result<OpenCapture<'_>> {
-    let (name, file) = match input {
-        CaptureSource::Path(path) => (
-            path.display().to_string(),
-            File::open(path).and_then(|file| CaptureFile::open(CountingReader(file, read))),
-        ),
-        CaptureSource::Stream(name, source) => (name, CaptureFile::open(CountingReader(source, read))),
-    };
-    match file {
-        Ok(file) => Ok(OpenCapture {
-            name,
-            file,
-            packets: 0,
-            is_ready: false,
-        }),
-        Err(error) => Err(io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))),
+        let count = self.inner.read(buffer)?;
+        self.bytes_read.set(self.bytes_read.get() + count as u64);
+        Ok(count)
     }
 }

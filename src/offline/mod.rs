@@ -1,12 +1,13 @@
-//! The second host of the analysis: reads capture files without Wireshark, in one pass and with bounded memory. It judges nothing.
+//! Reads capture files without Wireshark, in one pass and with bounded memory, and feeds them to the analysis. Like the
+//! plugin, this is a host of the analysis: it makes no diagnosis of its own.
 //!
 //! ```text
-//! files ────► packets ──► segments ──► connections ──► bytes in order ──► PDUs ──► Analysis
-//! file.rs     packet.rs   host.rs      streams.rs      order.rs           reassembly.rs
-//! pcapng.rs   merge.rs    link.rs      tcp.rs                             feed.rs
+//! files ────► packets ──► segments ────► connections ──► ordered bytes ──► PDUs ──► Analysis
+//! file.rs     packet.rs   processor.rs   streams.rs      reorder.rs        reassembly.rs
+//! pcapng.rs   merge.rs    link.rs        tcp.rs                            dissect.rs
 //! ```
 //!
-//! `reader.rs` is what users call.
+//! The public API is in `reader.rs`.
 
 pub mod dissect;
 mod file;

@@ -1,29 +1,28 @@
-//! What capture files consist of, in any format.
+//! The contents of a capture file, independent of its format.
 
 use pcap_file::DataLink;
 
 use crate::bytes::time::Timestamp;
 
-/// A packet as it stands in a file.
+pub(super) const NANOS_PER_SECOND: u32 = 1_000_000_000;
+
+/// A packet as it is stored in a capture file.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Packet<'a> {
-    /// What it begins with.
+    /// The link type, which determines the first header.
     pub(crate) link: DataLink,
-    /// When it was captured.
+    /// When the packet was captured.
     pub(crate) time: Timestamp,
-    /// The bytes that were captured.
+    /// The captured bytes.
     pub(crate) captured: &'a [u8],
-    /// Its length on the wire.
+    /// The length on the wire, in bytes.
     pub(crate) length: u32,
 }
 
-/// What a header or a block of a file is.
+/// A header, record or block of a capture file.
 pub(super) enum FileBlock<'a> {
     Packet(Packet<'a>),
-    /// Secrets for TLS.
+    /// A pcapng Decryption Secrets Block with TLS keys.
     Secrets,
     Other,
 }
-
-/// Those of a second.
-pub(super) const NANOS_PER_SECOND: u32 = 1_000_000_000;

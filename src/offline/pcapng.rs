@@ -1,7 +1,7 @@
-//! Reads the blocks of pcapng (draft-ietf-opsawg-pcapng).
+//! Parses pcapng blocks (draft-ietf-opsawg-pcapng).
 //!
-//! The parser of `pcap-file` refuses a file because of options that nobody here needs: a name in Latin-1, a time zone, a list without its
-//! end mark. Wireshark reads such files, so they are not damaged.
+//! The parser in `pcap-file` rejects files because of options that are not needed here: a name in Latin-1, a time zone,
+//! an option list without its end marker. Wireshark reads such files, so they must not count as corrupt.
 
 use pcap_file::pcapng::blocks::{
     ENHANCED_PACKET_BLOCK, INTERFACE_DESCRIPTION_BLOCK, PACKET_BLOCK, SECTION_HEADER_BLOCK, SIMPLE_PACKET_BLOCK,
@@ -11,20 +11,27 @@ use pcap_file::{DataLink, PcapError};
 use super::packet::{FileBlock, NANOS_PER_SECOND, Packet};
 use crate::bytes::time::Timestamp;
 
-/// What a file starts with, in either byte order.
+/// The first bytes of a pcapng file, which are the same in either byte order.
 pub(super) const MAGIC: [u8; 4] = SECTION_HEADER_BLOCK.to_be_bytes();
-/// The number by which the header of a section shows the byte order.
-const BYTE_ORDER: u32 = 0x1a2b_3c4d;
-/// The block with keys, and the kind of those for TLS.
-const SECRETS_BLOCK: u32 = 10;
+/// The value in a Section Header Block that shows the byte order.
+const BYTE_ORDER_MAGIC: u32 = 0x1a2b_3c4d;
+
+/// The length in bytes of a block without a body: its type, and its length at both ends.
+const MIN_BLOCK_LENGTH: usize = 12;
+
+const DECRYPTION_SECRETS_BLOCK: u32 = 10;
+/// The secrets type of TLS keys.
 const TLS_KEY_LOG: u32 = u32::from_be_bytes(*b"TLSK");
-/// The options `if_tsresol` and `if_tsoffset`.
-const RESOLUTION: u16 = 9;
-const OFFSET: u16 = 14;
+
+/// Option codes.
+const OPT_ENDOFOPT: u16 = 0;
+const IF_TSRESOL: u16 = 9;
+const IF_TSOFFSET: u16 = 14;
+
 /// The maximum number of interfaces in a section.
 const MAX_INTERFACES: usize = 1 << 16;
 
-/// The current section of a file.
+/// The byte order and the interfaces of the current section of a file.
 #[derive(Debug, Default)]
 pub(super) struct PcapNgSection {
     is_big_endian: bool,
@@ -34,83 +41,89 @@ pub(super) struct PcapNgSection {
 #[derive(Clone, Copy, Debug)]
 struct Interface {
     link: DataLink,
-    /// 0 if there is none.
+    /// The snap length in bytes, or 0 if there is no limit.
     snap_length: u32,
     ticks_per_second: u64,
-    /// The seconds to add to each time.
-    offset: i64,
+    /// The number of seconds to add to each timestamp.
+    offset_secs: i64,
+}
+
+impl Interface {
+    /// Converts a timestamp in this interface's units. Returns `None` if it is out of range.
+    fn timestamp(&self, ticks: u64) -> Option<Timestamp> {
+        let nanos = u128::from(ticks) * u128::from(NANOS_PER_SECOND) / u128::from(self.ticks_per_second);
+        let offset_nanos = self.offset_secs.checked_mul(NANOS_PER_SECOND.into())?;
+        let nanos = i64::try_from(nanos).ok()?.checked_add(offset_nanos)?;
+        Some(Timestamp(nanos))
+    }
 }
 
 impl PcapNgSection {
-    /// The block that the bytes begin with, and what is behind it.
+    /// Parses the block at the start of `bytes`. Returns the bytes after it, and the block.
+    ///
+    /// # Errors
+    /// Fails with `IncompleteBuffer` if `bytes` end inside the block, and with `InvalidField` if it is corrupt.
     pub(super) fn parse<'b>(&mut self, bytes: &'b [u8]) -> Result<(&'b [u8], FileBlock<'b>), PcapError> {
-        let head = bytes.get(..12).ok_or(PcapError::IncompleteBuffer)?;
-        if head.starts_with(&MAGIC) {
-            *self = PcapNgSection {
-                is_big_endian: head[8..] == BYTE_ORDER.to_be_bytes(),
-                interfaces: Vec::new(),
-            };
+        let start = bytes.get(..MIN_BLOCK_LENGTH).ok_or(PcapError::IncompleteBuffer)?;
+        if start.starts_with(&MAGIC) {
+            let is_big_endian = start[8..] == BYTE_ORDER_MAGIC.to_be_bytes();
+            *self = PcapNgSection { is_big_endian, interfaces: Vec::new() };
         }
-        let length = self.word(head, 1).filter(|length| *length >= 12 && length % 4 == 0);
-        let length = length.ok_or(PcapError::InvalidField("a block has an impossible length"))? as usize;
+
+        let length = self.u32_at(start, 4).unwrap_or(0) as usize;
+        if length < MIN_BLOCK_LENGTH || length % 4 != 0 {
+            return Err(PcapError::InvalidField("a block has an impossible length"));
+        }
         let (block, rest) = bytes.split_at_checked(length).ok_or(PcapError::IncompleteBuffer)?;
-        let (body, trailer) = block[8..].split_at(length - 12);
-        let part = self
-            .word(head, 0)
-            .filter(|_| *trailer == head[4..8])
-            .and_then(|kind| self.part(kind, body));
-        Ok((rest, part.ok_or(PcapError::InvalidField("a block is invalid"))?))
+        let block = self.parse_block(block).ok_or(PcapError::InvalidField("a block is invalid"))?;
+        Ok((rest, block))
     }
 
-    /// What the body of a block is; `None` if it is damaged.
-    fn part<'b>(&mut self, kind: u32, body: &'b [u8]) -> Option<FileBlock<'b>> {
-        match kind {
-            SECTION_HEADER_BLOCK => (self.word(body, 0)? == BYTE_ORDER).then_some(FileBlock::Other),
+    /// Parses a complete block. Returns `None` if it is corrupt.
+    fn parse_block<'b>(&mut self, block: &'b [u8]) -> Option<FileBlock<'b>> {
+        let (body, trailing_length) = block[8..].split_at(block.len() - MIN_BLOCK_LENGTH);
+        if *trailing_length != block[4..8] {
+            return None;
+        }
+        match self.u32_at(block, 0)? {
+            SECTION_HEADER_BLOCK if self.u32_at(body, 0)? != BYTE_ORDER_MAGIC => None,
             INTERFACE_DESCRIPTION_BLOCK => {
-                self.interfaces.push(self.interface(body)?);
-                (self.interfaces.len() <= MAX_INTERFACES).then_some(FileBlock::Other)
+                self.interfaces.push(self.parse_interface(body)?);
+                if self.interfaces.len() > MAX_INTERFACES {
+                    return None;
+                }
+                Some(FileBlock::Other)
             }
-            ENHANCED_PACKET_BLOCK => self.packet(self.word(body, 0)?, body),
-            PACKET_BLOCK => self.packet(self.half(body, 0)?.into(), body),
-            SIMPLE_PACKET_BLOCK => {
-                let Interface { link, snap_length, .. } = *self.interfaces.first()?;
-                let length = self.word(body, 0)?;
-                let captured = if snap_length == 0 {
-                    length
-                } else {
-                    length.min(snap_length)
-                };
-                let captured = body.get(4..)?.get(..captured as usize)?;
-                Some(FileBlock::Packet(Packet {
-                    link,
-                    time: Timestamp(0),
-                    captured,
-                    length,
-                }))
-            }
-            SECRETS_BLOCK if self.word(body, 0)? == TLS_KEY_LOG => Some(FileBlock::Secrets),
+            ENHANCED_PACKET_BLOCK => self.parse_packet(self.u32_at(body, 0)?, body),
+            PACKET_BLOCK => self.parse_packet(self.u16_at(body, 0)?.into(), body),
+            SIMPLE_PACKET_BLOCK => self.parse_simple_packet(body),
+            DECRYPTION_SECRETS_BLOCK if self.u32_at(body, 0)? == TLS_KEY_LOG => Some(FileBlock::Secrets),
             _ => Some(FileBlock::Other),
         }
     }
 
-    fn interface(&self, body: &[u8]) -> Option<Interface> {
-        let link = u32::from(self.half(body, 0)?).into();
-        let snap_length = self.word(body, 1)?;
+    fn parse_interface(&self, body: &[u8]) -> Option<Interface> {
         let mut interface = Interface {
-            link,
-            snap_length,
+            link: u32::from(self.u16_at(body, 0)?).into(),
+            snap_length: self.u32_at(body, 4)?,
             ticks_per_second: 1_000_000,
-            offset: 0,
+            offset_secs: 0,
         };
+
         let mut options = &body[8..];
-        while let Some((code @ 1.., length)) = self.half(options, 0).zip(self.half(options, 1).map(usize::from)) {
-            match (code, options[4..].get(..length)?) {
+        while let (Some(code), Some(length)) = (self.u16_at(options, 0), self.u16_at(options, 2)) {
+            if code == OPT_ENDOFOPT {
+                break;
+            }
+            let length = usize::from(length);
+            let value = options.get(4..4 + length)?;
+            match (code, value) {
                 // A negative power of 10, or of 2 if the highest bit is set.
-                (RESOLUTION, &[power]) => {
-                    let base: u64 = if power & 0x80 == 0 { 10 } else { 2 };
-                    interface.ticks_per_second = base.checked_pow((power & 0x7f).into())?;
+                (IF_TSRESOL, &[resolution]) => {
+                    let base: u64 = if resolution & 0x80 == 0 { 10 } else { 2 };
+                    interface.ticks_per_second = base.checked_pow((resolution & 0x7f).into())?;
                 }
-                (OFFSET, seconds) => interface.offset = i64::from_le_bytes(self.little_endian(seconds, 0)?),
+                (IF_TSOFFSET, _) => interface.offset_secs = i64::from_le_bytes(self.le_bytes_at(value, 0)?),
                 _ => {}
             }
             options = options.get(4 + length.next_multiple_of(4)..)?;
@@ -118,39 +131,49 @@ impl PcapNgSection {
         Some(interface)
     }
 
-    fn packet<'b>(&self, interface: u32, body: &'b [u8]) -> Option<FileBlock<'b>> {
-        let Interface {
-            link,
-            ticks_per_second,
-            offset,
-            ..
-        } = *self.interfaces.get(interface as usize)?;
-        let ticks = u128::from(self.word(body, 1)?) << 32 | u128::from(self.word(body, 2)?);
-        let time = i64::try_from(ticks * u128::from(NANOS_PER_SECOND) / u128::from(ticks_per_second)).ok()?;
-        let time = Timestamp(time.checked_add(offset.checked_mul(NANOS_PER_SECOND.into())?)?);
-        let captured = body.get(20..)?.get(..self.word(body, 3)? as usize)?;
+    /// Parses an Enhanced Packet Block or the obsolete Packet Block. They differ only in their first four bytes.
+    fn parse_packet<'b>(&self, interface_id: u32, body: &'b [u8]) -> Option<FileBlock<'b>> {
+        let interface = self.interfaces.get(interface_id as usize)?;
+        let ticks_high = u64::from(self.u32_at(body, 4)?);
+        let ticks_low = u64::from(self.u32_at(body, 8)?);
+        let captured_length = self.u32_at(body, 12)?;
         Some(FileBlock::Packet(Packet {
-            link,
-            time,
-            captured,
-            length: self.word(body, 4)?,
+            link: interface.link,
+            time: interface.timestamp(ticks_high << 32 | ticks_low)?,
+            captured: body.get(20..)?.get(..captured_length as usize)?,
+            length: self.u32_at(body, 16)?,
         }))
     }
 
-    fn word(&self, bytes: &[u8], place: usize) -> Option<u32> {
-        self.little_endian(bytes, place).map(u32::from_le_bytes)
+    fn parse_simple_packet<'b>(&self, body: &'b [u8]) -> Option<FileBlock<'b>> {
+        let interface = self.interfaces.first()?;
+        let length = self.u32_at(body, 0)?;
+        let captured_length = match interface.snap_length {
+            0 => length,
+            snap_length => length.min(snap_length),
+        };
+        Some(FileBlock::Packet(Packet {
+            link: interface.link,
+            time: Timestamp(0),
+            captured: body.get(4..)?.get(..captured_length as usize)?,
+            length,
+        }))
     }
 
-    fn half(&self, bytes: &[u8], place: usize) -> Option<u16> {
-        self.little_endian(bytes, place).map(u16::from_le_bytes)
+    fn u32_at(&self, bytes: &[u8], offset: usize) -> Option<u32> {
+        self.le_bytes_at(bytes, offset).map(u32::from_le_bytes)
     }
 
-    /// One of a row of numbers of `N` bytes, with its lowest byte first.
-    fn little_endian<const N: usize>(&self, bytes: &[u8], place: usize) -> Option<[u8; N]> {
-        let mut number: [u8; N] = *bytes.get(N * place..)?.first_chunk()?;
+    fn u16_at(&self, bytes: &[u8], offset: usize) -> Option<u16> {
+        self.le_bytes_at(bytes, offset).map(u16::from_le_bytes)
+    }
+
+    /// The `N` bytes of the integer at `offset`, converted to little-endian order.
+    fn le_bytes_at<const N: usize>(&self, bytes: &[u8], offset: usize) -> Option<[u8; N]> {
+        let mut integer: [u8; N] = *bytes.get(offset..)?.first_chunk()?;
         if self.is_big_endian {
-            number.reverse();
+            integer.reverse();
         }
-        Some(number)
+        Some(integer)
     }
 }

@@ -1,4 +1,4 @@
-//! Takes the frames of a capture, one after the other.
+//! Numbers the frames of a capture, dispatches them by protocol, and evicts old state at intervals.
 
 use pcap_file::DataLink;
 
@@ -11,93 +11,110 @@ use crate::bytes::pdu::FrameRef;
 use crate::bytes::tape::Tape;
 use crate::bytes::time::Timestamp;
 
-/// The past is forgotten each time that this many bytes were read. A PDU and a new connection count like the memory that they take.
-const BETWEEN_FORGETTING: u64 = 16 << 20;
-const OF_PDU: u64 = 128;
-const OF_CONNECTION: u64 = 3000;
-/// Forgetting takes time for each connection. So it waits for this many bytes more for each.
-const DELAY: u64 = 1000;
+/// Old state is evicted whenever this many bytes were processed. New PDUs and connections count with their memory.
+const EVICTION_INTERVAL_BYTES: u64 = 16 << 20;
+/// Eviction takes time for every connection, so each one lengthens the interval by this many bytes.
+const EXTRA_INTERVAL_PER_CONNECTION: u64 = 1000;
+/// Estimates of the memory that a PDU and a connection take.
+const BYTES_PER_PDU: u64 = 128;
+const BYTES_PER_CONNECTION: u64 = 3000;
 
-/// The second host of the analysis. The first one is Wireshark.
-#[derive(Debug)]
-pub struct FrameProcessor<W> {
-    /// The analysis, and who gets its PDUs.
-    pub sink: PduSink<W>,
-    streams: StreamTable,
-    /// The time of the first frame, and the last frame.
-    span: Option<(Timestamp, FrameRef)>,
-    /// What was read since the past was forgotten.
-    work: u64,
-    /// The first link type that is not known, and the number of frames with such types.
-    pub(crate) unknown_links: Option<(DataLink, u64)>,
+/// The frames whose link type cannot be parsed without Wireshark.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct UnknownLinkFrames {
+    /// The link type of the first such frame.
+    pub(crate) first_link: DataLink,
+    /// The number of such frames, of any link type.
+    pub(crate) count: u64,
 }
 
-impl<W: PduObserver> FrameProcessor<W> {
-    /// A host that has read nothing.
-    pub(crate) fn new(analysis: Analysis, watcher: W) -> FrameProcessor<W> {
-        let sink = PduSink {
-            analysis,
-            tape: Tape::new(),
-            observer: watcher,
-        };
+/// The frames that were processed so far.
+#[derive(Clone, Copy, Debug)]
+struct ProcessedFrames {
+    first_time: Timestamp,
+    last: FrameRef,
+}
+
+/// Feeds packets to the analysis, as Wireshark does for the plugin.
+#[derive(Debug)]
+pub struct FrameProcessor<O> {
+    /// The analysis and its observer.
+    pub sink: PduSink<O>,
+    streams: StreamTable,
+    /// `None` before the first frame.
+    frames: Option<ProcessedFrames>,
+    bytes_since_eviction: u64,
+    /// `None` if all frames had a known link type.
+    pub(crate) unknown_links: Option<UnknownLinkFrames>,
+}
+
+impl<O: PduObserver> FrameProcessor<O> {
+    /// Creates a processor that has seen no frames.
+    pub(crate) fn new(analysis: Analysis, observer: O) -> FrameProcessor<O> {
         FrameProcessor {
-            sink,
+            sink: PduSink { analysis, tape: Tape::new(), observer },
             streams: StreamTable::default(),
-            span: None,
-            work: 0,
+            frames: None,
+            bytes_since_eviction: 0,
             unknown_links: None,
         }
     }
 
-    /// Reads the next frame.
-    pub(crate) fn read(&mut self, packet: &Packet) {
-        let (start, frame) = self
-            .span
-            .map_or((packet.time, 1), |(start, last)| (start, last.frame + 1));
-        let at = FrameRef {
-            frame,
-            time: packet.time,
-        };
-        let before = self.kept();
-        self.span = Some((start, at));
+    /// Processes a packet as the next frame.
+    pub(crate) fn process(&mut self, packet: &Packet) {
+        let first_time = self.frames.map_or(packet.time, |frames| frames.first_time);
+        let number = self.frames.map_or(1, |frames| frames.last.frame + 1);
+        let frame = FrameRef { frame: number, time: packet.time };
+        self.frames = Some(ProcessedFrames { first_time, last: frame });
+
+        let memory_before = self.estimated_memory();
         match parse_packet(packet) {
-            PacketPayload::Tcp(segment) => self.streams.read(&segment, at, &mut self.sink),
-            PacketPayload::Dns(message, asker) => self.sink.analysis.on_dns_message(message, asker, at),
+            PacketPayload::Tcp(segment) => self.streams.on_segment(&segment, frame, &mut self.sink),
+            PacketPayload::Dns { message, receiver } => self.sink.analysis.on_dns_message(message, receiver, frame),
             PacketPayload::Other => {}
-            PacketPayload::UnknownLinkType => self.unknown_links.get_or_insert((packet.link, 0)).1 += 1,
+            PacketPayload::UnknownLinkType => {
+                let unknown = self.unknown_links.get_or_insert(UnknownLinkFrames { first_link: packet.link, count: 0 });
+                unknown.count += 1;
+            }
         }
-        self.work += packet.captured.len() as u64 + self.kept() - before;
-        self.sink.analysis.on_frame(at, start);
-        if self.work > BETWEEN_FORGETTING + DELAY * self.streams.len() as u64 {
+        self.bytes_since_eviction += packet.captured.len() as u64 + self.estimated_memory() - memory_before;
+        self.sink.analysis.on_frame(frame, first_time);
+
+        let interval = EVICTION_INTERVAL_BYTES + EXTRA_INTERVAL_PER_CONNECTION * self.streams.len() as u64;
+        if self.bytes_since_eviction > interval {
             self.evict_old_state();
         }
     }
 
-    /// What all PDUs and connections count like.
-    fn kept(&self) -> u64 {
-        OF_PDU * u64::from(self.sink.analysis.state.pdus.next_id().0) + OF_CONNECTION * self.streams.len() as u64
+    fn pdu_count(&self) -> u32 {
+        self.sink.analysis.state.pdus.next_id().0
     }
 
-    /// Frees what is not needed any more.
+    /// The estimated bytes for all PDUs so far and for the current connections. Only differences are meaningful.
+    fn estimated_memory(&self) -> u64 {
+        BYTES_PER_PDU * u64::from(self.pdu_count()) + BYTES_PER_CONNECTION * self.streams.len() as u64
+    }
+
+    /// Evicts the buffers, connections and PDUs that are no longer needed.
     pub fn evict_old_state(&mut self) {
-        self.work = 0;
-        if let Some((start, last)) = self.span {
-            self.streams.evict_old_state(last.time, &mut self.sink);
-            self.sink.analysis.on_frame(last, start);
+        self.bytes_since_eviction = 0;
+        if let Some(frames) = self.frames {
+            self.streams.evict_old_state(frames.last.time, &mut self.sink);
+            self.sink.analysis.on_frame(frames.last, frames.first_time);
         }
     }
 
-    /// Whether frames and PDUs are about to run out of numbers, which have 32 bits as in Wireshark.
+    /// Whether frame numbers or PDU ids are about to run out. They have 32 bits, as in Wireshark.
     pub(crate) fn is_full(&self) -> bool {
-        const MOST: u32 = u32::MAX - (1 << 26);
-        self.sink.analysis.state.pdus.next_id().0 > MOST || self.span.is_some_and(|(_, last)| last.frame > MOST)
+        const LIMIT: u32 = u32::MAX - (1 << 26);
+        self.pdu_count() > LIMIT || self.frames.is_some_and(|frames| frames.last.frame > LIMIT)
     }
 
-    /// No more frames will come.
+    /// Dissects the data that is still buffered. Call this after the last frame.
     pub(crate) fn finish(&mut self) {
         self.streams.flush(&mut self.sink);
-        self.span
-            .into_iter()
-            .for_each(|(start, last)| self.sink.analysis.on_frame(last, start));
+        if let Some(frames) = self.frames {
+            self.sink.analysis.on_frame(frames.last, frames.first_time);
+        }
     }
 }

@@ -1,146 +1,167 @@
-//! Puts a PDU or a TLS record together from segments that are in order. As in Wireshark, the reader of a segment says what is unfinished
-//! in it, and gets that again when it is whole.
+//! Reassembles a PDU or a TLS record from segments that are already in order.
+//!
+//! As in Wireshark's desegmentation, the dissector of a segment reports the incomplete PDU at its end, and is called
+//! again once that PDU is complete.
 
 use super::reorder::StreamChunk;
 use crate::bytes::pdu::FrameRef;
 use crate::net::tcp::seq_distance;
 
-/// How much of a PDU is kept if there is no room: its header and its first fields.
-const BEGINNING: usize = 256;
+/// How many bytes of a PDU are kept when memory is short. They hold its header and its first fields.
+const TRUNCATED_LENGTH: usize = 256;
 
-/// What continues behind a segment.
+/// A PDU that continues after the segment in which it starts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PartialPdu {
-    /// Where it begins in the segment.
+    /// The offset of the PDU in the segment, in bytes.
     pub(crate) offset: u32,
-    /// Its whole length; `None` if the segment ends before that is known.
+    /// The length of the whole PDU in bytes. `None` if the segment ends inside the length field.
     pub(crate) length: Option<u32>,
 }
 
 impl PartialPdu {
-    /// The same in a segment that has more bytes at its start.
+    /// This PDU relative to a segment that has `count` more bytes at its start.
     pub(crate) fn shifted_by(self, count: u32) -> PartialPdu {
-        PartialPdu {
-            offset: self.offset + count,
-            ..self
-        }
+        PartialPdu { offset: self.offset + count, length: self.length }
     }
 }
 
-/// One direction.
+/// The PDU that is being reassembled.
+#[derive(Clone, Copy, Debug)]
+struct PduInProgress {
+    /// The sequence number of the first byte.
+    sequence: u32,
+    /// `None` while the length field is incomplete.
+    length: Option<u32>,
+}
+
+/// Reassembles the PDUs of one direction.
+///
+/// Its methods take a function `dissect`, which gets chunks that do not continue an earlier PDU, and returns the
+/// incomplete PDU at their end.
 #[derive(Debug, Default)]
 pub(crate) struct Reassembler {
-    /// The sequence number and the length of what is unfinished.
-    open: Option<(u32, Option<u32>)>,
-    /// Its bytes, up to the first one that is not in the capture.
+    current: Option<PduInProgress>,
+    /// The bytes of the current PDU, up to the first one that is missing from the capture.
     bytes: Vec<u8>,
-    /// Whether some of them had to make room.
-    is_shortened: bool,
-    /// The last segment.
-    last: Option<FrameRef>,
+    /// Whether bytes of the current PDU were evicted.
+    is_truncated: bool,
+    /// The frame of the last chunk.
+    last_frame: Option<FrameRef>,
 }
 
 impl Reassembler {
-    /// Adds the next segment. Returns whether it has ended something that was [shortened](Reassembly::make_room).
-    pub(crate) fn add(&mut self, chunk: StreamChunk, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) -> bool {
-        self.give_up_until(chunk.sequence, read);
-        self.last = Some(chunk.frame_ref);
-        let mut was_shortened = false;
-        let rest = match self
-            .open
-            .map(|(begin, length)| (begin, chunk.sequence.wrapping_sub(begin), length))
-        {
-            Some((begin, at, None)) if at as usize == self.bytes.len() => {
-                let joined = [&self.bytes, chunk.captured].concat();
-                self.begin(
-                    StreamChunk {
-                        sequence: begin,
-                        captured: &joined,
-                        length: at + chunk.length,
-                        ..chunk
-                    },
-                    read,
-                );
-                None
+    /// Adds the next chunk. Returns whether it completes a PDU that was [truncated](Reassembler::truncate).
+    pub(crate) fn add(&mut self, chunk: StreamChunk, dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) -> bool {
+        self.give_up_until(chunk.sequence, dissect);
+        self.last_frame = Some(chunk.frame_ref);
+
+        let Some(pdu) = self.current else {
+            self.start(chunk, dissect);
+            return false;
+        };
+        let offset = chunk.sequence.wrapping_sub(pdu.sequence);
+        match pdu.length {
+            // The length field was incomplete, so the dissector has to look at the joined bytes.
+            None if offset as usize == self.bytes.len() => {
+                let bytes = [&self.bytes, chunk.captured].concat();
+                let joined = StreamChunk {
+                    sequence: pdu.sequence,
+                    captured: &bytes,
+                    length: offset + chunk.length,
+                    frame_ref: chunk.frame_ref,
+                };
+                self.start(joined, dissect);
+                false
             }
-            Some((begin, at, Some(length))) if at < length => {
-                self.append(at, chunk.captured, length);
-                if chunk.length < length - at {
+            Some(length) if offset < length => {
+                let missing = length - offset;
+                self.append(offset, chunk.captured, missing as usize);
+                if chunk.length < missing {
                     return false;
                 }
-                read(StreamChunk {
-                    sequence: begin,
-                    captured: &self.bytes,
-                    length,
-                    ..chunk
-                });
-                self.open = None;
-                was_shortened = self.is_shortened;
-                chunk.skip(length - at)
+                let was_truncated = self.is_truncated;
+                self.finish(pdu.sequence, length, chunk.frame_ref, dissect);
+                if let Some(rest) = chunk.skip(missing) {
+                    self.start(rest, dissect);
+                }
+                was_truncated
             }
-            _ => Some(chunk),
-        };
-        rest.into_iter().for_each(|rest| self.begin(rest, read));
-        was_shortened
-    }
-
-    /// No more bytes before a sequence number will come. If what is unfinished ends before it, it is read as far as it was captured.
-    pub(crate) fn give_up_until(&mut self, number: u32, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
-        let (Some((sequence, Some(length))), Some(sighting)) = (self.open, self.last) else {
-            return;
-        };
-        if seq_distance(number, sequence.wrapping_add(length)) >= 0 {
-            read(StreamChunk {
-                sequence,
-                captured: &self.bytes,
-                length,
-                frame_ref: sighting,
-            });
-            self.open = None;
+            _ => {
+                self.start(chunk, dissect);
+                false
+            }
         }
     }
 
-    /// Reads a segment that continues nothing.
-    fn begin(&mut self, chunk: StreamChunk, read: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
-        self.open = None;
-        self.is_shortened = false;
+    /// Records that no more bytes before `sequence` will come. If the current PDU ends before that, it is dissected as
+    /// far as it was captured.
+    pub(crate) fn give_up_until(&mut self, sequence: u32, dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
+        let (Some(pdu), Some(last_frame)) = (self.current, self.last_frame) else {
+            return;
+        };
+        let Some(length) = pdu.length else {
+            return;
+        };
+        let pdu_end = pdu.sequence.wrapping_add(length);
+        if seq_distance(sequence, pdu_end) >= 0 {
+            self.finish(pdu.sequence, length, last_frame, dissect);
+        }
+    }
+
+    /// Dissects the current PDU with the bytes that were collected.
+    fn finish(&mut self, sequence: u32, length: u32, frame_ref: FrameRef, dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
+        dissect(StreamChunk { sequence, captured: &self.bytes, length, frame_ref });
+        self.current = None;
+    }
+
+    /// Dissects a chunk that does not continue the current PDU, and keeps the incomplete PDU at its end.
+    fn start(&mut self, chunk: StreamChunk, dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
+        self.current = None;
+        self.is_truncated = false;
         self.bytes.clear();
-        if let Some((rest, length)) = read(chunk).and_then(|it| Some((chunk.skip(it.offset)?, it.length))) {
-            self.open = Some((rest.sequence, length));
+
+        let Some(partial) = dissect(chunk) else {
+            return;
+        };
+        if let Some(rest) = chunk.skip(partial.offset) {
+            self.current = Some(PduInProgress { sequence: rest.sequence, length: partial.length });
             self.bytes.extend_from_slice(rest.captured);
         }
     }
 
-    /// Adds the bytes at an offset, unless some before them are missing. The memory follows the bytes, not what a size prefix promises.
-    fn append(&mut self, at: u32, captured: &[u8], length: u32) {
-        if at as usize == self.bytes.len() {
-            let left = (length - at) as usize;
-            let known = self.bytes.len();
-            let captured = &captured[..captured.len().min(left)];
-            if self.bytes.capacity() - known < captured.len() {
-                self.bytes.reserve_exact(known.clamp(captured.len(), left));
-            }
-            self.bytes.extend_from_slice(captured);
+    /// Appends up to `missing` bytes at `offset` in the PDU, unless bytes before them were not captured.
+    fn append(&mut self, offset: u32, captured: &[u8], missing: usize) {
+        let collected = self.bytes.len();
+        if offset as usize != collected {
+            return;
         }
+        let captured = &captured[..captured.len().min(missing)];
+        // The buffer doubles with the bytes that arrive, because a size prefix may lie. It never outgrows the PDU.
+        if self.bytes.capacity() - collected < captured.len() {
+            self.bytes.reserve_exact(collected.clamp(captured.len(), missing));
+        }
+        self.bytes.extend_from_slice(captured);
     }
 
-    /// The number of bytes that it takes.
+    /// The size of the buffer in bytes.
     pub(crate) fn memory_usage(&self) -> usize {
         self.bytes.capacity()
     }
 
-    /// Frees the memory that is kept for the next PDU.
+    /// Frees the buffer if it is only kept for the next PDU.
     pub(crate) fn shrink(&mut self) {
-        if self.open.is_none() {
+        if self.current.is_none() {
             self.bytes = Vec::new();
         }
     }
 
-    /// Frees nearly all of the memory. What is unfinished will be read as if a snap length had cut it.
+    /// Frees all but the first bytes of the current PDU, which is then dissected as if a snap length had truncated it.
     pub(crate) fn truncate(&mut self) {
         self.shrink();
-        self.is_shortened |= self.bytes.len() > BEGINNING;
-        self.bytes = self.bytes[..self.bytes.len().min(BEGINNING)].to_vec();
+        self.is_truncated |= self.bytes.len() > TRUNCATED_LENGTH;
+        let kept = self.bytes.len().min(TRUNCATED_LENGTH);
+        self.bytes = self.bytes[..kept].to_vec();
     }
 }
 
@@ -149,89 +170,62 @@ mod tests {
     use super::*;
     use crate::bytes::time::Timestamp;
 
-    /// Plays segments of words that begin with their length in two digits. A dot is a byte that was not captured.
-    fn words(segments: &[(u32, &str)]) -> Vec<String> {
-        let mut reassembly = Reassembler::default();
-        let mut words = Vec::new();
-        let mut read = |chunk: StreamChunk| {
-            let mut at = 0;
-            while let Some(rest) = chunk.skip(at) {
-                let length = rest
-                    .captured
-                    .get(..2)
-                    .and_then(|digits| digits.escape_ascii().to_string().parse().ok());
-                let Some(whole) = length.filter(|length| *length <= rest.length) else {
-                    return Some(PartialPdu { offset: at, length });
+    const FRAME: FrameRef = FrameRef { frame: 1, time: Timestamp(0) };
+
+    /// Reassembles text PDUs that start with their length in two digits. Each segment has its sequence number and its
+    /// text, in which a dot stands for a byte that was not captured.
+    fn reassemble(segments: &[(u32, &str)]) -> Vec<String> {
+        let mut pdus = Vec::new();
+        let mut dissect = |chunk: StreamChunk| {
+            let mut offset = 0;
+            while let Some(rest) = chunk.skip(offset) {
+                let digits = rest.captured.get(..2);
+                let length = match digits.and_then(|digits| digits.escape_ascii().to_string().parse().ok()) {
+                    Some(length) if length <= rest.length => length,
+                    length => return Some(PartialPdu { offset, length }),
                 };
-                words.push(
-                    rest.captured[..rest.captured.len().min(whole as usize)]
-                        .escape_ascii()
-                        .to_string(),
-                );
-                at += whole;
+                let captured = &rest.captured[..rest.captured.len().min(length as usize)];
+                pdus.push(captured.escape_ascii().to_string());
+                offset += length;
             }
             None
         };
-        for (sequence, text) in segments {
+
+        let mut reassembler = Reassembler::default();
+        for &(sequence, text) in segments {
             let captured = text.trim_end_matches('.').as_bytes();
-            let sighting = FrameRef {
-                frame: 1,
-                time: Timestamp(0),
-            };
-            reassembly.add(
-                StreamChunk {
-                    sequence: *sequence,
-                    captured,
-                    length: text.len() as u32,
-                    frame_ref: sighting,
-                },
-                &mut read,
-            );
+            let chunk = StreamChunk { sequence, captured, length: text.len() as u32, frame_ref: FRAME };
+            reassembler.add(chunk, &mut dissect);
         }
-        words
+        pdus
     }
 
     #[test]
     fn segments_may_end_anywhere() {
-        let all = "05abc03d07efghi";
-        for (one, other) in (1..all.len()).flat_map(|one| (one + 1..all.len()).map(move |other| (one, other))) {
-            let segments = [
-                (0, &all[..one]),
-                (one as u32, &all[one..other]),
-                (other as u32, &all[other..]),
-            ];
-            assert_eq!(words(&segments), ["05abc", "03d", "07efghi"]);
+        let stream = "05abc03d07efghi";
+        for second in 1..stream.len() {
+            for third in second + 1..stream.len() {
+                let segments = [(0, &stream[..second]), (second as u32, &stream[second..third]), (third as u32, &stream[third..])];
+                assert_eq!(reassemble(&segments), ["05abc", "03d", "07efghi"]);
+            }
         }
     }
 
     #[test]
-    fn what_has_a_hole_is_read_up_to_it_and_the_next_one_is_right() {
-        assert_eq!(words(&[(0, "08ab"), (6, "ef03g")]), ["08ab", "03g"]);
-        assert_eq!(words(&[(0, "08a."), (4, "cdef03g")]), ["08a", "03g"]);
-        assert_eq!(words(&[(0, "08ab"), (8, "03g")]), ["08ab", "03g"]);
+    fn a_hole_truncates_its_pdu_but_not_the_next_one() {
+        assert_eq!(reassemble(&[(0, "08ab"), (6, "ef03g")]), ["08ab", "03g"]);
+        assert_eq!(reassemble(&[(0, "08a."), (4, "cdef03g")]), ["08a", "03g"]);
+        assert_eq!(reassemble(&[(0, "08ab"), (8, "03g")]), ["08ab", "03g"]);
     }
 
     #[test]
     fn a_size_prefix_reserves_no_memory() {
-        let mut reassembly = Reassembler::default();
-        let sighting = FrameRef {
-            frame: 1,
-            time: Timestamp(0),
-        };
+        let mut reassembler = Reassembler::default();
+        let huge_pdu = PartialPdu { offset: 0, length: Some(100 << 20) };
         for sequence in [0, 100] {
-            let chunk = StreamChunk {
-                sequence,
-                captured: &[0; 100],
-                length: 100,
-                frame_ref: sighting,
-            };
-            reassembly.add(chunk, &mut |_| {
-                Some(PartialPdu {
-                    offset: 0,
-                    length: Some(100 << 20),
-                })
-            });
+            let chunk = StreamChunk { sequence, captured: &[0; 100], length: 100, frame_ref: FRAME };
+            reassembler.add(chunk, &mut |_| Some(huge_pdu));
         }
-        assert!((200..=400).contains(&reassembly.memory_usage()));
+        assert!((200..=400).contains(&reassembler.memory_usage()));
     }
 }

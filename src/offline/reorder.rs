@@ -1,181 +1,184 @@
-//! Puts the segments of one direction in order, without repetitions.
+//! Puts the segments of one direction in sequence order, and drops duplicate bytes.
 //!
-//! A hole has one of two causes. If the network has lost a segment, TCP sends it again, and what is behind it waits. If only the capture
-//! has, the receiver acknowledges it, and nothing waits any longer.
+//! A hole has one of two causes. If the network lost the segment, TCP retransmits it, and the segments after the hole
+//! wait for that. If only the capture lost it, the receiver acknowledges it, and they stop waiting.
 
 use std::collections::VecDeque;
 
 use crate::bytes::pdu::FrameRef;
 use crate::bytes::time::TimeDelta;
-use crate::net::tcp::seq_distance;
+use crate::net::framing::{MAX_SIZE, Segment};
+use crate::net::tcp::{SeqRange, seq_distance};
 
-/// How many segments and bytes may wait behind a hole. Linux receives at most 6 MB ahead.
-const MAX_EARLY: usize = 8192;
-const MAX_HELD: usize = 8 << 20;
-/// How long they wait if the capture has no acknowledgments.
-const PATIENCE: TimeDelta = TimeDelta::from_secs(3);
-/// Nothing that is further back is a repetition. The numbers have jumped, or a wrong one was believed.
-const FAR: i32 = 64 << 20;
+/// How many segments and bytes may wait behind a hole. Linux's receive window is at most 6 MB.
+const MAX_WAITING_SEGMENTS: usize = 8192;
+const MAX_WAITING_BYTES: usize = 8 << 20;
 
-/// Bytes of one direction.
+/// How long segments wait behind a hole if the capture has no ACKs.
+const HOLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(3);
+
+/// A segment that is more than this many bytes behind is no retransmission. The sequence numbers have jumped, or an
+/// earlier one was wrong.
+const MAX_RETRANSMISSION_DISTANCE: i32 = 64 << 20;
+
+/// Consecutive bytes of one direction of a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StreamChunk<'a> {
-    /// The sequence number of the first one.
+    /// The sequence number of the first byte.
     pub(crate) sequence: u32,
-    /// Those that were captured.
+    /// The captured bytes.
     pub(crate) captured: &'a [u8],
-    /// Their number on the wire.
+    /// The length on the wire, in bytes.
     pub(crate) length: u32,
-    /// The frame with which they can be read.
+    /// The frame with which the bytes become readable.
     pub(crate) frame_ref: FrameRef,
 }
 
 impl<'a> StreamChunk<'a> {
-    /// The chunk without its first bytes; `None` if there are no others.
+    /// The chunk without its first `count` bytes. Returns `None` if no bytes remain.
     pub(crate) fn skip(self, count: u32) -> Option<StreamChunk<'a>> {
-        let length = self.length.checked_sub(count).filter(|length| *length > 0)?;
-        let captured = self.captured.get(count as usize..).unwrap_or_default();
+        if count >= self.length {
+            return None;
+        }
         Some(StreamChunk {
             sequence: self.sequence.wrapping_add(count),
-            captured,
-            length,
-            ..self
+            captured: self.captured.get(count as usize..).unwrap_or_default(),
+            length: self.length - count,
+            frame_ref: self.frame_ref,
         })
     }
 
-    /// The sequence number behind its last byte.
+    /// The sequence number after the last byte.
     pub(crate) const fn end(&self) -> u32 {
         self.sequence.wrapping_add(self.length)
     }
+
+    /// The chunk in the form that the analysis takes.
+    pub(crate) fn to_segment(self) -> Segment<'a> {
+        Segment {
+            captured: self.captured,
+            length: self.length,
+            sequence: Some(SeqRange { start: self.sequence, end: self.end() }),
+            max_size: MAX_SIZE,
+        }
+    }
 }
 
-/// A chunk with its own copy of the bytes.
+/// A [`StreamChunk`] with its own copy of the bytes.
 #[derive(Debug)]
-pub(crate) struct OwnedChunk(StreamChunk<'static>, Box<[u8]>);
+pub(crate) struct OwnedChunk {
+    /// The chunk, without its bytes.
+    header: StreamChunk<'static>,
+    bytes: Box<[u8]>,
+}
 
 impl OwnedChunk {
     /// Copies a chunk.
-    pub(crate) fn new(
-        StreamChunk {
-            sequence,
-            captured,
-            length,
-            frame_ref: sighting,
-        }: StreamChunk,
-    ) -> OwnedChunk {
-        OwnedChunk(
-            StreamChunk {
-                sequence,
-                captured: &[],
-                length,
-                frame_ref: sighting,
-            },
-            captured.into(),
-        )
+    pub(crate) fn new(chunk: StreamChunk) -> OwnedChunk {
+        let StreamChunk { sequence, captured, length, frame_ref } = chunk;
+        OwnedChunk { header: StreamChunk { sequence, captured: &[], length, frame_ref }, bytes: captured.into() }
     }
 
-    /// The chunk.
+    /// Borrows the chunk.
     pub(crate) fn chunk(&self) -> StreamChunk<'_> {
-        StreamChunk {
-            captured: &self.1,
-            ..self.0
-        }
+        StreamChunk { captured: &self.bytes, ..self.header }
     }
 }
 
-/// One direction.
+/// Holds the out-of-order segments of one direction. Its methods pass each chunk that becomes readable to `deliver`.
 #[derive(Debug, Default)]
 pub(crate) struct ReorderBuffer {
-    /// The sequence number of the next byte, once it is known.
-    next: Option<u32>,
-    /// The segments behind a hole, in order.
-    early: VecDeque<OwnedChunk>,
-    /// The number of their bytes.
-    held: usize,
-    /// The latest frame of what was passed on.
-    latest: Option<FrameRef>,
+    /// The sequence number of the next byte to deliver, once it is known.
+    next_seq: Option<u32>,
+    /// The segments behind a hole, in sequence order.
+    waiting: VecDeque<OwnedChunk>,
+    /// The number of captured bytes in `waiting`.
+    waiting_bytes: usize,
+    /// The latest frame of all delivered chunks.
+    latest_frame: Option<FrameRef>,
 }
 
 impl ReorderBuffer {
-    /// A direction that begins with this sequence number, or else with its first segment.
-    pub(crate) fn starting_at(next: Option<u32>) -> ReorderBuffer {
-        ReorderBuffer {
-            next,
-            ..ReorderBuffer::default()
-        }
+    /// Creates a buffer for a direction that starts at `first_seq`, or else with its first captured segment.
+    pub(crate) fn starting_at(first_seq: Option<u32>) -> ReorderBuffer {
+        ReorderBuffer { next_seq: first_seq, ..ReorderBuffer::default() }
     }
 
-    /// Adds a segment, and passes on what can be read now. `acknowledged` is how far the receiver has got, if the capture shows it.
-    pub(crate) fn add(&mut self, chunk: StreamChunk, acknowledged: Option<u32>, take: &mut impl FnMut(StreamChunk)) {
-        let distance = seq_distance(chunk.sequence, *self.next.get_or_insert(chunk.sequence));
-        if distance < -FAR {
-            self.release_all(take);
-            self.next = Some(chunk.sequence);
+    /// Adds a segment. `peer_ack` is the receiver's last acknowledgment number, if one was captured.
+    pub(crate) fn add(&mut self, chunk: StreamChunk, peer_ack: Option<u32>, deliver: &mut impl FnMut(StreamChunk)) {
+        let expected = *self.next_seq.get_or_insert(chunk.sequence);
+        let distance = seq_distance(chunk.sequence, expected);
+        if distance < -MAX_RETRANSMISSION_DISTANCE {
+            self.release_all(deliver);
+            self.next_seq = Some(chunk.sequence);
         }
+
         if distance <= 0 {
-            self.pass(chunk, take);
+            self.deliver_new_bytes(chunk, deliver);
         } else {
-            let place = self
-                .early
-                .partition_point(|OwnedChunk(early, _)| seq_distance(early.sequence, chunk.sequence) <= 0);
-            self.early.insert(place, OwnedChunk::new(chunk));
-            self.held += chunk.captured.len();
+            let index = self.waiting.partition_point(|other| seq_distance(other.header.sequence, chunk.sequence) <= 0);
+            self.waiting.insert(index, OwnedChunk::new(chunk));
+            self.waiting_bytes += chunk.captured.len();
         }
-        match acknowledged {
-            Some(number) => self.release_until(number, take),
-            None => self.release(|early| chunk.frame_ref.time - early.frame_ref.time > PATIENCE, take),
+
+        let now = chunk.frame_ref.time;
+        match peer_ack {
+            Some(ack) => self.release_until(ack, deliver),
+            None => self.release(|waiting| now - waiting.frame_ref.time > HOLE_TIMEOUT, deliver),
         }
     }
 
-    /// The receiver has all before a sequence number, so nothing waits for that.
-    pub(crate) fn release_until(&mut self, acknowledged: u32, take: &mut impl FnMut(StreamChunk)) {
-        self.release(|early| seq_distance(acknowledged, early.sequence) >= 0, take);
+    /// Skips the holes that the receiver has acknowledged with `ack`.
+    pub(crate) fn release_until(&mut self, ack: u32, deliver: &mut impl FnMut(StreamChunk)) {
+        self.release(|waiting| seq_distance(ack, waiting.sequence) >= 0, deliver);
     }
 
-    /// Gives up all holes.
-    pub(crate) fn release_all(&mut self, take: &mut impl FnMut(StreamChunk)) {
-        self.release(|_| true, take);
-        self.early = VecDeque::new();
+    /// Skips all holes, and frees the buffer.
+    pub(crate) fn release_all(&mut self, deliver: &mut impl FnMut(StreamChunk)) {
+        self.release(|_| true, deliver);
+        self.waiting = VecDeque::new();
     }
 
-    /// Whether segments wait behind a hole.
+    /// Whether segments are waiting behind a hole.
     pub(crate) fn has_hole(&self) -> bool {
-        !self.early.is_empty()
+        !self.waiting.is_empty()
     }
 
-    /// The number of bytes that the waiting segments take.
+    /// The size of the buffer in bytes.
     pub(crate) fn memory_usage(&self) -> usize {
-        self.held + self.early.capacity() * size_of::<OwnedChunk>()
+        self.waiting_bytes + self.waiting.capacity() * size_of::<OwnedChunk>()
     }
 
-    /// Passes on the segments that have no hole before them, or one that is given up.
-    fn release(&mut self, gives_up: impl Fn(&StreamChunk) -> bool, take: &mut impl FnMut(StreamChunk)) {
-        while let Some(OwnedChunk(first, _)) = self.early.front() {
-            let is_next = self.next.is_some_and(|next| seq_distance(first.sequence, next) <= 0);
-            let is_due = is_next || self.early.len() > MAX_EARLY || self.held > MAX_HELD || gives_up(first);
-            let Some(kept) = is_due.then(|| self.early.pop_front()).flatten() else {
-                break;
-            };
-            self.held -= kept.1.len();
-            self.pass(kept.chunk(), take);
+    /// Delivers waiting segments up to the first hole that is still worth waiting for.
+    fn release(&mut self, skips_hole_before: impl Fn(&StreamChunk) -> bool, deliver: &mut impl FnMut(StreamChunk)) {
+        while let Some(first) = self.waiting.front() {
+            let is_in_order = self.next_seq.is_some_and(|next| seq_distance(first.header.sequence, next) <= 0);
+            let is_over_limit = self.waiting.len() > MAX_WAITING_SEGMENTS || self.waiting_bytes > MAX_WAITING_BYTES;
+            if !(is_in_order || is_over_limit || skips_hole_before(&first.header)) {
+                return;
+            }
+            if let Some(first) = self.waiting.pop_front() {
+                self.waiting_bytes -= first.bytes.len();
+                self.deliver_new_bytes(first.chunk(), deliver);
+            }
         }
     }
 
-    /// Passes on what is new in a segment.
-    fn pass(&mut self, chunk: StreamChunk, take: &mut impl FnMut(StreamChunk)) {
-        let old = self.next.map_or(0, |next| seq_distance(next, chunk.sequence).max(0));
-        if let Some(new) = chunk.skip(old as u32) {
-            let sighting = self
-                .latest
-                .filter(|latest| latest.frame > new.frame_ref.frame)
-                .unwrap_or(new.frame_ref);
-            self.next = Some(new.end());
-            self.latest = Some(sighting);
-            take(StreamChunk {
-                frame_ref: sighting,
-                ..new
-            });
+    /// Delivers the part of a chunk that was not delivered before.
+    fn deliver_new_bytes(&mut self, chunk: StreamChunk, deliver: &mut impl FnMut(StreamChunk)) {
+        let duplicate_bytes = self.next_seq.map_or(0, |next| seq_distance(next, chunk.sequence).max(0));
+        let Some(mut chunk) = chunk.skip(duplicate_bytes as u32) else {
+            return;
+        };
+        // A chunk that has waited becomes readable with the frame that filled the hole.
+        if let Some(latest) = self.latest_frame {
+            if latest.frame > chunk.frame_ref.frame {
+                chunk.frame_ref = latest;
+            }
         }
+        self.next_seq = Some(chunk.end());
+        self.latest_frame = Some(chunk.frame_ref);
+        deliver(chunk);
     }
 }
 
@@ -184,63 +187,52 @@ mod tests {
     use super::*;
     use crate::bytes::time::Timestamp;
 
-    /// Plays segments, a second apart: where each begins, its text, and what is acknowledged. Returns what is read, with its frames.
-    fn read(segments: &[(u32, &str, Option<u32>)]) -> String {
-        // The numbers wrap around after the third byte.
-        let shifted = |number: u32| number.wrapping_sub(3);
-        let mut all = Vec::new();
-        let mut order = ReorderBuffer::starting_at(Some(shifted(0)));
-        for (frame, (begin, text, acknowledged)) in (1..).zip(segments) {
-            let sighting = FrameRef {
-                frame,
-                time: Timestamp::from_secs(frame.into()),
-            };
+    /// Adds segments one second apart, each with its offset, its text and the receiver's ACK. Returns the delivered
+    /// chunks, each followed by its frame number.
+    fn reorder(segments: &[(u32, &str, Option<u32>)]) -> String {
+        // The sequence numbers wrap around after the third byte.
+        let to_seq = |offset: u32| offset.wrapping_sub(3);
+        let mut buffer = ReorderBuffer::starting_at(Some(to_seq(0)));
+        let mut delivered = Vec::new();
+        for (frame, (offset, text, ack)) in (1..).zip(segments) {
             let chunk = StreamChunk {
-                sequence: shifted(*begin),
+                sequence: to_seq(*offset),
                 captured: text.as_bytes(),
                 length: text.len() as u32,
-                frame_ref: sighting,
+                frame_ref: FrameRef { frame, time: Timestamp::from_secs(frame.into()) },
             };
-            order.add(chunk, acknowledged.map(shifted), &mut |chunk| {
-                all.push(format!("{}{}", chunk.captured.escape_ascii(), chunk.frame_ref.frame));
+            buffer.add(chunk, ack.map(to_seq), &mut |chunk| {
+                delivered.push(format!("{}{}", chunk.captured.escape_ascii(), chunk.frame_ref.frame));
             });
         }
-        all.join(" ")
+        delivered.join(" ")
     }
 
     #[test]
-    fn repeated_bytes_are_read_once() {
-        assert_eq!(read(&[(0, "ab", None), (0, "ab", None), (1, "bcd", None)]), "ab1 cd3");
+    fn duplicate_bytes_are_delivered_once() {
+        assert_eq!(reorder(&[(0, "ab", None), (0, "ab", None), (1, "bcd", None)]), "ab1 cd3");
     }
 
     #[test]
-    fn segments_wait_for_one_that_the_network_has_lost() {
-        let zero = Some(0);
-        assert_eq!(
-            read(&[(4, "ef", zero), (2, "cd", zero), (2, "cd", zero), (0, "ab", zero)]),
-            "ab4 cd4 ef4"
-        );
+    fn segments_wait_for_a_retransmission() {
+        let ack = Some(0);
+        assert_eq!(reorder(&[(4, "ef", ack), (2, "cd", ack), (2, "cd", ack), (0, "ab", ack)]), "ab4 cd4 ef4");
     }
 
     #[test]
-    fn nothing_waits_for_a_segment_that_the_receiver_has() {
-        assert_eq!(read(&[(2, "cd", Some(0)), (4, "ef", Some(4))]), "cd1 ef2");
+    fn an_acknowledged_hole_is_skipped() {
+        assert_eq!(reorder(&[(2, "cd", Some(0)), (4, "ef", Some(4))]), "cd1 ef2");
     }
 
     #[test]
-    fn without_acknowledgments_a_hole_is_given_up_after_a_while() {
-        let segments = [
-            (1, "b", None),
-            (2, "c", None),
-            (3, "d", None),
-            (4, "e", None),
-            (5, "f", None),
-        ];
-        assert_eq!((&*read(&segments[..4]), &*read(&segments)), ("", "b1 c2 d3 e4 f5"));
+    fn without_acks_a_hole_is_skipped_after_a_timeout() {
+        let segments = [(1, "b", None), (2, "c", None), (3, "d", None), (4, "e", None), (5, "f", None)];
+        assert_eq!(reorder(&segments[..4]), "");
+        assert_eq!(reorder(&segments), "b1 c2 d3 e4 f5");
     }
 
     #[test]
     fn a_wrong_sequence_number_does_not_end_the_stream() {
-        assert_eq!(read(&[(1 << 30, "x", Some(1 << 30)), (0, "ab", Some(0))]), "x1 ab2");
+        assert_eq!(reorder(&[(1 << 30, "x", Some(1 << 30)), (0, "ab", Some(0))]), "x1 ab2");
     }
 }

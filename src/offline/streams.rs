@@ -1,16 +1,16 @@
-//! The TCP connections of a capture, of whatever protocol, and which of them are forgotten so that the memory stays bounded.
+//! The table of all TCP connections in a capture, whatever their protocol, and the eviction that bounds its memory.
 
 use std::cmp::Reverse;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use foldhash::{HashMap, HashSet};
 
-use super::dissect::{DissectAs, PduObserver, PduSink, StreamDissector, segment};
+use super::dissect::{DissectAs, PduObserver, PduSink, StreamDissector};
 use super::link::TcpSegment;
 use super::reorder::{OwnedChunk, StreamChunk};
-use super::tcp::TcpTracker;
+use super::tcp::{SegmentAnalysis, TcpTracker};
 use crate::analysis::Analysis;
-use crate::bytes::pdu::FrameRef;
+use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::net::framing::{ForeignProtocol, detect_foreign_protocol};
 use crate::net::recognize::Side;
@@ -18,351 +18,378 @@ use crate::net::route::Route;
 use crate::net::tcp::{SeqAnalysis, TcpFrame, TcpValues};
 use crate::net::tls::starts_with_record;
 
-/// After this time without a segment, a connection is idle. Clients at work send something every few seconds.
-const IDLE: TimeDelta = TimeDelta::from_secs(60);
-/// The memory for unfinished messages, apart from the largest one. A Fetch response has up to 55 MB by default.
-const MAX_BUFFERED: usize = 48 << 20;
-/// The part of it that connections may keep for their next message, which saves the time of getting it anew.
-const MAX_SPARE: usize = 16 << 20;
+/// A connection is idle after this time without a segment. Working clients send something every few seconds.
+const IDLE_TIMEOUT: TimeDelta = TimeDelta::from_secs(60);
 
-/// The number of segments that may overtake the first one: the initial window of TCP (RFC 6928).
-const MAX_EARLY: usize = 10;
+/// The memory in bytes for incomplete messages, not counting the largest one. By default, a Fetch response has up to
+/// 55 MB.
+const MAX_BUFFERED_BYTES: usize = 48 << 20;
 
-/// What is lost with a connection. Each kind has its own room, and the idlest ones leave first.
+/// The part of [`MAX_BUFFERED_BYTES`] that connections may keep for their next message, which saves allocations.
+const MAX_SPARE_BYTES: usize = 16 << 20;
+
+/// How many segments may overtake the first one of a connection: TCP's initial window (RFC 6928).
+const MAX_EARLY_SEGMENTS: usize = 10;
+
+/// How much is lost if a connection is evicted. Each class has its own limit, and evicts its longest idle connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EvictionClass {
-    /// It is in use.
+    /// The connection is in use.
     Active,
-    /// It is idle, and a request on it is a trouble if it is never answered.
+    /// The connection is idle, but has a pending request that is a problem if no response ever comes.
     Waiting,
-    /// It is closed, or idle. If it goes on, it is found like one that began before the capture.
-    Resting,
-    /// Nothing was read on it.
+    /// The connection is closed or idle. If it resumes, it is treated like one that started before the capture.
+    Inactive,
+    /// Nothing was dissected on the connection.
     Foreign,
 }
 
-/// The size of each room, and whether the report says so if it is too small.
-const ROOMS: [(EvictionClass, usize, bool); 4] = [
-    (EvictionClass::Active, 100_000, true),
-    (EvictionClass::Waiting, 10_000, true),
-    (EvictionClass::Resting, 10_000, false),
-    (EvictionClass::Foreign, 30_000, false),
-];
+impl EvictionClass {
+    const ALL: [EvictionClass; 4] = [EvictionClass::Active, EvictionClass::Waiting, EvictionClass::Inactive, EvictionClass::Foreign];
 
-/// All connections that are not forgotten.
-#[derive(Debug, Default)]
-pub(crate) struct StreamTable {
-    all: HashMap<StreamKey, Box<TrackedStream>>,
-    /// The number of the next new one.
-    next: u32,
+    /// The maximum number of connections in this class.
+    const fn limit(self) -> usize {
+        match self {
+            EvictionClass::Active => 100_000,
+            EvictionClass::Waiting | EvictionClass::Inactive => 10_000,
+            EvictionClass::Foreign => 30_000,
+        }
+    }
+
+    /// Whether the report mentions evictions from this class.
+    const fn is_reported(self) -> bool {
+        matches!(self, EvictionClass::Active | EvictionClass::Waiting)
+    }
 }
 
-/// The ends of a connection, A and B.
+/// The addresses of a connection, indexed by [`Side`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct StreamKey {
-    /// Addresses of version 4 are mapped to version 6.
+    /// IPv4 addresses are mapped to IPv6.
     hosts: (u128, u128),
     ports: (u16, u16),
-    /// The number of the connection, if a newer one has taken its ends.
+    /// The `tcp.stream` of the connection, once a newer connection has reused its addresses.
     replaced: Option<u32>,
 }
 
-#[derive(Debug)]
-struct TrackedStream {
-    /// Its number, as in `tcp.stream`.
-    number: u32,
-    /// Its last segment.
-    last: FrameRef,
-    counters: TcpTracker,
-    feed: Option<Box<StreamDissector>>,
-    /// Until there is a feed: the segments that have come before the first one of their side.
-    early: Vec<(Side, OwnedChunk)>,
+impl StreamKey {
+    /// The key and the route of a segment. Side A is the one with the lower port, or else with the lower address.
+    fn with_route(segment: &TcpSegment) -> (StreamKey, Route) {
+        let sort_key = |address: SocketAddr| (address.port(), to_ipv6_bits(address.ip()));
+        let (sender, [side_a, side_b]) = if sort_key(segment.source) > sort_key(segment.destination) {
+            (Side::B, [segment.destination, segment.source])
+        } else {
+            (Side::A, [segment.source, segment.destination])
+        };
+        let key = StreamKey {
+            hosts: (to_ipv6_bits(side_a.ip()), to_ipv6_bits(side_b.ip())),
+            ports: (side_a.port(), side_b.port()),
+            replaced: None,
+        };
+        let route = Route {
+            hosts: Some([side_a.ip(), side_b.ip()]),
+            ports: [side_a.port(), side_b.port()],
+            sender,
+            server_port: None,
+        };
+        (key, route)
+    }
+}
+
+fn to_ipv6_bits(address: IpAddr) -> u128 {
+    match address {
+        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
+        IpAddr::V6(address) => address.to_bits(),
+    }
+}
+
+/// All TCP connections that have not been evicted.
+#[derive(Debug, Default)]
+pub(crate) struct StreamTable {
+    streams: HashMap<StreamKey, Box<TrackedStream>>,
+    /// The `tcp.stream` of the next new connection.
+    next_index: u32,
 }
 
 impl StreamTable {
-    /// Reads a segment, in the order of the plugin: first its data, then what it means for the connection.
-    pub(crate) fn read(&mut self, segment: &TcpSegment, sighting: FrameRef, sink: &mut PduSink<impl PduObserver>) {
-        let [from, to] = [segment.source, segment.destination].map(|end| match end.ip() {
-            IpAddr::V4(host) => (end.port(), host.to_ipv6_mapped().to_bits()),
-            IpAddr::V6(host) => (end.port(), host.to_bits()),
-        });
-        let (sender, (a, b), ends) = match from > to {
-            true => (Side::B, (to, from), [segment.destination, segment.source]),
-            false => (Side::A, (from, to), [segment.source, segment.destination]),
-        };
-        let key = StreamKey {
-            hosts: (a.1, b.1),
-            ports: (a.0, b.0),
-            replaced: None,
-        };
-        if segment.tcp.syn()
-            && self
-                .all
-                .get(&key)
-                .is_some_and(|it| it.counters.is_reopened_by(segment, sender))
-        {
-            let old = self.all.remove(&key);
-            self.all.extend(old.map(|old| {
-                (
-                    StreamKey {
-                        replaced: Some(old.number),
-                        ..key
-                    },
-                    old,
-                )
-            }));
+    /// Passes a segment to its connection, which is created if it is new.
+    pub(crate) fn on_segment(&mut self, segment: &TcpSegment, frame: FrameRef, sink: &mut PduSink<impl PduObserver>) {
+        let (key, route) = StreamKey::with_route(segment);
+        if segment.tcp.syn() {
+            self.retire_if_reopened(key, segment, route.sender);
         }
-        let stream = self.all.entry(key).or_insert_with(|| {
-            self.next += 1;
-            Box::new(TrackedStream {
-                number: self.next - 1,
-                last: sighting,
-                counters: TcpTracker::default(),
-                feed: None,
-                early: Vec::new(),
-            })
+        let stream = self.streams.entry(key).or_insert_with(|| {
+            let index = self.next_index;
+            self.next_index += 1;
+            Box::new(TrackedStream::new(index, frame))
         });
-        let hosts = Some(ends.map(|end| end.ip()));
-        let ports = ends.map(|end| end.port());
-        stream.last = sighting;
-        stream.read(
-            segment,
-            Route {
-                hosts,
-                ports,
-                sender,
-                server_port: None,
-            },
-            sink,
-        );
+        stream.on_segment(segment, frame, route, sink);
     }
 
-    /// Reads all that still waits behind holes.
+    /// Moves a connection to another key if a SYN opens a new connection with the same addresses.
+    fn retire_if_reopened(&mut self, key: StreamKey, syn: &TcpSegment, sender: Side) {
+        let is_reopened = self.streams.get(&key).is_some_and(|stream| stream.tcp.is_reopened_by(syn, sender));
+        if !is_reopened {
+            return;
+        }
+        if let Some(old) = self.streams.remove(&key) {
+            self.streams.insert(StreamKey { replaced: Some(old.index), ..key }, old);
+        }
+    }
+
+    /// Dissects all segments that still wait behind holes, starting with the connection that was idle longest.
     pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
-        self.feeds().into_iter().rev().for_each(|(_, feed)| feed.flush(sink));
-    }
-
-    /// Frees what is not needed any more, here and in the analysis.
-    pub(crate) fn evict_old_state<W: PduObserver>(&mut self, now: Timestamp, sink: &mut PduSink<W>) {
-        self.free_buffers(now, sink);
-        if ROOMS.iter().any(|(_, most, _)| self.all.len() > *most) {
-            self.make_room(now, sink);
-        }
-        if !W::NEEDS_HISTORY {
-            let numbers: HashSet<u32> = self.all.values().map(|stream| stream.number).collect();
-            let connections: HashSet<_> = self
-                .all
-                .values()
-                .filter_map(|it| Some(it.feed.as_ref()?.connection))
-                .collect();
-            sink.analysis
-                .evict_history(|number| numbers.contains(&number), |id| connections.contains(&id));
+        for (_, dissector) in self.buffering_dissectors().into_iter().rev() {
+            dissector.flush(sink);
         }
     }
 
-    /// Forgets the idlest connections in each room that is too full.
-    fn make_room(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
-        let all: Vec<_> = self
-            .all
+    /// Evicts the buffers and connections that exceed the limits, and the state in the analysis that is no longer needed.
+    pub(crate) fn evict_old_state<O: PduObserver>(&mut self, now: Timestamp, sink: &mut PduSink<O>) {
+        self.evict_early_segments();
+        self.evict_buffers(now, sink);
+        let may_exceed_limit = EvictionClass::ALL.iter().any(|class| self.streams.len() > class.limit());
+        if may_exceed_limit {
+            self.evict_streams(now, sink);
+        }
+
+        if !O::NEEDS_HISTORY {
+            let indexes: HashSet<u32> = self.streams.values().map(|stream| stream.index).collect();
+            let connections: HashSet<_> = self.streams.values().filter_map(|stream| stream.connection()).collect();
+            sink.analysis.evict_history(|index| indexes.contains(&index), |id| connections.contains(&id));
+        }
+    }
+
+    /// Evicts the longest idle connections of each class that exceeds its limit.
+    fn evict_streams(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
+        // The last frame identifies a connection, because each frame belongs to only one.
+        let classified: Vec<(EvictionClass, u32)> = self
+            .streams
             .values()
-            .map(|it| (it.worth(now, &sink.analysis), it.last.frame))
+            .map(|stream| (stream.eviction_class(now, &sink.analysis), stream.last_frame.frame))
             .collect();
-        // Each connection has another last frame.
-        let mut leaving = HashSet::default();
-        for (worth, most, is_loss) in ROOMS {
-            let mut room: Vec<u32> = all
-                .iter()
-                .filter(|(of, _)| *of == worth)
-                .map(|(_, frame)| *frame)
-                .collect();
-            if let Some(surplus) = room.len().checked_sub(most) {
-                leaving.extend(room.select_nth_unstable(surplus).0.iter().copied());
-                sink.analysis.state.coverage.evicted_connections += if is_loss { surplus as u64 } else { 0 };
+
+        let mut evicted_frames = HashSet::default();
+        for class in EvictionClass::ALL {
+            let members = classified.iter().filter(|(stream_class, _)| *stream_class == class);
+            let mut last_frames: Vec<u32> = members.map(|(_, frame)| *frame).collect();
+            let Some(surplus) = last_frames.len().checked_sub(class.limit()) else {
+                continue;
+            };
+            let (oldest, _, _) = last_frames.select_nth_unstable(surplus);
+            evicted_frames.extend(oldest.iter().copied());
+            if class.is_reported() {
+                sink.analysis.state.coverage.evicted_connections += surplus as u64;
             }
         }
-        self.all.retain(|_, stream| {
-            let leaves = leaving.contains(&stream.last.frame);
-            stream
-                .feed
-                .iter_mut()
-                .filter(|_| leaves)
-                .for_each(|feed| feed.flush(sink));
-            !leaves
+
+        self.streams.retain(|_, stream| {
+            if !evicted_frames.contains(&stream.last_frame.frame) {
+                return true;
+            }
+            if let Some(dissector) = &mut stream.dissector {
+                dissector.flush(sink);
+            }
+            false
         });
     }
 
-    /// The newest connections keep their buffers, as far as there is room.
-    fn free_buffers(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
-        let early = self
-            .all
-            .values()
-            .flat_map(|stream| &stream.early)
-            .map(|(_, kept)| kept.chunk().captured.len());
-        if early.sum::<usize>() > MAX_SPARE {
-            self.all.values_mut().for_each(|stream| stream.early = Vec::new());
-        }
-        let feeds = self.feeds();
-        let largest = feeds.iter().map(|(_, feed)| feed.memory_usage()).max().unwrap_or(0);
-        let mut taken = 0;
-        for (last, feed) in feeds {
-            if taken + feed.memory_usage() > MAX_SPARE {
-                feed.shrink();
+    fn evict_early_segments(&mut self) {
+        let early_segments = self.streams.values().flat_map(|stream| &stream.early_segments);
+        let bytes: usize = early_segments.map(|(_, segment)| segment.chunk().captured.len()).sum();
+        if bytes > MAX_SPARE_BYTES {
+            for stream in self.streams.values_mut() {
+                stream.early_segments = Vec::new();
             }
-            if taken + feed.memory_usage() > MAX_BUFFERED + largest || (now - last.time > IDLE && taken > MAX_SPARE) {
-                feed.evict_buffers(sink);
-            }
-            taken += feed.memory_usage();
         }
     }
 
-    /// The connections that have buffers, with their last segments, the newest first.
-    fn feeds(&mut self) -> Vec<(FrameRef, &mut StreamDissector)> {
-        let all = self
-            .all
-            .values_mut()
-            .filter_map(|stream| Some((stream.last, stream.feed.as_deref_mut()?)));
-        let mut all: Vec<_> = all.filter(|(_, feed)| feed.memory_usage() > 0).collect();
-        all.sort_unstable_by_key(|(last, _)| Reverse(last.frame));
-        all
+    /// Frees reassembly buffers. The most recently active connections keep theirs, as far as the limits allow.
+    fn evict_buffers(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
+        let dissectors = self.buffering_dissectors();
+        let largest = dissectors.iter().map(|(_, dissector)| dissector.memory_usage()).max().unwrap_or(0);
+
+        let mut kept_bytes = 0;
+        for (last_frame, dissector) in dissectors {
+            if kept_bytes + dissector.memory_usage() > MAX_SPARE_BYTES {
+                dissector.shrink();
+            }
+            let exceeds_limit = kept_bytes + dissector.memory_usage() > MAX_BUFFERED_BYTES + largest;
+            let is_idle = now - last_frame.time > IDLE_TIMEOUT;
+            if exceeds_limit || (is_idle && kept_bytes > MAX_SPARE_BYTES) {
+                dissector.evict_buffers(sink);
+            }
+            kept_bytes += dissector.memory_usage();
+        }
     }
 
-    /// The number of connections.
+    /// The dissectors that hold buffers, each with the last frame of its connection, most recent first.
+    fn buffering_dissectors(&mut self) -> Vec<(FrameRef, &mut StreamDissector)> {
+        let mut dissectors = Vec::new();
+        for stream in self.streams.values_mut() {
+            let Some(dissector) = stream.dissector.as_deref_mut() else {
+                continue;
+            };
+            if dissector.memory_usage() > 0 {
+                dissectors.push((stream.last_frame, dissector));
+            }
+        }
+        dissectors.sort_unstable_by_key(|(last_frame, _)| Reverse(last_frame.frame));
+        dissectors
+    }
+
+    /// The number of connections in the table.
     pub(crate) fn len(&self) -> usize {
-        self.all.len()
+        self.streams.len()
     }
 }
 
+/// A TCP connection of any protocol.
+#[derive(Debug)]
+struct TrackedStream {
+    /// The number of the connection, as in `tcp.stream`.
+    index: u32,
+    last_frame: FrameRef,
+    tcp: TcpTracker,
+    /// `None` until the connection is recognized as Kafka or as TLS on a Kafka port.
+    dissector: Option<Box<StreamDissector>>,
+    /// Until there is a dissector: the segments that overtook the first segment of their sender.
+    early_segments: Vec<(Side, OwnedChunk)>,
+}
+
 impl TrackedStream {
-    fn read(&mut self, segment: &TcpSegment, route: Route, sink: &mut PduSink<impl PduObserver>) {
-        let tcp = &segment.tcp;
-        let sighting = self.last;
-        let remarks = self.counters.on_segment(segment, route.sender);
-        let route = Route {
-            server_port: self.counters.server_port,
-            ..route
+    fn new(index: u32, frame: FrameRef) -> TrackedStream {
+        TrackedStream { index, last_frame: frame, tcp: TcpTracker::default(), dissector: None, early_segments: Vec::new() }
+    }
+
+    /// The id of the connection in the analysis, if it is dissected.
+    fn connection(&self) -> Option<ConnectionId> {
+        Some(self.dissector.as_ref()?.connection)
+    }
+
+    /// Processes a segment in the same order as the plugin: first its payload, then its effect on the connection.
+    fn on_segment(&mut self, segment: &TcpSegment, frame: FrameRef, mut route: Route, sink: &mut PduSink<impl PduObserver>) {
+        self.last_frame = frame;
+        let segment_analysis = self.tcp.on_segment(segment, route.sender);
+        route.server_port = self.tcp.server_port;
+
+        let payload = payload_of(segment, frame);
+        if let (Some(chunk), None) = (payload, &self.dissector) {
+            self.dissector = self.recognize(chunk, route, sink).map(Box::new);
+        }
+        self.on_header(segment, route.sender, sink);
+        if let Some(chunk) = payload {
+            self.on_payload(chunk, route.sender, sink);
+        }
+        self.report_tcp_state(segment, route, segment_analysis, &mut sink.analysis);
+    }
+
+    /// Passes the timing, a reset or the ACK of a segment to the dissector, if there is one.
+    fn on_header(&mut self, segment: &TcpSegment, sender: Side, sink: &mut PduSink<impl PduObserver>) {
+        let Some(dissector) = &mut self.dissector else {
+            return;
         };
-        // What a reset carries is no part of the stream.
-        let sequence = tcp.sequence_number().wrapping_add(tcp.syn().into());
-        let length = segment.length;
-        let data = (length > 0 && !tcp.rst()).then(|| StreamChunk {
-            sequence,
-            captured: tcp.payload(),
-            length,
-            frame_ref: sighting,
-        });
-        if let Some(chunk) = data.filter(|_| self.feed.is_none()) {
-            self.feed = self.find(chunk, route, sink).map(Box::new);
-        }
-        if let Some(feed) = &self.feed {
-            sink.analysis.on_tcp_header(
-                feed.connection,
-                &self.counters.header(segment, route.sender, sighting.time),
-            );
-        }
-        match &mut self.feed {
-            Some(feed) if tcp.rst() => feed.flush(sink),
-            Some(feed) if tcp.ack() => {
-                feed.acknowledge(tcp.acknowledgment_number(), route.sender, sink);
-                if segment.length > 0 {
-                    feed.give_up_until(tcp.acknowledgment_number(), route.sender, sink);
-                }
+        let header = self.tcp.header(segment, sender, self.last_frame.time);
+        sink.analysis.on_tcp_header(dissector.connection, &header);
+
+        if segment.tcp.rst() {
+            dissector.flush(sink);
+        } else if let Some(ack) = header.ack {
+            dissector.on_ack(ack, sender, sink);
+            if segment.length > 0 {
+                dissector.on_ack_with_data(ack, sender, sink);
             }
-            _ => {}
-        }
-        data.into_iter().for_each(|chunk| self.read_data(chunk, route, sink));
-        let stream = self.number;
-        let bits = self.counters.completeness;
-        let analysis = &mut sink.analysis;
-        if analysis.state.streams.is_relevant(stream, bits)
-            || remarks.repeats_previous
-            || remarks.seq_analysis != SeqAnalysis::default()
-        {
-            let is_tls = detect_foreign_protocol(tcp.payload()) == Some(ForeignProtocol::Tls);
-            let fit = remarks.seq_analysis;
-            let sides = self.counters.sequences();
-            let values = TcpValues {
-                route,
-                frame_ref: sighting,
-                stream,
-                completeness: bits,
-                is_tls,
-                seq_analysis: fit,
-                sides,
-            };
-            let frame = TcpFrame::new(&values, &analysis.state.ports);
-            frame
-                .iter()
-                .for_each(|frame| analysis.on_tcp_frame(frame, self.feed.as_ref().map(|feed| feed.connection)));
         }
     }
 
-    fn read_data(&mut self, chunk: StreamChunk, route: Route, sink: &mut PduSink<impl PduObserver>) {
-        let acknowledged = |side: Side| self.counters.sides[side.other() as usize].last_ack;
-        let Some(feed) = &mut self.feed else {
-            return self.pass_over(chunk, route.sender);
+    fn on_payload(&mut self, chunk: StreamChunk, sender: Side, sink: &mut PduSink<impl PduObserver>) {
+        let Some(dissector) = &mut self.dissector else {
+            self.skip_payload(chunk, sender);
+            return;
         };
-        for (sender, early) in std::mem::take(&mut self.early) {
-            feed.add(early.chunk(), sender, acknowledged(sender), sink);
+        let peer_ack = |sender: Side| self.tcp.sides[sender.other() as usize].last_ack;
+        for (early_sender, segment) in std::mem::take(&mut self.early_segments) {
+            dissector.add(segment.chunk(), early_sender, peer_ack(early_sender), sink);
         }
-        feed.add(chunk, route.sender, acknowledged(route.sender), sink);
+        dissector.add(chunk, sender, peer_ack(sender), sink);
     }
 
-    /// A segment is not read. If it has overtaken the first one, that one may still show that the connection is Kafka's.
-    fn pass_over(&mut self, chunk: StreamChunk, sender: Side) {
-        if self
-            .counters
-            .first_byte(sender)
-            .is_some_and(|first| first != chunk.sequence)
-            && self.early.len() < MAX_EARLY
-        {
-            self.early.push((sender, OwnedChunk::new(chunk)));
+    /// Handles payload that was not recognized. If it has overtaken the first segment, it is kept, because the first
+    /// segment may still show that the connection is Kafka.
+    fn skip_payload(&mut self, chunk: StreamChunk, sender: Side) {
+        let has_overtaken = self.tcp.first_byte(sender).is_some_and(|first| first != chunk.sequence);
+        if has_overtaken && self.early_segments.len() < MAX_EARLY_SEGMENTS {
+            self.early_segments.push((sender, OwnedChunk::new(chunk)));
         } else {
-            self.early.retain(|(of, _)| *of != sender);
-            self.counters.skip_data(sender);
+            self.early_segments.retain(|(early_sender, _)| *early_sender != sender);
+            self.tcp.skip_data(sender);
         }
     }
 
-    /// Finds out whether the data is read from this segment on: by a port, as Wireshark tries them, or else by its content.
-    fn find(
-        &self,
-        chunk: StreamChunk,
-        route: Route,
-        PduSink { analysis, tape, .. }: &mut PduSink<impl PduObserver>,
-    ) -> Option<StreamDissector> {
-        let port = route
-            .server_port
-            .into_iter()
-            .chain(route.ports)
-            .find(|port| analysis.state.ports.is_server_port(*port));
-        let first_bytes = [Side::A, Side::B].map(|side| self.counters.first_byte(side));
-        if let Some(port) = port {
-            return Some(StreamDissector::new(
-                route,
-                DissectAs::KafkaByPort(port),
-                first_bytes,
-                analysis,
-            ));
+    /// Passes the TCP state after a segment to the analysis, unless nothing of interest has changed.
+    fn report_tcp_state(&self, segment: &TcpSegment, route: Route, segment_analysis: SegmentAnalysis, analysis: &mut Analysis) {
+        let is_unusual = segment_analysis.repeats_previous || segment_analysis.seq_analysis != SeqAnalysis::default();
+        if !is_unusual && !analysis.state.streams.is_relevant(self.index, self.tcp.completeness) {
+            return;
         }
-        if route
-            .ports
-            .iter()
-            .any(|port| analysis.state.ports.is_tls_only_port(*port))
-            && starts_with_record(chunk.captured)
-        {
-            return Some(StreamDissector::new(route, DissectAs::Tls, first_bytes, analysis));
+        let values = TcpValues {
+            route,
+            frame_ref: self.last_frame,
+            stream: self.index,
+            completeness: self.tcp.completeness,
+            is_tls: detect_foreign_protocol(segment.tcp.payload()) == Some(ForeignProtocol::Tls),
+            seq_analysis: segment_analysis.seq_analysis,
+            sides: self.tcp.sequence_numbers(),
+        };
+        if let Some(frame) = TcpFrame::new(&values, &analysis.state.ports) {
+            analysis.on_tcp_frame(&frame, self.connection());
         }
-        analysis
-            .starts_kafka(&route, &segment(chunk), tape)
-            .then(|| StreamDissector::new(route, DissectAs::Kafka, first_bytes, analysis))
     }
 
-    fn worth(&self, now: Timestamp, analysis: &Analysis) -> EvictionClass {
-        match self.feed.as_ref().map(|feed| feed.connection) {
-            None => EvictionClass::Foreign,
-            Some(id) if analysis.state.connection(id).is_closed() => EvictionClass::Resting,
-            Some(_) if now - self.last.time <= IDLE => EvictionClass::Active,
-            Some(id) if analysis.has_overdue_request(id) => EvictionClass::Waiting,
-            Some(_) => EvictionClass::Resting,
+    /// Decides whether to dissect the connection from this chunk on: by its ports, in the order in which Wireshark tries
+    /// them, or else by its content.
+    fn recognize(&self, chunk: StreamChunk, route: Route, sink: &mut PduSink<impl PduObserver>) -> Option<StreamDissector> {
+        let PduSink { analysis, tape, .. } = sink;
+        let ports = &analysis.state.ports;
+        let candidates = [route.server_port, Some(route.ports[0]), Some(route.ports[1])];
+        let server_port = candidates.into_iter().flatten().find(|port| ports.is_server_port(*port));
+
+        let dissect_as = if let Some(port) = server_port {
+            DissectAs::KafkaByPort(port)
+        } else if route.ports.iter().any(|port| ports.is_tls_only_port(*port)) && starts_with_record(chunk.captured) {
+            DissectAs::Tls
+        } else if analysis.starts_kafka(&route, &chunk.to_segment(), tape) {
+            DissectAs::Kafka
+        } else {
+            return None;
+        };
+        let first_seqs = [self.tcp.first_byte(Side::A), self.tcp.first_byte(Side::B)];
+        Some(StreamDissector::new(route, dissect_as, first_seqs, analysis))
+    }
+
+    fn eviction_class(&self, now: Timestamp, analysis: &Analysis) -> EvictionClass {
+        let Some(connection) = self.connection() else {
+            return EvictionClass::Foreign;
+        };
+        if analysis.state.connection(connection).is_closed() {
+            EvictionClass::Inactive
+        } else if now - self.last_frame.time <= IDLE_TIMEOUT {
+            EvictionClass::Active
+        } else if analysis.has_overdue_request(connection) {
+            EvictionClass::Waiting
+        } else {
+            EvictionClass::Inactive
         }
     }
+}
+
+/// The payload of a segment, or `None` if it has none. The payload of a reset is not part of the stream.
+fn payload_of<'a>(segment: &TcpSegment<'a>, frame_ref: FrameRef) -> Option<StreamChunk<'a>> {
+    let tcp = &segment.tcp;
+    if segment.length == 0 || tcp.rst() {
+        return None;
+    }
+    // A SYN takes up the sequence number before its payload.
+    let sequence = if tcp.syn() { tcp.sequence_number().wrapping_add(1) } else { tcp.sequence_number() };
+    Some(StreamChunk { sequence, captured: tcp.payload(), length: segment.length, frame_ref })
 }

@@ -1,188 +1,218 @@
-//! Counts the segments of a TCP connection. The plugin has these values from Wireshark's analysis of TCP, so they follow its rules
+//! Tracks the sequence numbers and flags of a TCP connection.
+//!
+//! The plugin gets these values from Wireshark's TCP analysis, so this module follows the same rules
 //! (`tcp_analyze_sequence_number` in packet-tcp.c).
 
 use std::collections::VecDeque;
 
-use etherparse::TcpOptionElement;
+use etherparse::{TcpOptionElement, TcpSlice};
 
 use super::link::TcpSegment;
 use crate::bytes::time::Timestamp;
 use crate::net::recognize::Side;
-use crate::net::tcp::{SeqAnalysis, SequenceNumbers, lost_segment_size, seen, seq_distance};
+use crate::net::tcp::{SeqAnalysis, SeqRange, SequenceNumbers, lost_segment_size, seen, seq_distance};
 use crate::net::tcp_timing::{TcpHeader, WindowScale};
 
-/// The number of segments of a side that are kept until they are acknowledged. Only the oldest one matters.
+/// The maximum number of unacknowledged segments that are stored for a side. Only the oldest one matters.
 const MAX_UNACKNOWLEDGED: usize = 64;
 
-/// What was seen of a connection.
+/// The TCP state of one connection. Arrays are indexed by [`Side`].
 #[derive(Debug, Default)]
 pub(crate) struct TcpTracker {
-    /// Bits of [`seen`].
+    /// The bits of [`seen`].
     pub(crate) completeness: u8,
-    /// The port that it was opened to, if its handshake was captured.
+    /// The destination port of the SYN. `None` if the handshake was not captured.
     pub(crate) server_port: Option<u16>,
-    /// The numbers of each side, without [`SequenceNumbers::lost_segment_size`].
+    /// The sequence numbers of each side. [`SequenceNumbers::lost_segment_size`] is not filled in.
     pub(crate) sides: [SequenceNumbers; 2],
-    /// The scale of the window that each side has offered in its SYN.
+    /// The window scale in each side's SYN.
     scales: [WindowScale; 2],
-    /// Whether the SYN of each side was captured, and none of its data was passed over.
+    /// Whether a side's SYN was captured, and none of its data was skipped.
     is_at_start: [bool; 2],
-    /// What each side has sent that is not acknowledged, as [`lost_size`] takes it.
-    unacknowledged: [VecDeque<(u32, u32)>; 2],
+    unacknowledged: [UnacknowledgedSegments; 2],
 }
 
-/// What is unusual about a segment.
+/// The anomalies of a segment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SegmentAnalysis {
-    /// How it fits the segments before it.
+    /// How the segment relates to earlier segments.
     pub(crate) seq_analysis: SeqAnalysis,
-    /// The last segment of its side repeats the one before.
+    /// Whether the sender's last two unacknowledged segments start at the same sequence number.
     pub(crate) repeats_previous: bool,
 }
 
 impl TcpTracker {
-    /// Whether a segment opens another connection between the same ports.
-    pub(crate) fn is_reopened_by(&self, TcpSegment { tcp, .. }: &TcpSegment, sender: Side) -> bool {
-        tcp.syn()
-            && !tcp.ack()
-            && self.sides[sender as usize]
-                .base
-                .is_some_and(|base| base != tcp.sequence_number())
+    /// Whether a segment is the SYN of a new connection between the same ports.
+    pub(crate) fn is_reopened_by(&self, segment: &TcpSegment, sender: Side) -> bool {
+        let tcp = &segment.tcp;
+        let base = self.sides[sender as usize].base;
+        tcp.syn() && !tcp.ack() && base.is_some_and(|base| base != tcp.sequence_number())
     }
 
-    /// The sequence number of the first byte of a side, if it can be read from there on.
+    /// The sequence number of a side's first byte. Returns `None` if its SYN was not captured, or data was skipped.
     pub(crate) fn first_byte(&self, side: Side) -> Option<u32> {
-        self.sides[side as usize]
-            .base
-            .filter(|_| self.is_at_start[side as usize])
-            .map(|base| base.wrapping_add(1))
+        if !self.is_at_start[side as usize] {
+            return None;
+        }
+        let base = self.sides[side as usize].base?;
+        Some(base.wrapping_add(1))
     }
 
-    /// Counts a segment.
+    /// Processes the next segment of the connection.
     pub(crate) fn on_segment(&mut self, segment: &TcpSegment, sender: Side) -> SegmentAnalysis {
         let tcp = &segment.tcp;
-        let [own, other] = [sender as usize, sender.other() as usize];
-        let begin = tcp.sequence_number();
-        let end = begin.wrapping_add(segment.length + u32::from(tcp.syn() || tcp.fin()));
-        self.note_flags(segment, own);
-        let side = &mut self.sides[own];
-        side.base.get_or_insert(begin.wrapping_sub(1));
-        let distance = side
-            .next
-            .filter(|_| !tcp.rst())
-            .map_or(0, |next| seq_distance(begin, next));
+        self.update_completeness(segment);
+        if tcp.syn() {
+            self.on_syn(segment, sender);
+        }
+
+        let range = seq_range(segment);
+        let side = &mut self.sides[sender as usize];
+        side.base.get_or_insert(range.start.wrapping_sub(1));
+        let distance = match side.next {
+            Some(next) if !tcp.rst() => seq_distance(range.start, next),
+            _ => 0,
+        };
+        if side.next.is_none_or(|next| seq_distance(range.end, next) > 0) {
+            side.next = Some(range.end);
+        }
+        if range.length() > 0 && !tcp.syn() {
+            self.unacknowledged[sender as usize].push(range);
+        }
+
         // A keep-alive repeats the last byte.
-        let goes_back = distance < 0 && end != begin && !(distance == -1 && segment.length == 1);
-        let mut fit = SeqAnalysis {
+        let is_keep_alive = distance == -1 && segment.length == 1;
+        let mut seq_analysis = SeqAnalysis {
             previous_not_captured: distance > 0,
             acks_unseen: false,
-            is_retransmission: goes_back,
+            is_retransmission: distance < 0 && range.length() > 0 && !is_keep_alive,
         };
-        side.next = side.next.filter(|next| seq_distance(end, *next) <= 0).or(Some(end));
-        if end != begin && !tcp.syn() {
-            keep((begin, end), &mut self.unacknowledged[own]);
-        }
         if tcp.ack() {
-            let number = *side.last_ack.insert(tcp.acknowledgment_number());
-            self.sides[other].base.get_or_insert(number.wrapping_sub(1));
-            fit.acks_unseen = self.sides[other]
-                .next
-                .is_some_and(|next| seq_distance(number, next) > 0);
-            acknowledge(number, &mut self.unacknowledged[other]);
+            seq_analysis.acks_unseen = self.on_ack(tcp.acknowledgment_number(), sender);
         }
-        let mut newest = self.unacknowledged[own].iter().rev().map(|(begin, _)| begin);
-        SegmentAnalysis {
-            seq_analysis: fit,
-            repeats_previous: newest.next().is_some_and(|last| newest.next() == Some(last)),
-        }
+        SegmentAnalysis { seq_analysis, repeats_previous: self.unacknowledged[sender as usize].ends_with_repetition() }
     }
 
-    fn note_flags(
-        &mut self,
-        TcpSegment {
-            source,
-            destination,
-            tcp,
-            length,
-        }: &TcpSegment,
-        own: usize,
-    ) {
-        let is_first = self.sides.iter().all(|side| side.next.is_none());
+    fn update_completeness(&mut self, segment: &TcpSegment) {
+        let tcp = &segment.tcp;
+        let is_first_segment = self.sides.iter().all(|side| side.next.is_none());
         self.completeness |= match (tcp.syn(), tcp.ack()) {
-            (true, false) if is_first => seen::SYN,
+            (true, false) if is_first_segment => seen::SYN,
             (true, true) => seen::SYN_ACK,
-            (false, true) if *length > 0 => seen::DATA,
+            (false, true) if segment.length > 0 => seen::DATA,
             (false, true) => seen::ACK,
             _ => 0,
         };
-        self.completeness |= if tcp.fin() && tcp.ack() { seen::FIN } else { 0 } | if tcp.rst() { seen::RST } else { 0 };
-        if tcp.syn() {
-            let mut options = tcp.options_iterator().map_while(Result::ok);
-            let bits = options.find_map(|it| {
-                if let TcpOptionElement::WindowScale(bits) = it {
-                    Some(bits)
-                } else {
-                    None
-                }
-            });
-            self.scales[own] = bits.map_or(WindowScale::Off, WindowScale::Shift);
-            self.server_port = Some(if tcp.ack() { source.port() } else { destination.port() });
-            (self.sides[own].base, self.is_at_start[own]) = (Some(tcp.sequence_number()), true);
+        if tcp.fin() && tcp.ack() {
+            self.completeness |= seen::FIN;
+        }
+        if tcp.rst() {
+            self.completeness |= seen::RST;
         }
     }
 
-    /// What a segment that was counted tells about time.
-    pub(crate) fn header(
-        &self,
-        TcpSegment { tcp, length, .. }: &TcpSegment,
-        sender: Side,
-        time: Timestamp,
-    ) -> TcpHeader {
-        let begin = tcp.sequence_number();
-        let length = length + u32::from(tcp.syn() || tcp.fin());
+    /// Processes a SYN or a SYN-ACK.
+    fn on_syn(&mut self, segment: &TcpSegment, sender: Side) {
+        let server = if segment.tcp.ack() { segment.source } else { segment.destination };
+        self.server_port = Some(server.port());
+        self.scales[sender as usize] = window_scale(&segment.tcp);
+        self.sides[sender as usize].base = Some(segment.tcp.sequence_number());
+        self.is_at_start[sender as usize] = true;
+    }
+
+    /// Processes an ACK from `sender`. Returns whether it acknowledges bytes that were not captured.
+    fn on_ack(&mut self, ack: u32, sender: Side) -> bool {
+        self.sides[sender as usize].last_ack = Some(ack);
+        let peer = sender.other() as usize;
+        self.sides[peer].base.get_or_insert(ack.wrapping_sub(1));
+        self.unacknowledged[peer].acknowledge(ack);
+        self.sides[peer].next.is_some_and(|next| seq_distance(ack, next) > 0)
+    }
+
+    /// The header fields for the timing analysis. Call this after [`on_segment`](TcpTracker::on_segment).
+    pub(crate) fn header(&self, segment: &TcpSegment, sender: Side, time: Timestamp) -> TcpHeader {
+        let tcp = &segment.tcp;
+        let range = seq_range(segment);
+        // Windows are only scaled if both sides offer it.
+        let scale = if self.scales.contains(&WindowScale::Off) { WindowScale::Off } else { self.scales[sender as usize] };
         TcpHeader {
             time,
             sender,
-            seq_range: (length > 0).then_some((begin, begin.wrapping_add(length))),
-            ack: tcp.ack().then_some(tcp.acknowledgment_number()),
+            seq_range: if range.length() > 0 { Some(range) } else { None },
+            ack: if tcp.ack() { Some(tcp.acknowledgment_number()) } else { None },
             window: tcp.window_size(),
-            scale: if self.scales.contains(&WindowScale::Off) {
-                WindowScale::Off
-            } else {
-                self.scales[sender as usize]
-            },
+            scale,
         }
     }
 
-    /// Data of a side is not read. Its first byte and the segments that wait for their acknowledgment then do not matter.
+    /// Records that data of a side is not dissected. Its first byte and the unacknowledged segments no longer matter.
     pub(crate) fn skip_data(&mut self, side: Side) {
         self.is_at_start[side as usize] = false;
-        self.unacknowledged.iter_mut().for_each(VecDeque::clear);
+        for segments in &mut self.unacknowledged {
+            segments.0.clear();
+        }
     }
 
-    /// The numbers of both sides, whole.
-    pub(crate) fn sequences(&self) -> [SequenceNumbers; 2] {
-        [0, 1].map(|side| SequenceNumbers {
-            lost_segment_size: lost_segment_size(self.unacknowledged[side].iter().rev().copied()),
-            ..self.sides[side]
+    /// The sequence numbers of both sides, including [`SequenceNumbers::lost_segment_size`].
+    pub(crate) fn sequence_numbers(&self) -> [SequenceNumbers; 2] {
+        [0, 1].map(|side| {
+            let newest_first = self.unacknowledged[side].0.iter().rev().copied();
+            SequenceNumbers { lost_segment_size: lost_segment_size(newest_first), ..self.sides[side] }
         })
     }
 }
 
-/// Adds a segment. A full list only takes repetitions of the oldest one.
-fn keep(segment: (u32, u32), list: &mut VecDeque<(u32, u32)>) {
-    let is_oldest = list.front().is_some_and(|oldest| oldest.0 == segment.0);
-    if list.len() < MAX_UNACKNOWLEDGED || (is_oldest && list.len() < 2 * MAX_UNACKNOWLEDGED) {
-        list.push_back(segment);
-    }
+/// The sequence numbers that a segment takes up. A SYN or a FIN counts as one byte.
+fn seq_range(segment: &TcpSegment) -> SeqRange {
+    let tcp = &segment.tcp;
+    let flag_length = if tcp.syn() || tcp.fin() { 1 } else { 0 };
+    let start = tcp.sequence_number();
+    SeqRange { start, end: start.wrapping_add(segment.length + flag_length) }
 }
 
-/// Removes what is before a sequence number.
-fn acknowledge(number: u32, list: &mut VecDeque<(u32, u32)>) {
-    if list.front().is_some_and(|(begin, _)| seq_distance(number, *begin) > 0) {
-        list.retain(|(_, end)| seq_distance(*end, number) > 0);
-        list.iter_mut()
-            .filter(|(begin, _)| seq_distance(number, *begin) > 0)
-            .for_each(|(begin, _)| *begin = number);
+fn window_scale(syn: &TcpSlice) -> WindowScale {
+    for option in syn.options_iterator().map_while(Result::ok) {
+        if let TcpOptionElement::WindowScale(shift) = option {
+            return WindowScale::Shift(shift);
+        }
+    }
+    WindowScale::Off
+}
+
+/// Each transmission of one side that is not acknowledged yet, in capture order.
+#[derive(Debug, Default)]
+struct UnacknowledgedSegments(VecDeque<SeqRange>);
+
+impl UnacknowledgedSegments {
+    /// Adds a transmission. A full list only accepts retransmissions of its oldest segment.
+    fn push(&mut self, range: SeqRange) {
+        let repeats_oldest = self.0.front().is_some_and(|oldest| oldest.start == range.start);
+        let limit = if repeats_oldest { 2 * MAX_UNACKNOWLEDGED } else { MAX_UNACKNOWLEDGED };
+        if self.0.len() < limit {
+            self.0.push_back(range);
+        }
+    }
+
+    /// Removes the bytes before `ack`.
+    fn acknowledge(&mut self, ack: u32) {
+        let advances = self.0.front().is_some_and(|oldest| seq_distance(ack, oldest.start) > 0);
+        if !advances {
+            return;
+        }
+        self.0.retain(|range| seq_distance(range.end, ack) > 0);
+        for range in &mut self.0 {
+            if seq_distance(ack, range.start) > 0 {
+                range.start = ack;
+            }
+        }
+    }
+
+    /// Whether the last two transmissions start at the same sequence number.
+    fn ends_with_repetition(&self) -> bool {
+        let mut newest_first = self.0.iter().rev();
+        match (newest_first.next(), newest_first.next()) {
+            (Some(last), Some(previous)) => last.start == previous.start,
+            _ => false,
+        }
     }
 }
