@@ -1,4 +1,4 @@
-//! Writes endpoints. All summaries use this format.
+//! Formats listeners and addresses, in the same way for all summaries.
 
 use std::fmt::Write;
 
@@ -6,13 +6,13 @@ use super::phrases::write_short;
 use crate::bytes::text::write_number;
 use crate::schema::values::{SECURITY_PROTOCOLS, ValueNames};
 
-/// `EXTERNAL://host:9092 (SASL_SSL)`, as in Kafka's `advertised.listeners`.
+/// Writes a listener as in `advertised.listeners`: `EXTERNAL://host:9092 (SASL_SSL)`.
 pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, out: &mut String) {
     if !name.is_empty() {
         write_short(name, out);
         out.push_str("://");
     }
-    write_place(host, port, out);
+    write_address(host, port, out);
     if let Some(protocol) = protocol {
         let _ = match ValueNames::Enumeration(SECURITY_PROTOCOLS).name_of(protocol) {
             Some(name) => write!(out, " ({name})"),
@@ -21,20 +21,20 @@ pub(crate) fn write(name: &[u8], host: &[u8], port: i64, protocol: Option<i64>, 
     }
 }
 
-/// `2 (host:9093)`, without the number if it is -1.
+/// Writes a node id with its address: `2 (host:9093)`. A missing or negative id is omitted.
 pub(crate) fn write_node(node: Option<i64>, host: &[u8], port: i64, out: &mut String) {
     match node.filter(|node| *node >= 0) {
         Some(node) => {
             write_number(node, out);
             out.push_str(" (");
-            write_place(host, port, out);
+            write_address(host, port, out);
             out.push(')');
         }
-        None => write_place(host, port, out),
+        None => write_address(host, port, out),
     }
 }
 
-fn write_place(host: &[u8], port: i64, out: &mut String) {
+fn write_address(host: &[u8], port: i64, out: &mut String) {
     write_short(host, out);
     out.push(':');
     write_number(port, out);

@@ -1,10 +1,11 @@
-//! Writes feature levels. All summaries use this format.
+//! Formats feature levels, in the same way for all summaries.
 
 use crate::bytes::text::{write_number, write_text};
 use crate::schema::feature::METADATA_VERSION;
 use crate::schema::values;
 
-/// `metadata.version 1-25 (3.0-IV1 to 4.0-IV3)`, `group.version 1`: the levels. For metadata.version, also the Kafka releases.
+/// Writes a feature with its level or range of levels: `group.version 1`. For `metadata.version`, the Kafka releases
+/// are added: `metadata.version 1-25 (3.0-IV1 to 4.0-IV3)`. Writes nothing if an argument is `None`.
 pub(crate) fn write_range(name: Option<&[u8]>, min: Option<i64>, max: Option<i64>, out: &mut String) {
     let (Some(name), Some(min), Some(max)) = (name, min, max) else {
         return;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::write_error;
+use super::errors::write_error;
 use crate::bytes::tape::StructView;
 use crate::schema::messages::{BROKER_HEARTBEAT_REQUEST as REQUEST, BROKER_HEARTBEAT_RESPONSE as RESPONSE};
 
@@ -14,7 +14,7 @@ const ERROR_CODE: u16 = RESPONSE.ord("ErrorCode");
 const IS_FENCED: u16 = RESPONSE.ord("IsFenced");
 const SHOULD_SHUT_DOWN: u16 = RESPONSE.ord("ShouldShutDown");
 
-/// `, broker 3, epoch 6001, wants to shut down`.
+/// Summarizes a BrokerHeartbeat request: `, broker 3, epoch 6001, wants to shut down`.
 pub(crate) fn request(request: &StructView, out: &mut String) {
     if let (Some(broker), Some(epoch)) = (request.int(BROKER_ID), request.int(BROKER_EPOCH)) {
         let _ = write!(out, ", broker {broker}, epoch {epoch}");
@@ -26,7 +26,7 @@ pub(crate) fn request(request: &StructView, out: &mut String) {
     }
 }
 
-/// `, fenced`.
+/// Summarizes a BrokerHeartbeat response: `, fenced`.
 pub(crate) fn response(response: &StructView, out: &mut String) {
     if write_error(response.int(ERROR_CODE), out) {
         return;

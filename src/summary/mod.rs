@@ -1,10 +1,12 @@
-//! Summaries of messages for the Info column, and of structs and values for the protocol tree.
+//! Summaries of messages for the Info column, and labels of structs and values for the protocol tree.
 //!
-//! [`general`] works for all messages. A specific function replaces it if the result is not good enough.
+//! [`generic`] works for every message and struct. Where its result is not good enough, a specific function replaces
+//! it.
 
 pub(crate) mod cluster;
 pub(crate) mod configs;
 pub(crate) mod endpoint;
+pub(crate) mod errors;
 pub(crate) mod feature;
 pub(crate) mod fetch;
 pub mod generic;
@@ -28,11 +30,11 @@ use crate::schema::messages::*;
 use crate::schema::values::{self, ValueNames};
 use crate::schema::{self, FieldSpec, FieldStyle, MessageSpec};
 
-/// Writes a short summary of a message or struct after the existing text.
+/// Appends a short summary of a message or struct to a string.
 pub(crate) type SummaryFn = fn(&StructView<'_>, &mut String);
 
-/// Messages with a specific summary: what identifies them, or their result.
-const LINES: &[(&MessageSpec, SummaryFn)] = &[
+/// The messages that have a specific summary.
+const MESSAGE_SUMMARIES: &[(&MessageSpec, SummaryFn)] = &[
     (&API_VERSIONS_REQUEST, versions::request),
     (&API_VERSIONS_RESPONSE, versions::response),
     (&BROKER_HEARTBEAT_REQUEST, heartbeat::request),
@@ -45,23 +47,23 @@ const LINES: &[(&MessageSpec, SummaryFn)] = &[
     (&FETCH_SNAPSHOT_RESPONSE, fetch::snapshot_response),
     (&VOTE_REQUEST, quorum::vote_request),
     (&VOTE_RESPONSE, quorum::vote_response),
-    (&BEGIN_QUORUM_EPOCH_REQUEST, quorum::begin_request),
-    (&BEGIN_QUORUM_EPOCH_RESPONSE, quorum::begin_response),
-    (&END_QUORUM_EPOCH_REQUEST, quorum::end_request),
-    (&END_QUORUM_EPOCH_RESPONSE, quorum::end_response),
+    (&BEGIN_QUORUM_EPOCH_REQUEST, quorum::begin_epoch_request),
+    (&BEGIN_QUORUM_EPOCH_RESPONSE, quorum::begin_epoch_response),
+    (&END_QUORUM_EPOCH_REQUEST, quorum::end_epoch_request),
+    (&END_QUORUM_EPOCH_RESPONSE, quorum::end_epoch_response),
     (&DESCRIBE_QUORUM_REQUEST, quorum::describe_request),
     (&DESCRIBE_QUORUM_RESPONSE, quorum::describe_response),
-    (&ADD_RAFT_VOTER_REQUEST, quorum::add_request),
-    (&REMOVE_RAFT_VOTER_REQUEST, quorum::remove_request),
-    (&UPDATE_RAFT_VOTER_REQUEST, quorum::update_request),
-    (&UPDATE_RAFT_VOTER_RESPONSE, quorum::update_response),
-    (&CONTROLLER_REGISTRATION_REQUEST, cluster::controller),
-    (&ALTER_PARTITION_REQUEST, cluster::alter_request),
-    (&ALTER_PARTITION_RESPONSE, cluster::alter_response),
-    (&ALLOCATE_PRODUCER_IDS_REQUEST, cluster::ids_request),
-    (&ALLOCATE_PRODUCER_IDS_RESPONSE, cluster::ids_response),
-    (&UPDATE_FEATURES_REQUEST, cluster::features_request),
-    (&UPDATE_FEATURES_RESPONSE, cluster::features_response),
+    (&ADD_RAFT_VOTER_REQUEST, quorum::add_voter_request),
+    (&REMOVE_RAFT_VOTER_REQUEST, quorum::remove_voter_request),
+    (&UPDATE_RAFT_VOTER_REQUEST, quorum::update_voter_request),
+    (&UPDATE_RAFT_VOTER_RESPONSE, quorum::update_voter_response),
+    (&CONTROLLER_REGISTRATION_REQUEST, cluster::controller_registration_request),
+    (&ALTER_PARTITION_REQUEST, cluster::alter_partition_request),
+    (&ALTER_PARTITION_RESPONSE, cluster::alter_partition_response),
+    (&ALLOCATE_PRODUCER_IDS_REQUEST, cluster::allocate_producer_ids_request),
+    (&ALLOCATE_PRODUCER_IDS_RESPONSE, cluster::allocate_producer_ids_response),
+    (&UPDATE_FEATURES_REQUEST, cluster::update_features_request),
+    (&UPDATE_FEATURES_RESPONSE, cluster::update_features_response),
     (&CREATE_TOPICS_REQUEST, topics::create_request),
     (&CREATE_TOPICS_RESPONSE, topics::create_response),
     (&DELETE_TOPICS_REQUEST, topics::delete_request),
@@ -72,29 +74,29 @@ const LINES: &[(&MessageSpec, SummaryFn)] = &[
     (&PRODUCE_RESPONSE, topics::produce_response),
     (&INCREMENTAL_ALTER_CONFIGS_REQUEST, configs::alter_request),
     (&INCREMENTAL_ALTER_CONFIGS_RESPONSE, configs::alter_response),
-    (&DESCRIBE_ACLS_REQUEST, acls),
+    (&DESCRIBE_ACLS_REQUEST, describe_acls_request),
     (&LEAVE_GROUP_REQUEST, groups::leave_request),
     (&OFFSET_COMMIT_REQUEST, groups::commit_request),
-    (&CONSUMER_GROUP_HEARTBEAT_REQUEST, groups::consumer_heartbeat),
-    (&SHARE_GROUP_HEARTBEAT_REQUEST, groups::share_heartbeat),
-    (&STREAMS_GROUP_HEARTBEAT_REQUEST, groups::streams_heartbeat),
-    (&STREAMS_GROUP_HEARTBEAT_RESPONSE, groups::streams_response),
-    (&SASL_HANDSHAKE_REQUEST, sasl::handshake),
-    (&SASL_HANDSHAKE_RESPONSE, sasl::enabled),
-    (&SASL_AUTHENTICATE_REQUEST, sasl::request),
-    (&SASL_AUTHENTICATE_RESPONSE, sasl::response),
+    (&CONSUMER_GROUP_HEARTBEAT_REQUEST, groups::consumer_heartbeat_request),
+    (&SHARE_GROUP_HEARTBEAT_REQUEST, groups::share_heartbeat_request),
+    (&STREAMS_GROUP_HEARTBEAT_REQUEST, groups::streams_heartbeat_request),
+    (&STREAMS_GROUP_HEARTBEAT_RESPONSE, groups::streams_heartbeat_response),
+    (&SASL_HANDSHAKE_REQUEST, sasl::handshake_request),
+    (&SASL_HANDSHAKE_RESPONSE, sasl::handshake_response),
+    (&SASL_AUTHENTICATE_REQUEST, sasl::authenticate_request),
+    (&SASL_AUTHENTICATE_RESPONSE, sasl::authenticate_response),
 ];
 
-/// Structs with a specific summary.
-const LABELS: &[(FieldId, SummaryFn)] = &[
-    (API_VERSIONS_RESPONSE.id_of("ApiKeys.SupportedApi"), versions::api),
+/// The structs that have a specific label.
+const STRUCT_LABELS: &[(FieldId, SummaryFn)] = &[
+    (API_VERSIONS_RESPONSE.id_of("ApiKeys.SupportedApi"), versions::supported_api),
     (
         API_VERSIONS_RESPONSE.id_of("SupportedFeatures.SupportedFeature"),
-        versions::supported,
+        versions::supported_feature,
     ),
     (
         API_VERSIONS_RESPONSE.id_of("FinalizedFeatures.FinalizedFeature"),
-        versions::finalized,
+        versions::finalized_feature,
     ),
     (
         BROKER_REGISTRATION_REQUEST.id_of("Listeners.Listener"),
@@ -102,7 +104,7 @@ const LABELS: &[(FieldId, SummaryFn)] = &[
     ),
     (
         BROKER_REGISTRATION_REQUEST.id_of("Features.Feature"),
-        registration::offered,
+        registration::supported_feature,
     ),
     (DESCRIBE_QUORUM_RESPONSE.id_of("Nodes.Node"), quorum::node),
     (
@@ -114,198 +116,181 @@ const LABELS: &[(FieldId, SummaryFn)] = &[
         quorum::observer_state,
     ),
     (VOTERS_RECORD.id_of("Voters.Voter"), quorum::voter_of_record),
-    (CREATE_TOPICS_REQUEST.id_of("Topics.Topic"), topics::wanted),
+    (CREATE_TOPICS_REQUEST.id_of("Topics.Topic"), topics::topic_to_create),
     (CREATE_TOPICS_RESPONSE.id_of("Topics.Topic"), topics::created_topic),
     (
         DESCRIBE_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"),
-        quotas::described,
+        quotas::describe_response_entry,
     ),
-    (ALTER_CLIENT_QUOTAS_REQUEST.id_of("Entries.Entry"), quotas::altered),
-    (ALTER_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"), quotas::answered),
+    (ALTER_CLIENT_QUOTAS_REQUEST.id_of("Entries.Entry"), quotas::alter_request_entry),
+    (ALTER_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"), quotas::alter_response_entry),
 ];
 
-/// `, TOPIC orders LITERAL User:alice ANY ANY`: the filter. Its fields are those of the message.
-fn acls(request: &StructView, out: &mut String) {
+/// Summarizes a DescribeAcls request, whose top-level fields are an ACL filter: `, TOPIC orders LITERAL User:alice ANY
+/// ANY`.
+fn describe_acls_request(request: &StructView, out: &mut String) {
     out.push_str(", ");
     generic::write_struct(DESCRIBE_ACLS_REQUEST.field_id(0), request, None, out);
 }
 
-/// The functions in `LINES`, by message id.
-static LINE_OF: [Option<SummaryFn>; schema::MESSAGES.len()] = {
-    let mut all = [None; schema::MESSAGES.len()];
-    let mut i = 0;
-    while i < LINES.len() {
-        all[LINES[i].0.id as usize] = Some(LINES[i].1);
-        i += 1;
+/// The functions in `MESSAGE_SUMMARIES`, by message id.
+static SUMMARY_BY_MESSAGE: [Option<SummaryFn>; schema::MESSAGES.len()] = {
+    let mut table = [None; schema::MESSAGES.len()];
+    let mut index = 0;
+    while index < MESSAGE_SUMMARIES.len() {
+        table[MESSAGE_SUMMARIES[index].0.id as usize] = Some(MESSAGE_SUMMARIES[index].1);
+        index += 1;
     }
-    all
+    table
 };
 
-/// The functions in `LABELS`, by field index.
-static LABEL_OF: [Option<SummaryFn>; schema::FIELDS.len()] = {
-    let mut all = [None; schema::FIELDS.len()];
-    let mut i = 0;
-    while i < LABELS.len() {
-        let (id, label) = LABELS[i];
-        all[schema::field_index(id)] = Some(label);
-        i += 1;
+/// The functions in `STRUCT_LABELS`, by field index.
+static LABEL_BY_FIELD: [Option<SummaryFn>; schema::FIELDS.len()] = {
+    let mut table = [None; schema::FIELDS.len()];
+    let mut index = 0;
+    while index < STRUCT_LABELS.len() {
+        let (id, label) = STRUCT_LABELS[index];
+        table[schema::field_index(id)] = Some(label);
+        index += 1;
     }
-    all
+    table
 };
 
-/// Writes what identifies a message, or its result. In the Info column, this follows API, version and direction.
+/// Writes the fields that identify a message, or its result. In the Info column, this follows the API, version and
+/// direction.
 pub fn write_message_summary(message: &'static MessageSpec, view: &StructView, out: &mut String) {
-    match LINE_OF[usize::from(message.id)] {
-        Some(line) => line(view, out),
+    match SUMMARY_BY_MESSAGE[usize::from(message.id)] {
+        Some(summarize) => summarize(view, out),
         None => generic::write_message(message, view, out),
     }
 }
 
-/// `, throttled for 1072 ms`: the broker asks the client for a pause, because of a quota.
+/// Writes `, throttled for 1072 ms` if the broker asks the client to pause because of a quota.
 pub(crate) fn write_throttle(message: &MessageSpec, view: &StructView, out: &mut String) {
-    if let Some(ms @ 1..) = schema::throttle_time_ord(message)
-        .filter(|_| view.has_error_or_throttle())
-        .and_then(|time| view.int(time))
-    {
+    let Some(ord) = schema::throttle_time_ord(message) else {
+        return;
+    };
+    if !view.has_error_or_throttle() {
+        return;
+    }
+    if let Some(ms @ 1..) = view.int(ord) {
         out.push_str(", throttled for ");
         write_number(ms, out);
         out.push_str(" ms");
     }
 }
 
-/// Writes the summary of a struct: `: orders-3`. `above` is the name of the innermost surrounding struct that has one
-/// ([`generic::name_of`]).
-pub fn write_label(id: FieldId, view: &StructView, above: Option<FoundValue>, out: &mut String) {
-    let before = out.len();
+/// Writes the label of a struct after its title: `: orders-3`. Writes nothing if the label is empty. `topic` is the
+/// name in the innermost enclosing struct that has one (see [`generic::name_of`]).
+pub fn write_label(id: FieldId, view: &StructView, topic: Option<FoundValue>, out: &mut String) {
+    let original_length = out.len();
     out.push_str(": ");
-    let empty = out.len();
-    write_name(id, view, above, out);
-    if out.len() == empty {
-        out.truncate(before);
+    let label_start = out.len();
+    write_struct_summary(id, view, topic, out);
+    if out.len() == label_start {
+        out.truncate(original_length);
     }
 }
 
-/// Writes the summary of a struct within a text.
-pub(crate) fn write_name(id: FieldId, view: &StructView, above: Option<FoundValue>, out: &mut String) {
-    match LABEL_OF.get(schema::field_index(id)).copied().flatten() {
+/// Writes the label of a struct, without a separator.
+pub(crate) fn write_struct_summary(id: FieldId, view: &StructView, topic: Option<FoundValue>, out: &mut String) {
+    match LABEL_BY_FIELD.get(schema::field_index(id)).copied().flatten() {
         Some(label) => label(view, out),
-        None => generic::write_struct(id, view, above, out),
+        None => generic::write_struct(id, view, topic, out),
     }
 }
 
-/// Whether a number needs an explanation that Wireshark's tables of names cannot give.
+/// Whether a numeric field needs an explanation that Wireshark's value strings cannot provide.
 pub(crate) fn needs_explanation(field: &FieldSpec) -> bool {
     matches!(field.names, ValueNames::Special(_)) || matches!(field.style, FieldStyle::Time | FieldStyle::Operations)
 }
 
-/// Writes the explanation of a number: ` (2023-11-14 22:13:20.000 UTC)`.
-pub(crate) fn write_explanation(field: &FieldSpec, n: i64, out: &mut String) {
-    match (field.names.name_of(n), field.style) {
-        (Some(name), _) => out.extend([" (", name, ")"]),
-        (None, FieldStyle::Time) => write_time(n, out),
-        (None, FieldStyle::Operations) if n != i64::from(i32::MIN) => {
-            let mut before = " (";
-            for name in values::acl_operations(n) {
-                out.extend([before, name]);
-                before = ", ";
-            }
-            if before != " (" {
-                out.push(')');
-            }
-        }
-        // Kafka sends this value if the client did not request the field.
-        (None, FieldStyle::Operations) => out.push_str(" (not asked for)"),
-        (
-            None,
-            FieldStyle::Plain | FieldStyle::Secret | FieldStyle::Config | FieldStyle::Aspect | FieldStyle::Derived,
-        ) => {}
+/// Writes the meaning of a number in parentheses, if it has one: ` (2023-11-14 22:13:20.000 UTC)`.
+pub(crate) fn write_explanation(field: &FieldSpec, number: i64, out: &mut String) {
+    if let Some(name) = field.names.name_of(number) {
+        out.extend([" (", name, ")"]);
+        return;
+    }
+    match field.style {
+        FieldStyle::Time => write_time(number, out),
+        FieldStyle::Operations => write_acl_operations(number, out),
+        FieldStyle::Plain | FieldStyle::Secret | FieldStyle::Config | FieldStyle::Aspect | FieldStyle::Derived => {}
     }
 }
 
-/// Writes milliseconds since 1970 as a time in parentheses. Writes nothing if there is no time.
+/// Writes the operations in a bit set: ` (READ, DESCRIBE)`. Writes nothing if it is empty.
+fn write_acl_operations(bits: i64, out: &mut String) {
+    // Kafka sends this value if the client did not request the field.
+    if bits == i64::from(i32::MIN) {
+        out.push_str(" (not asked for)");
+        return;
+    }
+    let mut is_empty = true;
+    for name in values::acl_operations(bits) {
+        out.extend([if is_empty { " (" } else { ", " }, name]);
+        is_empty = false;
+    }
+    if !is_empty {
+        out.push(')');
+    }
+}
+
+/// Writes milliseconds since the Unix epoch as a date in parentheses. Writes nothing if they are negative or too large.
 fn write_time(ms: i64, out: &mut String) {
-    let time = time::OffsetDateTime::from_unix_timestamp_nanos(i128::from(ms) * 1_000_000);
-    let Some(time) = time.ok().filter(|_| ms >= 0) else {
+    if ms < 0 {
+        return;
+    }
+    let Ok(time) = time::OffsetDateTime::from_unix_timestamp_nanos(i128::from(ms) * 1_000_000) else {
         return;
     };
     let date = time.date();
-    let clock = time.time();
-    let _ = write!(
-        out,
-        " ({date} {:02}:{:02}:{:02}.{:03} UTC)",
-        clock.hour(),
-        clock.minute(),
-        clock.second(),
-        clock.millisecond()
-    );
+    let (hour, minute, second, millisecond) = time.to_hms_milli();
+    let _ = write!(out, " ({date} {hour:02}:{minute:02}:{second:02}.{millisecond:03} UTC)");
 }
 
-/// Writes the error of a response: `, DUPLICATE_BROKER_REGISTRATION (101)`. Returns whether there is one.
-pub(crate) fn write_error(code: Option<i64>, out: &mut String) -> bool {
-    let Some(code) = code.filter(|code| *code != 0) else {
-        return false;
-    };
-    out.push_str(", ");
-    write_error_name(code, out);
-    true
-}
 
-/// Writes an error: `DUPLICATE_BROKER_REGISTRATION (101)`.
-pub(crate) fn write_error_name(code: i64, out: &mut String) {
-    match ValueNames::ErrorCodes.name_of(code) {
-        Some(name) => {
-            out.extend([name, " ("]);
-            write_number(code, out);
-            out.push(')');
-        }
-        None => {
-            out.push_str("error ");
-            write_number(code, out);
-        }
-    }
-}
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn meaning(id: FieldId, n: i64) -> String {
+    fn explanation(id: FieldId, number: i64) -> String {
         let field = schema::field(id).expect("a field of the schema");
         let mut out = String::new();
         if needs_explanation(field) {
-            write_explanation(field, n, &mut out);
+            write_explanation(field, number, &mut out);
         }
         out
     }
 
     #[test]
     fn timestamps_are_shown_as_number_and_date() {
-        const ASKED: FieldId = LIST_OFFSETS_REQUEST.id_of("Topics.Topic.Partitions.Partition.Timestamp");
+        const REQUESTED: FieldId = LIST_OFFSETS_REQUEST.id_of("Topics.Topic.Partitions.Partition.Timestamp");
         const FETCHED: FieldId =
             DESCRIBE_QUORUM_RESPONSE.id_of("Topics.Topic.Partitions.Partition.Observers.Observer.LastFetchTimestamp");
         const ERROR: FieldId = API_VERSIONS_RESPONSE.id_of("ErrorCode");
         const LIFETIME: FieldId = SASL_AUTHENTICATE_RESPONSE.id_of("SessionLifetimeMs");
         const TIME: i64 = 1_700_000_000_000;
         assert_eq!(
-            [ASKED, FETCHED].map(|id| meaning(id, TIME)),
+            [REQUESTED, FETCHED].map(|id| explanation(id, TIME)),
             [" (2023-11-14 22:13:20.000 UTC)"; 2]
         );
         assert_eq!(
-            [-1, -2, -6].map(|n| meaning(ASKED, n)),
+            [-1, -2, -6].map(|number| explanation(REQUESTED, number)),
             [" (LATEST)", " (EARLIEST)", " (EARLIEST_PENDING_UPLOAD)"]
         );
-        assert_eq!([-1, i64::MAX].map(|n| meaning(FETCHED, n)), ["", ""]);
-        assert_eq!([meaning(ERROR, 101), meaning(LIFETIME, TIME)], ["", ""]);
+        assert_eq!([-1, i64::MAX].map(|number| explanation(FETCHED, number)), ["", ""]);
+        assert_eq!([explanation(ERROR, 101), explanation(LIFETIME, TIME)], ["", ""]);
     }
 
     #[test]
-    fn special_numbers_and_sets_are_told_by_name() {
+    fn special_numbers_and_bit_sets_are_shown_by_name() {
         const LEADER: FieldId = METADATA_RESPONSE.id_of("Topics.Topic.Partitions.Partition.LeaderId");
-        assert_eq!([meaning(LEADER, -1), meaning(LEADER, 3000)], [" (none)", ""]);
+        assert_eq!([explanation(LEADER, -1), explanation(LEADER, 3000)], [" (none)", ""]);
         const ALLOWED: FieldId = METADATA_RESPONSE.id_of("Topics.Topic.TopicAuthorizedOperations");
-        assert_eq!(meaning(ALLOWED, 0b1_0000_1000), " (READ, DESCRIBE)");
+        assert_eq!(explanation(ALLOWED, 0b1_0000_1000), " (READ, DESCRIBE)");
         assert_eq!(
-            [0, i64::from(i32::MIN)].map(|n| meaning(ALLOWED, n)),
+            [0, i64::from(i32::MIN)].map(|number| explanation(ALLOWED, number)),
             ["", " (not asked for)"]
         );
     }

@@ -4,7 +4,7 @@ use super::generic::{write_id, write_partition};
 use super::phrases;
 use crate::bytes::tape::{FoundValue, StructView};
 
-/// The position of topics and partitions in a message, as `ord`s.
+/// The ordinals of the topic and partition fields in a message.
 pub(crate) struct PartitionFields {
     /// The array of topics.
     pub(crate) topics: u16,
@@ -20,12 +20,12 @@ pub(crate) struct PartitionFields {
 #[derive(Clone, Copy)]
 pub(crate) struct PartitionView<'a> {
     topic: StructView<'a>,
-    /// The partition itself.
+    /// The fields of the partition.
     pub(crate) view: StructView<'a>,
 }
 
 impl PartitionFields {
-    /// The first partition of a message.
+    /// The first partition of a message, or `None` if it has none.
     pub(crate) fn first<'a>(&self, view: &StructView<'a>) -> Option<PartitionView<'a>> {
         view.structs(self.topics).find_map(|topic| {
             Some(PartitionView {
@@ -35,7 +35,7 @@ impl PartitionFields {
         })
     }
 
-    /// The number of partitions.
+    /// The number of partitions in all topics of a message.
     pub(crate) fn count(&self, view: &StructView) -> u64 {
         view.structs(self.topics)
             .filter_map(|topic| topic.count(self.partitions))
@@ -43,13 +43,14 @@ impl PartitionFields {
             .sum()
     }
 
-    /// `orders-3`.
+    /// Writes the name of a partition: `orders-3`.
     pub(crate) fn write(&self, partition: &PartitionView, out: &mut String) {
         let index = partition.view.int(self.index).unwrap_or(-1);
-        write_partition(name(&partition.topic, self.names), index, out);
+        write_partition(topic_name(&partition.topic, self.names), index, out);
     }
 
-    /// Writes `, orders-3` and returns the partition, so that the caller can add details.
+    /// Writes `, orders-3` and returns that partition, so that the caller can add details. Returns `None` if the
+    /// message has no partitions.
     pub(crate) fn write_first<'a>(&self, view: &StructView<'a>, out: &mut String) -> Option<StructView<'a>> {
         let first = self.first(view)?;
         out.push_str(", ");
@@ -57,9 +58,9 @@ impl PartitionFields {
         Some(first.view)
     }
 
-    /// ` and 4 more partitions`.
+    /// Writes the number of partitions after the first: ` and 4 more partitions`.
     pub(crate) fn write_more(&self, view: &StructView, out: &mut String) {
-        phrases::and_more(self.count(view), "partition", "partitions", out);
+        phrases::write_and_more(self.count(view), "partition", "partitions", out);
     }
 }
 
@@ -80,12 +81,13 @@ pub(crate) fn write_topics(view: &StructView, topics: u16, names: &[u16], out: &
         return;
     };
     out.push_str(", ");
-    match name(&first, names) {
-        Some(found) => match found.uuid() {
-            Some(id) => write_id(id, out),
-            None => phrases::write_short(found.text().unwrap_or_default(), out),
-        },
-        None => return phrases::count(count.into(), "topic", "topics", out),
+    let Some(name) = topic_name(&first, names) else {
+        phrases::write_count(count.into(), "topic", "topics", out);
+        return;
+    };
+    match name.uuid() {
+        Some(id) => write_id(id, out),
+        None => phrases::write_short(name.text().unwrap_or_default(), out),
     }
-    phrases::and_more(count.into(), "topic", "topics", out);
+    phrases::write_and_more(count.into(), "topic", "topics", out);
 }

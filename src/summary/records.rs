@@ -15,37 +15,38 @@ use crate::state::State;
 
 const RECORD: FieldId = BATCHES.id_of("RecordBatch.Records.Record");
 const HEADER: FieldId = BATCHES.id_of("RecordBatch.Records.Record.Headers.RecordHeader");
-const SET: FieldId = MESSAGE_SETS.id_of("RecordSet");
+const LEGACY_MESSAGE: FieldId = MESSAGE_SETS.id_of("RecordSet");
 const KEY: u16 = BATCHES.ord("RecordBatch.Records.Record.Key");
 const VALUE: u16 = BATCHES.ord("RecordBatch.Records.Record.Value");
 const RECORD_TYPE: FieldId = METADATA_RECORDS.id_of("MetadataRecord.Type");
 const CONTROL_TYPE: FieldId = CONTROL_RECORDS.id_of("ControlRecord.Type");
 
 /// The maximum number of bytes of a value that are shown as text.
-const MOST_TEXT: usize = 100;
+const MAX_TEXT_LENGTH: usize = 100;
 
-/// Writes the whole text of an item, including its title. Returns false if the struct does not belong to records. `state`
-/// knows the names of topic ids.
+/// Writes the whole text of a record-related tree item, including its title. Returns false, and writes nothing, for any
+/// other struct. `state` provides the names of topic ids.
 pub fn write_item(id: FieldId, view: &StructView, state: &State, out: &mut String) -> bool {
     match id {
-        RECORD_BATCH => batch(view, out),
-        RECORD => record(view, state, out),
-        HEADER => header(view, out),
-        SET => message(view, out),
-        METADATA_RECORD => metadata_record(view, state, out),
-        CONTROL_RECORD => control_record(view, out),
+        RECORD_BATCH => write_batch(view, out),
+        RECORD => write_record(view, state, out),
+        HEADER => write_header(view, out),
+        LEGACY_MESSAGE => write_legacy_message(view, out),
+        METADATA_RECORD => write_metadata_record(view, state, out),
+        CONTROL_RECORD => write_control_record(view, out),
         _ => return false,
     }
     true
 }
 
-/// `Record Batch: offsets 4000-4011, 12 records (RegisterBroker, 11 Partition)`.
-fn batch(batch: &StructView, out: &mut String) {
+/// Writes `Record Batch: offsets 4000-4011, 12 records (RegisterBroker, 11 Partition)`.
+fn write_batch(batch: &StructView, out: &mut String) {
     const BASE: u16 = BATCHES.ord("RecordBatch.BaseOffset");
     const LAST: u16 = BATCHES.ord("RecordBatch.LastOffsetDelta");
     const COMPRESSION: u16 = BATCHES.ord("RecordBatch.Compression");
     const TRANSACTIONAL: u16 = BATCHES.ord("RecordBatch.IsTransactional");
     const RECORDS: u16 = BATCHES.ord("RecordBatch.Records");
+
     out.push_str("Record Batch");
     let Some(base) = batch.int(BASE) else { return };
     let _ = match batch.int(LAST) {
@@ -54,13 +55,13 @@ fn batch(batch: &StructView, out: &mut String) {
     };
     let Some((count, _)) = batch.count(RECORDS) else { return };
     out.push_str(", ");
-    phrases::count(count.into(), "record", "records", out);
-    write_kinds(batch.events(), out);
+    phrases::write_count(count.into(), "record", "records", out);
+    write_record_types(batch.events(), out);
     if let Some(codec @ 1..) = batch.int(COMPRESSION) {
         out.push_str(", ");
         write_codec(codec, out);
     }
-    phrases::flag(batch, TRANSACTIONAL, "transactional", out);
+    phrases::write_flag(batch, TRANSACTIONAL, "transactional", out);
 }
 
 fn write_codec(codec: i64, out: &mut String) {
@@ -71,7 +72,7 @@ fn write_codec(codec: i64, out: &mut String) {
 }
 
 /// The maximum number of record types that are listed. All others are counted together.
-const KINDS: usize = 4;
+const MAX_RECORD_TYPES: usize = 4;
 
 /// The type of a record.
 #[derive(Clone, Copy, PartialEq)]
@@ -81,7 +82,7 @@ enum RecordKind {
 }
 
 impl RecordKind {
-    fn of(event: &TapeEvent) -> Option<RecordKind> {
+    fn from_event(event: &TapeEvent) -> Option<RecordKind> {
         match *event {
             TapeEvent::Leaf {
                 field: RECORD_TYPE,
@@ -116,122 +117,125 @@ fn short_name(message: &'static MessageSpec) -> &'static str {
     message.name().strip_suffix("Record").unwrap_or(message.name())
 }
 
-/// Writes the types of the metadata or control records in these events: ` (RegisterBroker, 11 Partition)`. Writes nothing if
-/// there are none.
-pub(crate) fn write_kinds(events: &[TapeEvent], out: &mut String) {
-    let mut kinds: [Option<(RecordKind, u32)>; KINDS] = [None; KINDS];
+/// Writes the types of the metadata or control records in these events: ` (RegisterBroker, 11 Partition)`. Writes
+/// nothing if there are none.
+fn write_record_types(events: &[TapeEvent], out: &mut String) {
+    let mut counts: [Option<(RecordKind, u32)>; MAX_RECORD_TYPES] = [None; MAX_RECORD_TYPES];
     let mut others = 0;
-    for sort in events.iter().filter_map(RecordKind::of) {
-        let place = kinds
-            .iter_mut()
-            .find(|kind| kind.is_none_or(|(known, _)| known == sort));
-        match place {
-            Some(kind) => *kind = Some((sort, kind.map_or(1, |(_, count)| count + 1))),
+    for kind in events.iter().filter_map(RecordKind::from_event) {
+        let slot = counts.iter_mut().find(|slot| slot.is_none_or(|(counted, _)| counted == kind));
+        match slot {
+            Some(Some((_, count))) => *count += 1,
+            Some(free_slot) => *free_slot = Some((kind, 1)),
             None => others += 1,
         }
     }
-    let mut before = " (";
-    for (sort, count) in kinds.into_iter().flatten() {
-        out.push_str(before);
+    if counts[0].is_none() {
+        return;
+    }
+
+    let mut separator = " (";
+    for (kind, count) in counts.into_iter().flatten() {
+        out.push_str(separator);
         if count > 1 {
             write_number(count, out);
             out.push(' ');
         }
-        sort.write(out);
-        before = ", ";
+        kind.write(out);
+        separator = ", ";
     }
     if others > 0 {
         let _ = write!(out, ", {others} others");
     }
-    if before != " (" {
-        out.push(')');
-    }
+    out.push(')');
 }
 
-/// Writes the number and types of metadata or control records in a message: `: 12 records (RegisterBroker, 11 Partition)`.
-/// Returns whether there are any.
-pub(crate) fn write_summary(view: &StructView, out: &mut String) -> bool {
-    let sorts = || view.events().iter().filter_map(RecordKind::of);
-    // Transaction markers belong to normal topics and are not interesting here.
-    let count = if sorts().any(|sort| matches!(sort, RecordKind::Control(0 | 1))) {
-        0
-    } else {
-        sorts().count()
-    };
-    if count > 0 {
-        out.push_str(": ");
-        phrases::count(count as u64, "record", "records", out);
-        write_kinds(view.events(), out);
+/// Writes the number and types of the metadata or control records in a view: `: 12 records (RegisterBroker, 11
+/// Partition)`. Returns whether it has written anything.
+pub(crate) fn write_count_and_types(view: &StructView, out: &mut String) -> bool {
+    let mut count = 0;
+    for kind in view.events().iter().filter_map(RecordKind::from_event) {
+        // ABORT and COMMIT markers belong to normal topics, whose records are not listed.
+        if matches!(kind, RecordKind::Control(0 | 1)) {
+            return false;
+        }
+        count += 1;
     }
-    count > 0
+    if count == 0 {
+        return false;
+    }
+    out.push_str(": ");
+    phrases::write_count(count, "record", "records", out);
+    write_record_types(view.events(), out);
+    true
 }
 
-/// The same, after the first offset: ` from 4000: 12 records (RegisterBroker, 11 Partition)`.
-pub(crate) fn write_log(view: &StructView, out: &mut String) -> bool {
-    const BASE: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
-    let first = view.events().iter().find_map(|event| match *event {
-        TapeEvent::Leaf {
-            field: BASE,
-            value: FieldValue::Int(base),
-            ..
-        } => Some(base),
+/// Like [`write_count_and_types`], with the first offset before: ` from 4000: 12 records (RegisterBroker, 11 Partition)`.
+pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> bool {
+    const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
+
+    let first_offset = view.events().iter().find_map(|event| match *event {
+        TapeEvent::Leaf { field: BASE_OFFSET, value: FieldValue::Int(offset), .. } => Some(offset),
         _ => None,
     });
-    let before = out.len();
-    if let Some(first) = first {
-        let _ = write!(out, " from {first}");
+    let original_length = out.len();
+    if let Some(offset) = first_offset {
+        let _ = write!(out, " from {offset}");
     }
-    let any = write_summary(view, out);
-    if !any {
-        out.truncate(before);
+    let has_records = write_count_and_types(view, out);
+    if !has_records {
+        out.truncate(original_length);
     }
-    any
+    has_records
 }
 
-/// `Record: offset 4003, key "k1", 34 bytes`, or the decoded content if it is known.
-fn record(record: &StructView, state: &State, out: &mut String) {
+/// Writes `Record: offset 4003, key "k1", 34 bytes`, or the decoded content of a metadata or control record.
+fn write_record(record: &StructView, state: &State, out: &mut String) {
     const OFFSET: u16 = BATCHES.ord("RecordBatch.Records.Record.Offset");
+
     out.push_str("Record");
     let Some(offset) = record.int(OFFSET) else { return };
     let _ = write!(out, ": offset {offset}");
-    let inside =
-        |id| open(record, id).map(|at| StructView::new(node_events(&record.events()[at..]), record.pdu(), id.message));
-    if let Some(metadata) = inside(METADATA_RECORD) {
+    
+if let Some(metadata) = find_nested(record, METADATA_RECORD) {
         out.push_str(", ");
-        return metadata_record(&metadata, state, out);
+        write_metadata_record(&metadata, state, out);
+        return;
     }
-    if let Some(control) = inside(CONTROL_RECORD) {
+    if let Some(control) = find_nested(record, CONTROL_RECORD) {
         out.push_str(", ");
-        control_record(&control, out);
-        return write_control_value(record, out);
+        write_control_record(&control, out);
+        write_control_value(record, out);
+        return;
     }
-    key_and_value(record, KEY, VALUE, out);
+    write_key_and_value(record, KEY, VALUE, out);
 }
 
-/// The position of the first event of this node in the view.
-fn open(view: &StructView, id: FieldId) -> Option<usize> {
-    view.events()
-        .iter()
-        .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))
+/// The first struct with this id inside a record.
+fn find_nested<'a>(record: &StructView<'a>, id: FieldId) -> Option<StructView<'a>> {
+    let events = record.events();
+    let start = events.iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
+    Some(StructView::new(node_events(&events[start..]), record.pdu(), id.message))
 }
 
-/// `Record Header: content-type = application/json`.
-fn header(header: &StructView, out: &mut String) {
+/// Writes `Record Header: content-type = application/json`.
+fn write_header(header: &StructView, out: &mut String) {
     const KEY: u16 = BATCHES.ord("RecordBatch.Records.Record.Headers.RecordHeader.Key");
     const VALUE: u16 = BATCHES.ord("RecordBatch.Records.Record.Headers.RecordHeader.Value");
+
     out.push_str("Record Header: ");
     write_short(header.text(KEY).unwrap_or_default(), out);
     let Some(value) = header.find(VALUE) else { return };
     out.push_str(" = ");
-    match printable_prefix(value.payload()) {
-        _ if value.value == FieldValue::Null => out.push_str("null"),
+    if value.value == FieldValue::Null { out.push_str("null"); return; }
+match printable_prefix(value.payload()) {
         Some(text) => write_short(text.as_bytes(), out),
-        None => phrases::count(value.size() as u64, "byte", "bytes", out),
+        None => phrases::write_count(value.size() as u64, "byte", "bytes", out),
     }
 }
 
-/// `, key "k1", 34 bytes`.
-fn key_and_value(view: &StructView, key: u16, value: u16, out: &mut String) {
+/// Writes `, key "k1", 34 bytes`.
+fn write_key_and_value(view: &StructView, key: u16, value: u16, out: &mut String) {
     if let Some(key) = view.find(key).filter(|key| key.value != FieldValue::Null) {
         let bytes = key.payload();
         match printable_prefix(bytes) {
@@ -253,13 +257,13 @@ fn key_and_value(view: &StructView, key: u16, value: u16, out: &mut String) {
         }) => out.push_str(", no value"),
         Some(value) => {
             out.push_str(", ");
-            phrases::count(value.size() as u64, "byte", "bytes", out);
+            phrases::write_count(value.size() as u64, "byte", "bytes", out);
         }
         None => {}
     }
 }
 
-/// All bytes as text, if they are printable.
+/// The bytes as a string. Returns `None` unless they are printable UTF-8.
 pub(crate) fn as_printable_text(bytes: &[u8]) -> Option<&str> {
     std::str::from_utf8(bytes).ok().filter(|text| is_printable(text))
 }
@@ -268,26 +272,28 @@ fn is_printable(text: &str) -> bool {
     text.chars().all(|c| !c.is_control() || matches!(c, '\n' | '\r' | '\t'))
 }
 
-/// The first bytes as text, if they are printable.
+/// Up to 100 bytes as a string. Returns `None` if they are empty or not printable UTF-8.
 pub(crate) fn printable_prefix(bytes: &[u8]) -> Option<&str> {
     // The limit may be in the middle of a character.
-    let beginning = &bytes[..bytes.len().min(MOST_TEXT)];
-    let text = match std::str::from_utf8(beginning) {
+    let prefix = &bytes[..bytes.len().min(MAX_TEXT_LENGTH)];
+    let text = match std::str::from_utf8(prefix) {
         Ok(text) => text,
-        Err(error) if error.error_len().is_none() && beginning.len() < bytes.len() => {
-            std::str::from_utf8(&beginning[..error.valid_up_to()]).ok()?
+        Err(error) if error.error_len().is_none() && prefix.len() < bytes.len() => {
+            std::str::from_utf8(&prefix[..error.valid_up_to()]).ok()?
         }
         Err(_) => return None,
     };
-    (!text.is_empty() && is_printable(text)).then_some(text)
+    if text.is_empty() || !is_printable(text) { return None; }
+Some(text)
 }
 
-/// `Record Set: offset 7, key "k1", 34 bytes, gzip`.
-fn message(set: &StructView, out: &mut String) {
+/// Writes a message in format v0 or v1: `Record Set: offset 7, key "k1", 34 bytes, gzip`.
+fn write_legacy_message(set: &StructView, out: &mut String) {
     const OFFSET: u16 = MESSAGE_SETS.ord("RecordSet.Offset");
     const COMPRESSION: u16 = MESSAGE_SETS.ord("RecordSet.Compression");
     const KEY: u16 = MESSAGE_SETS.ord("RecordSet.Key");
     const VALUE: u16 = MESSAGE_SETS.ord("RecordSet.Value");
+
     out.push_str("Record Set");
     let Some(offset) = set.int(OFFSET) else { return };
     let _ = write!(out, ": offset {offset}");
@@ -296,27 +302,28 @@ fn message(set: &StructView, out: &mut String) {
             out.push_str(", messages inside, ");
             write_codec(codec, out);
         }
-        _ => key_and_value(set, KEY, VALUE, out),
+        _ => write_key_and_value(set, KEY, VALUE, out),
     }
 }
 
-/// `LEADER_CHANGE`.
-fn control_record(control: &StructView, out: &mut String) {
+/// Writes the type of a control record: `LEADER_CHANGE`.
+fn write_control_record(control: &StructView, out: &mut String) {
     const TYPE: u16 = CONTROL_RECORDS.ord("ControlRecord.Type");
+
     match control.int(TYPE) {
         Some(kind) => RecordKind::Control(kind).write(out),
         None => out.push_str("Control Record"),
     }
 }
 
-/// The content of a control record: `, leader 1, voters [1, 2, 3]`.
+/// Writes the value of a control record: `, leader 1, voters [1, 2, 3]`.
 fn write_control_value(record: &StructView, out: &mut String) {
     let inside = |message: &MessageSpec| StructView::nested(record.events(), record.pdu(), message.id);
     if let Some(change) = inside(&LEADER_CHANGE_MESSAGE) {
         const VOTERS: u16 = LEADER_CHANGE_MESSAGE.ord("Voters");
         const VOTER_ID: u16 = LEADER_CHANGE_MESSAGE.ord("Voters.Voter.VoterId");
-        phrases::number("leader", change.int(LEADER_CHANGE_MESSAGE.ord("LeaderId")), out);
-        voters(change.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
+        phrases::write_number("leader", change.int(LEADER_CHANGE_MESSAGE.ord("LeaderId")), out);
+        write_voters(change.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
     } else if let Some(header) = inside(&SNAPSHOT_HEADER_RECORD) {
         let _ = write!(
             out,
@@ -326,7 +333,7 @@ fn write_control_value(record: &StructView, out: &mut String) {
                 .unwrap_or(-1)
         );
     } else if let Some(version) = inside(&KRAFT_VERSION_RECORD) {
-        phrases::number(
+        phrases::write_number(
             "kraft.version",
             version.int(KRAFT_VERSION_RECORD.ord("KRaftVersion")),
             out,
@@ -334,9 +341,9 @@ fn write_control_value(record: &StructView, out: &mut String) {
     } else if let Some(set) = inside(&VOTERS_RECORD) {
         const VOTERS: u16 = VOTERS_RECORD.ord("Voters");
         const VOTER_ID: u16 = VOTERS_RECORD.ord("Voters.Voter.VoterId");
-        voters(set.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
+        write_voters(set.structs(VOTERS).filter_map(|voter| voter.int(VOTER_ID)), out);
     } else if let Some(marker) = inside(&END_TXN_MARKER) {
-        phrases::number(
+        phrases::write_number(
             "coordinator epoch",
             marker.int(END_TXN_MARKER.ord("CoordinatorEpoch")),
             out,
@@ -344,18 +351,20 @@ fn write_control_value(record: &StructView, out: &mut String) {
     }
 }
 
-fn voters(ids: impl Iterator<Item = i64>, out: &mut String) {
+fn write_voters(ids: impl Iterator<Item = i64>, out: &mut String) {
     out.push_str(", voters [");
-    phrases::list(ids, out);
+    phrases::write_list(ids, out);
     out.push(']');
 }
 
-/// `RegisterBrokerRecord: broker 3, epoch 6001, incarnation ...`.
-fn metadata_record(metadata: &StructView, state: &State, out: &mut String) {
+/// Writes `RegisterBrokerRecord: broker 3, epoch 6001, incarnation ...`.
+fn write_metadata_record(metadata: &StructView, state: &State, out: &mut String) {
     const TYPE: u16 = METADATA_RECORDS.ord("MetadataRecord.Type");
     const VERSION: u16 = METADATA_RECORDS.ord("MetadataRecord.Version");
+
     let Some(kind) = metadata.int(TYPE) else {
-        return out.push_str("Metadata Record");
+        out.push_str("Metadata Record");
+        return;
     };
     let message = i16::try_from(kind).ok().and_then(schema::metadata_record);
     let Some(message) = message else {
@@ -367,109 +376,111 @@ fn metadata_record(metadata: &StructView, state: &State, out: &mut String) {
         let _ = write!(out, " of unknown version {}", metadata.int(VERSION).unwrap_or(-1));
         return;
     };
-    let before = out.len();
+    
+    let original_length = out.len();
     out.push_str(": ");
-    let empty = out.len();
-    RecordSummary { view, state, out }.record(message);
-    // Summaries start with a comma, which is not needed here.
-    if out[empty..].starts_with(", ") {
-        out.replace_range(empty..empty + 2, "");
+    let start = out.len();
+    MetadataRecordWriter { view, state, out }.write(message);
+    // Most parts start with a comma, which is not needed after the colon.
+    if out[start..].starts_with(", ") {
+        out.replace_range(start..start + 2, "");
     }
-    if out.len() == empty {
-        out.truncate(before);
+    if out.len() == start {
+        out.truncate(original_length);
     }
 }
 
 /// Writes the summary of a metadata record.
-struct RecordSummary<'v, 'o> {
+struct MetadataRecordWriter<'v, 'o> {
     view: StructView<'v>,
     state: &'o State,
     out: &'o mut String,
 }
 
-impl RecordSummary<'_, '_> {
-    fn record(&mut self, message: &'static MessageSpec) {
+impl MetadataRecordWriter<'_, '_> {
+    fn write(&mut self, message: &'static MessageSpec) {
         match message.id {
-            id if id == REGISTER_BROKER_RECORD.id => self.register_broker(),
-            id if id == REGISTER_CONTROLLER_RECORD.id => self.register_controller(),
+            id if id == REGISTER_BROKER_RECORD.id => self.write_register_broker(),
+            id if id == REGISTER_CONTROLLER_RECORD.id => self.write_register_controller(),
             id if id == UNREGISTER_CONTROLLER_RECORD.id => {
-                self.number("controller", UNREGISTER_CONTROLLER_RECORD.ord("ControllerId"));
+                self.write_number("controller", UNREGISTER_CONTROLLER_RECORD.ord("ControllerId"));
             }
             id if id == UNREGISTER_BROKER_RECORD.id => {
-                self.number("broker", UNREGISTER_BROKER_RECORD.ord("BrokerId"));
-                self.number("epoch", UNREGISTER_BROKER_RECORD.ord("BrokerEpoch"));
+                self.write_number("broker", UNREGISTER_BROKER_RECORD.ord("BrokerId"));
+                self.write_number("epoch", UNREGISTER_BROKER_RECORD.ord("BrokerEpoch"));
             }
             id if id == FENCE_BROKER_RECORD.id => {
-                self.number("broker", FENCE_BROKER_RECORD.ord("Id"));
-                self.number("epoch", FENCE_BROKER_RECORD.ord("Epoch"));
+                self.write_number("broker", FENCE_BROKER_RECORD.ord("Id"));
+                self.write_number("epoch", FENCE_BROKER_RECORD.ord("Epoch"));
             }
             id if id == UNFENCE_BROKER_RECORD.id => {
-                self.number("broker", UNFENCE_BROKER_RECORD.ord("Id"));
-                self.number("epoch", UNFENCE_BROKER_RECORD.ord("Epoch"));
+                self.write_number("broker", UNFENCE_BROKER_RECORD.ord("Id"));
+                self.write_number("epoch", UNFENCE_BROKER_RECORD.ord("Epoch"));
             }
-            id if id == BROKER_REGISTRATION_CHANGE_RECORD.id => self.registration_change(),
-            id if id == FEATURE_LEVEL_RECORD.id => self.level(),
+            id if id == BROKER_REGISTRATION_CHANGE_RECORD.id => self.write_registration_change(),
+            id if id == FEATURE_LEVEL_RECORD.id => self.write_feature_level(),
             id if id == TOPIC_RECORD.id => {
-                self.text("", TOPIC_RECORD.ord("Name"));
-                self.uuid("id", TOPIC_RECORD.ord("TopicId"));
+                self.write_string("", TOPIC_RECORD.ord("Name"));
+                self.write_uuid("id", TOPIC_RECORD.ord("TopicId"));
             }
             id if id == REMOVE_TOPIC_RECORD.id => {
                 self.out.push_str(", ");
-                self.topic(REMOVE_TOPIC_RECORD.ord("TopicId"));
+                self.write_topic(REMOVE_TOPIC_RECORD.ord("TopicId"));
             }
-            id if id == CLEAR_ELR_RECORD.id => self.text("", CLEAR_ELR_RECORD.ord("TopicName")),
-            id if id == PARTITION_RECORD.id => self.partition(),
-            id if id == PARTITION_CHANGE_RECORD.id => self.partition_change(),
-            _ => self.other(message),
+            id if id == CLEAR_ELR_RECORD.id => self.write_string("", CLEAR_ELR_RECORD.ord("TopicName")),
+            id if id == PARTITION_RECORD.id => self.write_partition(),
+            id if id == PARTITION_CHANGE_RECORD.id => self.write_partition_change(),
+            _ => self.write_other(message),
         }
     }
 
-    fn other(&mut self, message: &'static MessageSpec) {
+    /// Writes the records that are not about nodes, features, topics or partitions.
+    fn write_other(&mut self, message: &'static MessageSpec) {
         match message.id {
-            id if id == CONFIG_RECORD.id => self.config(),
-            id if id == CLIENT_QUOTA_RECORD.id => self.quota(),
+            id if id == CONFIG_RECORD.id => self.write_config(),
+            id if id == CLIENT_QUOTA_RECORD.id => self.write_quota(),
             id if id == PRODUCER_IDS_RECORD.id => {
-                self.number("broker", PRODUCER_IDS_RECORD.ord("BrokerId"));
-                self.number("epoch", PRODUCER_IDS_RECORD.ord("BrokerEpoch"));
-                self.number("next producer id", PRODUCER_IDS_RECORD.ord("NextProducerId"));
+                self.write_number("broker", PRODUCER_IDS_RECORD.ord("BrokerId"));
+                self.write_number("epoch", PRODUCER_IDS_RECORD.ord("BrokerEpoch"));
+                self.write_number("next producer id", PRODUCER_IDS_RECORD.ord("NextProducerId"));
             }
-            id if id == ACCESS_CONTROL_ENTRY_RECORD.id => self.entry(&ACCESS_CONTROL_ENTRY_RECORD),
-            id if id == ACCESS_CONTROL_RECORD.id => self.entry(&ACCESS_CONTROL_RECORD),
+            id if id == ACCESS_CONTROL_ENTRY_RECORD.id => self.write_acl(&ACCESS_CONTROL_ENTRY_RECORD),
+            id if id == ACCESS_CONTROL_RECORD.id => self.write_acl(&ACCESS_CONTROL_RECORD),
             id if id == REMOVE_ACCESS_CONTROL_ENTRY_RECORD.id => {
-                self.uuid("id", REMOVE_ACCESS_CONTROL_ENTRY_RECORD.ord("Id"));
+                self.write_uuid("id", REMOVE_ACCESS_CONTROL_ENTRY_RECORD.ord("Id"));
             }
             id if id == USER_SCRAM_CREDENTIAL_RECORD.id => {
-                self.text("user", USER_SCRAM_CREDENTIAL_RECORD.ord("Name"));
-                self.named(USER_SCRAM_CREDENTIAL_RECORD.field_id(USER_SCRAM_CREDENTIAL_RECORD.ord("Mechanism")));
+                self.write_string("user", USER_SCRAM_CREDENTIAL_RECORD.ord("Name"));
+                self.write_enum(USER_SCRAM_CREDENTIAL_RECORD.field_id(USER_SCRAM_CREDENTIAL_RECORD.ord("Mechanism")));
             }
             id if id == REMOVE_USER_SCRAM_CREDENTIAL_RECORD.id => {
                 let mechanism = REMOVE_USER_SCRAM_CREDENTIAL_RECORD.ord("Mechanism");
-                self.text("user", REMOVE_USER_SCRAM_CREDENTIAL_RECORD.ord("Name"));
-                self.named(REMOVE_USER_SCRAM_CREDENTIAL_RECORD.field_id(mechanism));
+                self.write_string("user", REMOVE_USER_SCRAM_CREDENTIAL_RECORD.ord("Name"));
+                self.write_enum(REMOVE_USER_SCRAM_CREDENTIAL_RECORD.field_id(mechanism));
             }
             id if id == DELEGATION_TOKEN_RECORD.id => {
-                self.text("owner", DELEGATION_TOKEN_RECORD.ord("Owner"));
-                self.text("token", DELEGATION_TOKEN_RECORD.ord("TokenId"));
+                self.write_string("owner", DELEGATION_TOKEN_RECORD.ord("Owner"));
+                self.write_string("token", DELEGATION_TOKEN_RECORD.ord("TokenId"));
             }
             id if id == REMOVE_DELEGATION_TOKEN_RECORD.id => {
-                self.text("token", REMOVE_DELEGATION_TOKEN_RECORD.ord("TokenId"));
+                self.write_string("token", REMOVE_DELEGATION_TOKEN_RECORD.ord("TokenId"));
             }
-            id if id == BEGIN_TRANSACTION_RECORD.id => self.text("", BEGIN_TRANSACTION_RECORD.ord("Name")),
-            id if id == ABORT_TRANSACTION_RECORD.id => self.text("", ABORT_TRANSACTION_RECORD.ord("Reason")),
+            id if id == BEGIN_TRANSACTION_RECORD.id => self.write_string("", BEGIN_TRANSACTION_RECORD.ord("Name")),
+            id if id == ABORT_TRANSACTION_RECORD.id => self.write_string("", ABORT_TRANSACTION_RECORD.ord("Reason")),
             id if id == ZK_MIGRATION_STATE_RECORD.id => {
-                self.named(ZK_MIGRATION_STATE_RECORD.field_id(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState")));
+                self.write_enum(ZK_MIGRATION_STATE_RECORD.field_id(ZK_MIGRATION_STATE_RECORD.ord("ZkMigrationState")));
             }
             _ => generic::write_struct(message.field_id(0), &self.view, None, self.out),
         }
     }
 
-    fn register_broker(&mut self) {
+    fn write_register_broker(&mut self) {
         const RECORD: &MessageSpec = &REGISTER_BROKER_RECORD;
-        self.number("broker", const { RECORD.ord("BrokerId") });
-        self.number("epoch", const { RECORD.ord("BrokerEpoch") });
-        self.uuid("incarnation", const { RECORD.ord("IncarnationId") });
-        phrases::flag(&self.view, const { RECORD.ord("Fenced") }, "fenced", self.out);
-        phrases::flag(
+        self.write_number("broker", const { RECORD.ord("BrokerId") });
+        self.write_number("epoch", const { RECORD.ord("BrokerEpoch") });
+        self.write_uuid("incarnation", const { RECORD.ord("IncarnationId") });
+        phrases::write_flag(&self.view, const { RECORD.ord("Fenced") }, "fenced", self.out);
+        phrases::write_flag(
             &self.view,
             const { RECORD.ord("InControlledShutdown") },
             "in controlled shutdown",
@@ -477,16 +488,16 @@ impl RecordSummary<'_, '_> {
         );
     }
 
-    fn register_controller(&mut self) {
-        self.number("controller", REGISTER_CONTROLLER_RECORD.ord("ControllerId"));
-        self.uuid("incarnation", REGISTER_CONTROLLER_RECORD.ord("IncarnationId"));
+    fn write_register_controller(&mut self) {
+        self.write_number("controller", REGISTER_CONTROLLER_RECORD.ord("ControllerId"));
+        self.write_uuid("incarnation", REGISTER_CONTROLLER_RECORD.ord("IncarnationId"));
     }
 
-    /// The record contains only changes: -1 ends a state, 1 starts it.
-    fn registration_change(&mut self) {
+    /// Writes a BrokerRegistrationChangeRecord. It contains only changes: -1 ends a state, and 1 starts it.
+    fn write_registration_change(&mut self) {
         const RECORD: &MessageSpec = &BROKER_REGISTRATION_CHANGE_RECORD;
-        self.number("broker", const { RECORD.ord("BrokerId") });
-        self.number("epoch", const { RECORD.ord("BrokerEpoch") });
+        self.write_number("broker", const { RECORD.ord("BrokerId") });
+        self.write_number("epoch", const { RECORD.ord("BrokerEpoch") });
         match self.view.int(const { RECORD.ord("Fenced") }) {
             Some(1) => self.out.push_str(", fenced"),
             Some(-1) => self.out.push_str(", unfenced"),
@@ -497,56 +508,56 @@ impl RecordSummary<'_, '_> {
         }
         if let Some((count, _)) = self.view.count(const { RECORD.ord("LogDirs") }) {
             self.out.push_str(", ");
-            phrases::count(count.into(), "log directory", "log directories", self.out);
+            phrases::write_count(count.into(), "log directory", "log directories", self.out);
         }
     }
 
-    fn level(&mut self) {
+    fn write_feature_level(&mut self) {
         const NAME: u16 = FEATURE_LEVEL_RECORD.ord("Name");
         const LEVEL: u16 = FEATURE_LEVEL_RECORD.ord("FeatureLevel");
         let level = self.view.int(LEVEL);
         feature::write_range(self.view.text(NAME), level, level, self.out);
     }
 
-    /// `orders-3, leader 2 in epoch 7, replicas [2, 3], isr [2, 3]`.
-    fn partition(&mut self) {
+    /// Writes `orders-3, leader 2 in epoch 7, replicas [2, 3], isr [2, 3]`.
+    fn write_partition(&mut self) {
         const RECORD: &MessageSpec = &PARTITION_RECORD;
-        self.topic(const { RECORD.ord("TopicId") });
+        self.write_topic(const { RECORD.ord("TopicId") });
         let _ = write!(
             self.out,
             "-{}",
             self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1)
         );
         let leader = self.view.int(const { RECORD.ord("Leader") });
-        phrases::leader(leader, self.view.int(const { RECORD.ord("LeaderEpoch") }), self.out);
-        self.list("replicas", const { RECORD.ord("Replicas") });
-        self.list("isr", const { RECORD.ord("Isr") });
+        phrases::write_leader(leader, self.view.int(const { RECORD.ord("LeaderEpoch") }), self.out);
+        self.write_list("replicas", const { RECORD.ord("Replicas") });
+        self.write_list("isr", const { RECORD.ord("Isr") });
     }
 
-    /// `orders-3, leader 2, isr [2, 3]`. The record contains only changes.
-    fn partition_change(&mut self) {
+    /// Writes `orders-3, leader 2, isr [2, 3]`. The record contains only changes.
+    fn write_partition_change(&mut self) {
         const RECORD: &MessageSpec = &PARTITION_CHANGE_RECORD;
-        self.topic(const { RECORD.ord("TopicId") });
+        self.write_topic(const { RECORD.ord("TopicId") });
         let _ = write!(
             self.out,
             "-{}",
             self.view.int(const { RECORD.ord("PartitionId") }).unwrap_or(-1)
         );
-        phrases::leader(self.view.int(const { RECORD.ord("Leader") }), None, self.out);
-        self.list("isr", const { RECORD.ord("Isr") });
-        self.list("replicas", const { RECORD.ord("Replicas") });
-        self.list("removing", const { RECORD.ord("RemovingReplicas") });
-        self.list("adding", const { RECORD.ord("AddingReplicas") });
-        self.list("eligible leaders", const { RECORD.ord("EligibleLeaderReplicas") });
-        self.list("last known eligible leaders", const { RECORD.ord("LastKnownElr") });
-        self.named_after("recovery", const { RECORD.id_of("LeaderRecoveryState") });
+        phrases::write_leader(self.view.int(const { RECORD.ord("Leader") }), None, self.out);
+        self.write_list("isr", const { RECORD.ord("Isr") });
+        self.write_list("replicas", const { RECORD.ord("Replicas") });
+        self.write_list("removing", const { RECORD.ord("RemovingReplicas") });
+        self.write_list("adding", const { RECORD.ord("AddingReplicas") });
+        self.write_list("eligible leaders", const { RECORD.ord("EligibleLeaderReplicas") });
+        self.write_list("last known eligible leaders", const { RECORD.ord("LastKnownElr") });
+        self.write_labeled_enum("recovery", const { RECORD.id_of("LeaderRecoveryState") });
     }
 
-    /// `TOPIC orders, retention.ms = 1000`. Passwords are not shown. Null removes the config.
-    fn config(&mut self) {
+    /// Writes `TOPIC orders, retention.ms = 1000`. Passwords are not shown. A null value removes the config.
+    fn write_config(&mut self) {
         const RECORD: &MessageSpec = &CONFIG_RECORD;
         const VALUE: u16 = RECORD.ord("Value");
-        self.named(const { RECORD.id_of("ResourceType") });
+        self.write_enum(const { RECORD.id_of("ResourceType") });
         match self.view.text(const { RECORD.ord("ResourceName") }) {
             Some(b"") => self.out.push_str(" (default)"),
             Some(name) => {
@@ -555,7 +566,7 @@ impl RecordSummary<'_, '_> {
             }
             None => {}
         }
-        self.text("", const { RECORD.ord("Name") });
+        self.write_string("", const { RECORD.ord("Name") });
         match self.view.find(VALUE).map(|value| (value.value, value.text())) {
             Some((FieldValue::Null, _)) => self.out.push_str(" removed"),
             Some((_, Some(value))) => {
@@ -566,8 +577,8 @@ impl RecordSummary<'_, '_> {
         }
     }
 
-    /// `user alice, producer_byte_rate = 1000`.
-    fn quota(&mut self) {
+    /// Writes `user alice, producer_byte_rate = 1000`.
+    fn write_quota(&mut self) {
         const RECORD: &MessageSpec = &CLIENT_QUOTA_RECORD;
         for entity in self.view.structs(const { RECORD.ord("Entity") }).take(3) {
             self.out.push_str(", ");
@@ -583,7 +594,7 @@ impl RecordSummary<'_, '_> {
                 None => self.out.push_str("(default)"),
             }
         }
-        self.text("", const { RECORD.ord("Key") });
+        self.write_string("", const { RECORD.ord("Key") });
         match (
             self.view.boolean(const { RECORD.ord("Remove") }),
             self.view.int(const { RECORD.ord("Value") }),
@@ -596,73 +607,73 @@ impl RecordSummary<'_, '_> {
         }
     }
 
-    /// `ALLOW User:alice READ on TOPIC LITERAL orders from *`.
-    fn entry(&mut self, message: &'static MessageSpec) {
+    /// Writes `ALLOW User:alice READ on TOPIC LITERAL orders from *`.
+    fn write_acl(&mut self, message: &'static MessageSpec) {
         let ord = |name| message.top_level(name).unwrap_or(u16::MAX);
-        self.named(message.field_id(ord("PermissionType")));
-        self.spaced_text("", ord("Principal"));
-        self.spaced(message.field_id(ord("Operation")), " ");
-        self.spaced(message.field_id(ord("ResourceType")), " on ");
-        self.spaced(message.field_id(ord("PatternType")), " ");
-        self.spaced_text("", ord("ResourceName"));
-        self.spaced_text("from ", ord("Host"));
+        self.write_enum(message.field_id(ord("PermissionType")));
+        self.write_string_after_space("", ord("Principal"));
+        self.write_enum_after(message.field_id(ord("Operation")), " ");
+        self.write_enum_after(message.field_id(ord("ResourceType")), " on ");
+        self.write_enum_after(message.field_id(ord("PatternType")), " ");
+        self.write_string_after_space("", ord("ResourceName"));
+        self.write_string_after_space("from ", ord("Host"));
     }
 
-    fn number(&mut self, word: &str, ord: u16) {
-        phrases::number(word, self.view.int(ord), self.out);
+    fn write_number(&mut self, label: &str, ord: u16) {
+        phrases::write_number(label, self.view.int(ord), self.out);
     }
 
-    fn text(&mut self, word: &str, ord: u16) {
+    fn write_string(&mut self, label: &str, ord: u16) {
         let Some(text) = self.view.text(ord) else { return };
-        self.out.extend([", ", word, if word.is_empty() { "" } else { " " }]);
+        self.out.extend([", ", label, if label.is_empty() { "" } else { " " }]);
         write_short(text, self.out);
     }
 
-    fn spaced_text(&mut self, word: &str, ord: u16) {
+    fn write_string_after_space(&mut self, label: &str, ord: u16) {
         let Some(text) = self.view.text(ord) else { return };
-        self.out.extend([" ", word]);
+        self.out.extend([" ", label]);
         write_short(text, self.out);
     }
 
-    fn uuid(&mut self, word: &str, ord: u16) {
+    fn write_uuid(&mut self, label: &str, ord: u16) {
         let Some(id) = self.view.uuid(ord) else { return };
-        self.out.extend([", ", word, " "]);
+        self.out.extend([", ", label, " "]);
         self.out.push_str(&kafka_uuid(id));
     }
 
-    /// A number that has a name.
-    fn named(&mut self, id: FieldId) {
-        self.spaced(id, ", ");
+    /// Writes a comma and the name of an enumeration value, or its number if it is unknown.
+    fn write_enum(&mut self, id: FieldId) {
+        self.write_enum_after(id, ", ");
     }
 
-    fn spaced(&mut self, id: FieldId, before: &str) {
+    fn write_enum_after(&mut self, id: FieldId, separator: &str) {
         let (Some(n), Some(field)) = (self.view.int(id.ord), schema::field(id)) else {
             return;
         };
-        self.out.push_str(before);
+        self.out.push_str(separator);
         match field.names.name_of(n) {
             Some(name) => self.out.push_str(name),
             None => write_number(n, self.out),
         }
     }
 
-    fn named_after(&mut self, word: &str, id: FieldId) {
+    fn write_labeled_enum(&mut self, label: &str, id: FieldId) {
         if self.view.int(id.ord).is_some() {
-            self.out.extend([", ", word]);
-            self.spaced(id, " ");
+            self.out.extend([", ", label]);
+            self.write_enum_after(id, " ");
         }
     }
 
-    fn list(&mut self, word: &str, ord: u16) {
+    fn write_list(&mut self, label: &str, ord: u16) {
         if self.view.count(ord).is_some() {
-            self.out.extend([", ", word, " ["]);
-            phrases::numbers(&self.view, ord, self.out);
+            self.out.extend([", ", label, " ["]);
+            phrases::write_numbers(&self.view, ord, self.out);
             self.out.push(']');
         }
     }
 
-    /// The name of a topic, or its id if the capture does not contain the name.
-    fn topic(&mut self, ord: u16) {
+    /// Writes the name of a topic, or its id if the capture has not revealed the name.
+    fn write_topic(&mut self, ord: u16) {
         let Some(id) = self.view.uuid(ord) else { return };
         match self.state.names.topic_name(id) {
             Some((name, _)) => write_short(&self.state.names.bytes(name), self.out),

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::write_error;
+use super::errors::write_error;
 use crate::bytes::tape::StructView;
 use crate::bytes::text::write_text;
 use crate::decode::sasl::{TokenInfo, token_info};
@@ -12,42 +12,43 @@ use crate::schema::messages::{
 };
 
 /// The maximum number of mechanisms that are listed.
-const MOST: usize = 8;
+const MAX_MECHANISMS: usize = 8;
 
-/// `, mechanism SCRAM-SHA-512`.
-pub(crate) fn handshake(request: &StructView, out: &mut String) {
+/// Summarizes a SaslHandshake request: `, mechanism SCRAM-SHA-512`.
+pub(crate) fn handshake_request(request: &StructView, out: &mut String) {
     if let Some(mechanism) = request.text(SASL_HANDSHAKE_REQUEST.ord("Mechanism")) {
         out.push_str(", mechanism ");
         write_text(mechanism, out);
     }
 }
 
-/// `, UNSUPPORTED_SASL_MECHANISM (33), server has PLAIN, SCRAM-SHA-512`.
-pub(crate) fn enabled(response: &StructView, out: &mut String) {
+/// Summarizes a SaslHandshake response: `, UNSUPPORTED_SASL_MECHANISM (33), server has PLAIN, SCRAM-SHA-512`.
+pub(crate) fn handshake_response(response: &StructView, out: &mut String) {
     if !write_error(response.int(SASL_HANDSHAKE_RESPONSE.ord("ErrorCode")), out) {
         return;
     }
-    let mut before = ", server has ";
-    for mechanism in response.values(SASL_HANDSHAKE_RESPONSE.ord("Mechanisms")).take(MOST) {
-        out.push_str(before);
+    let mut separator = ", server has ";
+    for mechanism in response.values(SASL_HANDSHAKE_RESPONSE.ord("Mechanisms")).take(MAX_MECHANISMS) {
+        out.push_str(separator);
         write_text(mechanism.text().unwrap_or_default(), out);
-        before = ", ";
+        separator = ", ";
     }
 }
 
-/// `, user alice`.
-pub(crate) fn request(request: &StructView, out: &mut String) {
+/// Summarizes a SaslAuthenticate request: `, user alice`.
+pub(crate) fn authenticate_request(request: &StructView, out: &mut String) {
     if let Some(token) = request.find(REQUEST.ord("AuthBytes")) {
         write_token_claims(token.bytes_even_if_hidden(), out);
     }
 }
 
-/// `, SASL_AUTHENTICATION_FAILED (58): Authentication failed: Invalid username or password`.
-pub(crate) fn response(response: &StructView, out: &mut String) {
-    let is_refused = write_error(response.int(RESPONSE.ord("ErrorCode")), out);
+/// Summarizes a SaslAuthenticate response: `, SASL_AUTHENTICATION_FAILED (58): Authentication failed: Invalid username
+/// or password`.
+pub(crate) fn authenticate_response(response: &StructView, out: &mut String) {
+    let failed = write_error(response.int(RESPONSE.ord("ErrorCode")), out);
     if let Some(text) = response
         .text(RESPONSE.ord("ErrorMessage"))
-        .filter(|text| is_refused && !text.is_empty())
+        .filter(|text| failed && !text.is_empty())
     {
         out.push_str(": ");
         write_text(text, out);
@@ -60,13 +61,13 @@ pub(crate) fn response(response: &StructView, out: &mut String) {
     }
 }
 
-/// Writes the visible content of a SASL token.
+/// Writes the user name or the error in a SASL token. Secrets are never written.
 pub(crate) fn write_token_claims(token: &[u8], out: &mut String) {
-    let (word, said) = match token_info(token) {
+    let (prefix, text) = match token_info(token) {
         Some(TokenInfo::User(name)) => (", user ", name),
         Some(TokenInfo::Error(error)) => (", error ", error),
         None => return,
     };
-    out.push_str(word);
-    write_text(said, out);
+    out.push_str(prefix);
+    write_text(text, out);
 }

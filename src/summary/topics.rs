@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use super::generic::write_errors;
+use super::errors::{write_error, write_errors};
 use super::partitions::{PartitionFields, write_topics};
-use super::{endpoint, phrases, write_error};
+use super::{endpoint, phrases};
 use crate::bytes::tape::{FieldValue, StructView, TapeEvent};
 use crate::bytes::text::{kafka_uuid, write_number};
 use crate::schema;
@@ -12,11 +12,11 @@ use crate::schema::messages::*;
 use crate::schema::values::{ACKS, ValueNames};
 use crate::state::State;
 
-/// In all messages with topic ids, the first one is among this many events.
-const BEFORE_FIRST_ID: usize = 64;
+/// In every message with topic ids, the first id is among this many tape events.
+const MAX_EVENTS_BEFORE_TOPIC_ID: usize = 64;
 
-/// Replaces the id of the first topic by the name of the topic in the summary of a message, which begins at `start`. The capture must
-/// contain the name. Newer versions of Fetch and Produce send only ids.
+/// Replaces the first topic id in a message summary with the topic's name, if the capture has revealed it. Newer
+/// versions of Fetch and Produce contain only ids. The summary starts at byte `start` of `out`.
 pub(crate) fn replace_topic_id_with_name(
     events: &[TapeEvent],
     pdu: &[u8],
@@ -27,7 +27,7 @@ pub(crate) fn replace_topic_id_with_name(
     if !state.names.has_topic_names() {
         return;
     }
-    let Some(id) = first_id(events, pdu) else { return };
+    let Some(id) = first_topic_id(events, pdu) else { return };
     let Some((name, _)) = state.names.topic_name(id) else {
         return;
     };
@@ -39,75 +39,71 @@ pub(crate) fn replace_topic_id_with_name(
     out.replace_range(at..at + id.len(), &shown);
 }
 
-fn first_id(events: &[TapeEvent], pdu: &[u8]) -> Option<[u8; 16]> {
-    events.iter().take(BEFORE_FIRST_ID).find_map(|event| match *event {
-        TapeEvent::Leaf {
-            field,
-            at,
-            value: FieldValue::Uuid,
-            ..
-        } => {
-            let names = schema::field(field)?.names;
-            pdu.get(at as usize..)?
-                .first_chunk()
-                .copied()
-                .filter(|_| names == ValueNames::TopicIds)
+fn first_topic_id(events: &[TapeEvent], pdu: &[u8]) -> Option<[u8; 16]> {
+    events.iter().take(MAX_EVENTS_BEFORE_TOPIC_ID).find_map(|event| {
+        let TapeEvent::Leaf { field, at, value: FieldValue::Uuid, .. } = *event else {
+            return None;
+        };
+        if schema::field(field)?.names != ValueNames::TopicIds {
+            return None;
         }
-        _ => None,
+        pdu.get(at as usize..)?.first_chunk().copied()
     })
 }
 
-/// `, orders (3 partitions, replication 2) and 2 more topics, validate only`.
+/// Summarizes a CreateTopics request: `, orders (3 partitions, replication 2) and 2 more topics, validate only`.
 pub(crate) fn create_request(request: &StructView, out: &mut String) {
     const TOPICS: u16 = CREATE_TOPICS_REQUEST.ord("Topics");
-    const DRY: u16 = CREATE_TOPICS_REQUEST.ord("validateOnly");
+    const VALIDATE_ONLY: u16 = CREATE_TOPICS_REQUEST.ord("validateOnly");
+
     let Some(first) = request.structs(TOPICS).next() else {
         return;
     };
     out.push_str(", ");
-    wanted(&first, out);
-    phrases::and_more(
-        request.count(TOPICS).map_or(0, |(n, _)| n.into()),
+    topic_to_create(&first, out);
+    phrases::write_and_more(phrases::array_length(request, TOPICS),
         "topic",
         "topics",
         out,
     );
-    phrases::flag(request, DRY, "validate only", out);
+    phrases::write_flag(request, VALIDATE_ONLY, "validate only", out);
 }
 
-/// `orders (3 partitions, replication 2)`: a topic in the request.
-pub(crate) fn wanted(topic: &StructView, out: &mut String) {
+/// Labels a topic in a CreateTopics request: `orders (3 partitions, replication 2)`.
+pub(crate) fn topic_to_create(topic: &StructView, out: &mut String) {
     const NAME: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.Name");
     const PARTITIONS: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.NumPartitions");
     const REPLICATION: u16 = CREATE_TOPICS_REQUEST.ord("Topics.Topic.ReplicationFactor");
-    write_created([NAME, PARTITIONS, REPLICATION], topic, out);
+
+    write_topic_settings([NAME, PARTITIONS, REPLICATION], topic, out);
 }
 
-/// `orders (3 partitions, replication 2)`: a created topic, or its error.
+/// Labels a topic in a CreateTopics response, including its error: `orders (3 partitions, replication 2)`.
 pub(crate) fn created_topic(topic: &StructView, out: &mut String) {
     const NAME: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name");
     const PARTITIONS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.NumPartitions");
     const REPLICATION: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.ReplicationFactor");
     const ERROR: u16 = CREATE_TOPICS_RESPONSE.ord("Topics.Topic.ErrorCode");
-    write_created([NAME, PARTITIONS, REPLICATION], topic, out);
+
+    write_topic_settings([NAME, PARTITIONS, REPLICATION], topic, out);
     write_error(topic.int(ERROR), out);
 }
 
-fn write_created([name, partitions, replication]: [u16; 3], topic: &StructView, out: &mut String) {
+fn write_topic_settings([name, partitions, replication]: [u16; 3], topic: &StructView, out: &mut String) {
     phrases::write_short(topic.text(name).unwrap_or_default(), out);
     // -1 means that the broker uses its default.
     let Some(partitions) = topic.int(partitions).filter(|n| *n > 0) else {
         return;
     };
     out.push_str(" (");
-    phrases::count(partitions as u64, "partition", "partitions", out);
+    phrases::write_count(partitions as u64, "partition", "partitions", out);
     if let Some(replication) = topic.int(replication).filter(|n| *n > 0) {
         let _ = write!(out, ", replication {replication}");
     }
     out.push(')');
 }
 
-/// `, orders and 2 more topics`, after the first error.
+/// Summarizes a CreateTopics response: `, orders and 2 more topics`, after the first error.
 pub(crate) fn create_response(response: &StructView, out: &mut String) {
     const TOPICS: u16 = CREATE_TOPICS_RESPONSE.ord("Topics");
     const NAMES: [u16; 1] = [CREATE_TOPICS_RESPONSE.ord("Topics.Topic.Name")];
@@ -115,23 +111,24 @@ pub(crate) fn create_response(response: &StructView, out: &mut String) {
     write_topics(response, TOPICS, &NAMES, out);
 }
 
-/// `, orders and 2 more topics`.
+/// Summarizes a DeleteTopics request: `, orders and 2 more topics`.
 pub(crate) fn delete_request(request: &StructView, out: &mut String) {
     const TOPICS: u16 = DELETE_TOPICS_REQUEST.ord("Topics");
     const NAMES: [u16; 2] = [
         DELETE_TOPICS_REQUEST.ord("Topics.Topic.Name"),
         DELETE_TOPICS_REQUEST.ord("Topics.Topic.TopicId"),
     ];
-    const OLD: u16 = DELETE_TOPICS_REQUEST.ord("TopicNames");
+    const TOPIC_NAMES: u16 = DELETE_TOPICS_REQUEST.ord("TopicNames");
+
     write_topics(request, TOPICS, &NAMES, out);
-    if let Some(first) = request.values(OLD).next().and_then(|found| found.text()) {
+    if let Some(first) = request.values(TOPIC_NAMES).next().and_then(|found| found.text()) {
         out.push_str(", ");
         phrases::write_short(first, out);
-        phrases::and_more(request.count(OLD).map_or(0, |(n, _)| n.into()), "topic", "topics", out);
+        phrases::write_and_more(phrases::array_length(request, TOPIC_NAMES), "topic", "topics", out);
     }
 }
 
-/// `, orders and 2 more topics`, after the first error.
+/// Summarizes a DeleteTopics response: `, orders and 2 more topics`, after the first error.
 pub(crate) fn delete_response(response: &StructView, out: &mut String) {
     const TOPICS: u16 = DELETE_TOPICS_RESPONSE.ord("Responses");
     const NAMES: [u16; 2] = [
@@ -142,16 +139,17 @@ pub(crate) fn delete_response(response: &StructView, out: &mut String) {
     write_topics(response, TOPICS, &NAMES, out);
 }
 
-/// `, all topics`, `, no topics`, `, orders and 2 more topics`.
+/// Summarizes a Metadata request: `, all topics`, `, no topics`, `, orders and 2 more topics`.
 pub(crate) fn metadata_request(request: &StructView, out: &mut String) {
     const TOPICS: u16 = METADATA_REQUEST.ord("Topics");
     const NAMES: [u16; 2] = [
         METADATA_REQUEST.ord("Topics.Topic.Name"),
         METADATA_REQUEST.ord("Topics.Topic.TopicId"),
     ];
-    const CREATION: u16 = METADATA_REQUEST.ord("AllowAutoTopicCreation");
+    const AUTO_CREATE: u16 = METADATA_REQUEST.ord("AllowAutoTopicCreation");
+
     match request.count(TOPICS) {
-        Some((0, _)) if request.boolean(CREATION).is_none() => out.push_str(", no topics or all"),
+        Some((0, _)) if request.boolean(AUTO_CREATE).is_none() => out.push_str(", no topics or all"),
         Some((0, _)) => out.push_str(", no topics"),
         Some(_) => write_topics(request, TOPICS, &NAMES, out),
         None if request.find(TOPICS).is_some() => out.push_str(", all topics"),
@@ -159,8 +157,9 @@ pub(crate) fn metadata_request(request: &StructView, out: &mut String) {
     }
 }
 
-/// `, orders and 4 more topics, brokers 1 (kafka-1:9092), 2 (kafka-2:9092)`, after the first error. Clients connect to these addresses.
-/// The controller is left out: in KRaft mode, brokers name any broker.
+/// Summarizes a Metadata response, after the first error: `, orders and 4 more topics, brokers 1 (kafka-1:9092), 2
+/// (kafka-2:9092)`. Clients connect to these addresses. The controller id is omitted, because in KRaft mode it names an
+/// arbitrary broker.
 pub(crate) fn metadata_response(response: &StructView, out: &mut String) {
     const BROKERS: u16 = METADATA_RESPONSE.ord("Brokers");
     const TOPICS: u16 = METADATA_RESPONSE.ord("Topics");
@@ -182,25 +181,27 @@ pub(crate) fn metadata_response(response: &StructView, out: &mut String) {
     write_brokers(response.structs(BROKERS), out);
 }
 
-/// `1 (kafka-1:9092), 2 (kafka-2:9092)`.
+/// Writes the first brokers of a Metadata response: `1 (kafka-1:9092), 2 (kafka-2:9092)`.
 fn write_brokers<'a>(brokers: impl Iterator<Item = StructView<'a>>, out: &mut String) {
     const ID: u16 = METADATA_RESPONSE.ord("Brokers.Broker.NodeId");
     const HOST: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Host");
     const PORT: u16 = METADATA_RESPONSE.ord("Brokers.Broker.Port");
-    const MOST: usize = 3;
-    for (i, broker) in brokers.enumerate().take(MOST + 1) {
+    const MAX_BROKERS: usize = 3;
+
+    for (i, broker) in brokers.enumerate().take(MAX_BROKERS + 1) {
         if i > 0 {
             out.push_str(", ");
         }
-        if i == MOST {
-            return out.push_str("...");
+        if i == MAX_BROKERS {
+            out.push_str("...");
+            return;
         }
         let host = broker.text(HOST).unwrap_or_default();
         endpoint::write_node(broker.int(ID), host, broker.int(PORT).unwrap_or(-1), out);
     }
 }
 
-const PRODUCED: PartitionFields = PartitionFields {
+const PRODUCE_REQUEST_PARTITIONS: PartitionFields = PartitionFields {
     topics: PRODUCE_REQUEST.ord("TopicData"),
     names: &[
         PRODUCE_REQUEST.ord("TopicData.TopicProduceData.Name"),
@@ -210,24 +211,25 @@ const PRODUCED: PartitionFields = PartitionFields {
     index: PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Index"),
 };
 
-/// `, orders-3 and 2 more partitions, 1234 bytes, acks all`.
+/// Summarizes a Produce request: `, orders-3 and 2 more partitions, 1234 bytes, acks all`.
 pub(crate) fn produce_request(request: &StructView, out: &mut String) {
     const TRANSACTION: u16 = PRODUCE_REQUEST.ord("TransactionalId");
-    const ACKNOWLEDGED: u16 = PRODUCE_REQUEST.ord("Acks");
+    const ACKS_FIELD: u16 = PRODUCE_REQUEST.ord("Acks");
     const RECORDS: u16 = PRODUCE_REQUEST.ord("TopicData.TopicProduceData.PartitionData.PartitionProduceData.Records");
+
     if let Some(transaction) = request.text(TRANSACTION).filter(|name| !name.is_empty()) {
         out.push_str(", transaction ");
         phrases::write_short(transaction, out);
     }
-    if PRODUCED.write_first(request, out).is_some() {
-        PRODUCED.write_more(request, out);
+    if PRODUCE_REQUEST_PARTITIONS.write_first(request, out).is_some() {
+        PRODUCE_REQUEST_PARTITIONS.write_more(request, out);
         let partitions = request
-            .structs(PRODUCED.topics)
-            .flat_map(|topic| topic.structs(PRODUCED.partitions));
-        let bytes: u64 = partitions.map(|partition| phrases::length(&partition, RECORDS)).sum();
+            .structs(PRODUCE_REQUEST_PARTITIONS.topics)
+            .flat_map(|topic| topic.structs(PRODUCE_REQUEST_PARTITIONS.partitions));
+        let bytes: u64 = partitions.map(|partition| phrases::bytes_length(&partition, RECORDS)).sum();
         let _ = write!(out, ", {bytes} bytes");
     }
-    if let Some(acks) = request.int(ACKNOWLEDGED) {
+    if let Some(acks) = request.int(ACKS_FIELD) {
         out.push_str(", acks ");
         match ValueNames::Enumeration(ACKS).name_of(acks) {
             Some(name) => out.push_str(name),
@@ -236,7 +238,7 @@ pub(crate) fn produce_request(request: &StructView, out: &mut String) {
     }
 }
 
-const STORED: PartitionFields = PartitionFields {
+const PRODUCE_RESPONSE_PARTITIONS: PartitionFields = PartitionFields {
     topics: PRODUCE_RESPONSE.ord("Responses"),
     names: &[
         PRODUCE_RESPONSE.ord("Responses.Response.Name"),
@@ -246,7 +248,7 @@ const STORED: PartitionFields = PartitionFields {
     index: PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.Index"),
 };
 
-/// `, orders-3 at 17 and 2 more partitions`, or the first error.
+/// Summarizes a Produce response: `, orders-3 at 17 and 2 more partitions`, or the first error.
 pub(crate) fn produce_response(response: &StructView, out: &mut String) {
     const OFFSET: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.BaseOffset");
     const LEADER: u16 = PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader");
@@ -254,18 +256,17 @@ pub(crate) fn produce_response(response: &StructView, out: &mut String) {
         PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderId");
     const EPOCH: u16 =
         PRODUCE_RESPONSE.ord("Responses.Response.PartitionResponses.PartitionResponse.CurrentLeader.LeaderEpoch");
+
     let failed = write_errors(&PRODUCE_RESPONSE, response, out);
-    if failed && STORED.count(response) != 1 {
+    if failed && PRODUCE_RESPONSE_PARTITIONS.count(response) != 1 {
         return;
     }
-    let Some(first) = STORED.write_first(response, out) else {
+    let Some(first) = PRODUCE_RESPONSE_PARTITIONS.write_first(response, out) else {
         return;
     };
-    if let (false, Some(offset)) = (failed, first.int(OFFSET)) {
-        let _ = write!(out, " at {offset}");
-    }
+    if !failed { if let Some(offset) = first.int(OFFSET) { let _ = write!(out, " at {offset}"); } }
     if let Some(leader) = first.nested_struct(LEADER) {
-        phrases::leader(leader.int(ID), leader.int(EPOCH), out);
+        phrases::write_leader(leader.int(ID), leader.int(EPOCH), out);
     }
-    STORED.write_more(response, out);
+    PRODUCE_RESPONSE_PARTITIONS.write_more(response, out);
 }

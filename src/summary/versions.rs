@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use super::{feature, write_error};
+use super::errors::write_error;
+use super::{feature};
 use crate::bytes::tape::StructView;
 use crate::bytes::text::write_text;
 use crate::schema::messages::{API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE};
@@ -11,10 +12,11 @@ use crate::schema::values::ValueNames;
 /// The maximum number of finalized features that are searched.
 const MAX_FEATURES: usize = 64;
 
-/// `, apache-kafka-java 4.4.0`.
+/// Summarizes an ApiVersions request: `, apache-kafka-java 4.4.0`.
 pub(crate) fn request(request: &StructView, out: &mut String) {
     const NAME: u16 = REQUEST.ord("ClientSoftwareName");
     const VERSION: u16 = REQUEST.ord("ClientSoftwareVersion");
+
     if let (Some(name), Some(version)) = (request.text(NAME), request.text(VERSION)) {
         out.push_str(", ");
         write_text(name, out);
@@ -23,11 +25,12 @@ pub(crate) fn request(request: &StructView, out: &mut String) {
     }
 }
 
-/// `BrokerRegistration v0-v4`.
-pub(crate) fn api(api: &StructView, out: &mut String) {
+/// Labels an API in an ApiVersions response: `BrokerRegistration v0-v4`.
+pub(crate) fn supported_api(api: &StructView, out: &mut String) {
     const KEY: u16 = RESPONSE.ord("ApiKeys.SupportedApi.ApiKey");
     const MIN: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MinVersion");
     const MAX: u16 = RESPONSE.ord("ApiKeys.SupportedApi.MaxVersion");
+
     if let (Some(key), Some(min), Some(max)) = (api.int(KEY), api.int(MIN), api.int(MAX)) {
         let _ = match ValueNames::ApiKeys.name_of(key) {
             Some(name) => write!(out, "{name} v{min}-v{max}"),
@@ -36,27 +39,31 @@ pub(crate) fn api(api: &StructView, out: &mut String) {
     }
 }
 
-/// `group.version 0-1`.
-pub(crate) fn supported(supported: &StructView, out: &mut String) {
+/// Labels a supported feature: `group.version 0-1`.
+pub(crate) fn supported_feature(supported: &StructView, out: &mut String) {
     const NAME: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.Name");
     const MIN: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MinVersion");
     const MAX: u16 = RESPONSE.ord("SupportedFeatures.SupportedFeature.MaxVersion");
+
     feature::write_range(supported.text(NAME), supported.int(MIN), supported.int(MAX), out);
 }
 
-/// `metadata.version 21 (3.9-IV0)`.
-pub(crate) fn finalized(finalized: &StructView, out: &mut String) {
+/// Labels a finalized feature: `metadata.version 21 (3.9-IV0)`.
+pub(crate) fn finalized_feature(finalized: &StructView, out: &mut String) {
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
     const MAX: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MaxVersionLevel");
     const MIN: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.MinVersionLevel");
+
     feature::write_range(finalized.text(NAME), finalized.int(MIN), finalized.int(MAX), out);
 }
 
-/// `, metadata.version 21 (3.9-IV0)`: the finalized metadata.version. It decides which brokers may register.
+/// Summarizes an ApiVersions response with the finalized `metadata.version`, which decides which brokers may register:
+/// `, metadata.version 21 (3.9-IV0)`.
 pub(crate) fn response(response: &StructView, out: &mut String) {
     const ERROR_CODE: u16 = RESPONSE.ord("ErrorCode");
     const FINALIZED: u16 = RESPONSE.ord("FinalizedFeatures");
     const NAME: u16 = RESPONSE.ord("FinalizedFeatures.FinalizedFeature.Name");
+
     if write_error(response.int(ERROR_CODE), out) {
         return;
     }
@@ -64,6 +71,6 @@ pub(crate) fn response(response: &StructView, out: &mut String) {
     if let Some(feature) = features.find(|feature| feature.text(NAME) == Some(crate::schema::feature::METADATA_VERSION))
     {
         out.push_str(", ");
-        finalized(&feature, out);
+        finalized_feature(&feature, out);
     }
 }
