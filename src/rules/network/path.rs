@@ -80,7 +80,7 @@ fn only_small(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let tcp = case.after(TcpEvent::Closed)?;
     let is_cut = || {
         let server = case.side.other() as usize;
-        let (size, received) = connection.flows[server].partial_pdu_progress(tcp.sent[server]?)?;
+        let PduProgress { size, sent: received } = connection.flows[server].partial_pdu_progress(tcp.sent[server]?)?;
         let has_waited = case.at.time - case.pending_request()?.sent_at >= LOSS_TIMEOUT;
         Some(
             tcp.sender == case.side

@@ -139,8 +139,8 @@ fn limit(traffic: &SegmentStats, bytes: i64, job: ConnectionRole) -> Option<(Sen
         ConnectionRole::Consumer => ("`receive.buffer.bytes`", "socket.send.buffer.bytes of the broker"),
         _ => ("socket.receive.buffer.bytes of the broker", "`send.buffer.bytes`"),
     };
-    let window = i64::from(traffic.max_window.0);
-    let scale = traffic.max_window.1;
+    let window = i64::from(traffic.max_window.unscaled);
+    let scale = traffic.max_window.scale;
     let has_pauses = traffic.ack_wait_time * 3 >= traffic.transfer_time;
     Some(match scale {
         WindowScale::Off if bytes > 40_000 => (
