@@ -10,6 +10,7 @@ use kraft::internals::bytes::tape::{Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::{SenderRole, Side, is_kafka_connection};
+use kraft::internals::net::tcp::SeqRange;
 
 use super::sound::{show, sound};
 use super::told::told;
@@ -137,7 +138,10 @@ impl Capture {
         if captured.is_empty() {
             return;
         }
-        let sequence = (flags & NO_SEQUENCE == 0).then_some((flow.since, flow.next_seq));
+        let sequence = (flags & NO_SEQUENCE == 0).then_some(SeqRange {
+            start: flow.since,
+            end: flow.next_seq,
+        });
         let length = captured.len() as u32 + missing;
         let segment = Segment {
             captured: &captured,

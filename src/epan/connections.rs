@@ -9,7 +9,7 @@ use crate::analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_ka
 use crate::bytes::pdu::{ConnectionId, FrameRef};
 use crate::bytes::time::Timestamp;
 use crate::net::route::Route;
-use crate::net::tcp::{SeqAnalysis, SequenceNumbers, TcpFrame, TcpValues, lost_segment_size};
+use crate::net::tcp::{SeqAnalysis, SeqRange, SequenceNumbers, TcpFrame, TcpValues, lost_segment_size};
 use crate::net::tcp_timing::{TcpHeader, WindowScale};
 use crate::net::tls::starts_with_record;
 
@@ -60,7 +60,7 @@ extern "C" fn kraft_on_tcp_header(tick: *const sys::kraft_tcp_header) {
     let tick = TcpHeader {
         time: Timestamp(time_ns),
         sender: side(sender_is_b != 0),
-        seq_range: (begin != end).then_some((begin, end)),
+        seq_range: (begin != end).then_some(SeqRange { start: begin, end }),
         ack: (last_ack != 0).then_some(last_ack),
         window,
         scale: u8::try_from(scale).map_or(
@@ -269,7 +269,10 @@ impl sys::kraft_tcp_flow {
             base: (self.has_base != 0).then_some(self.base),
             next: known(self.next),
             last_ack: known(self.last_ack),
-            lost_segment_size: lost_segment_size(segments.map(|segment| (segment.seq, segment.nextseq))),
+            lost_segment_size: lost_segment_size(segments.map(|segment| SeqRange {
+                start: segment.seq,
+                end: segment.nextseq,
+            })),
         }
     }
 }

@@ -38,6 +38,7 @@ use crate::bytes::tape::{DecodeStop, Tape};
 use crate::bytes::time::{TimeDelta, Timestamp};
 use crate::decode::message::RecordsWanted;
 use crate::net::framing::Segment;
+use crate::net::tcp::SeqRange;
 
 use crate::net::recognize::Side;
 
@@ -271,7 +272,10 @@ impl sys::kraft_segment {
             // SAFETY: as the caller promises.
             captured: unsafe { bytes(self.captured, self.captured_length) },
             length: self.length,
-            sequence: (self.has_sequence != 0).then_some((self.sequence, self.next_sequence)),
+            sequence: (self.has_sequence != 0).then_some(SeqRange {
+                start: self.sequence,
+                end: self.next_sequence,
+            }),
             max_size: self.max_size,
         }
     }

@@ -54,13 +54,18 @@ impl Certificate {
 
         let extensions = fields.find(|field| field.tag == tag::EXTENSIONS);
         let names = extensions.and_then(|extensions| parse_alt_names(extensions.content));
-        Some(Certificate { validity: not_before..not_after, names: names.unwrap_or_default() })
+        Some(Certificate {
+            validity: not_before..not_after,
+            names: names.unwrap_or_default(),
+        })
     }
 
     /// Whether one of the names matches `host`. A leading `*` stands for exactly one label (RFC 6125).
     pub(crate) fn matches_host(&self, host: &str) -> bool {
         self.names.iter().any(|name| match name.strip_prefix("*.") {
-            Some(domain) => host.split_once('.').is_some_and(|(_, host_domain)| host_domain.eq_ignore_ascii_case(domain)),
+            Some(domain) => host
+                .split_once('.')
+                .is_some_and(|(_, host_domain)| host_domain.eq_ignore_ascii_case(domain)),
             None => name.eq_ignore_ascii_case(host),
         })
     }
@@ -129,7 +134,11 @@ impl<'a> DerReader<'a> {
     /// Consumes the next value and returns a reader for its content. Returns `None` if it has another tag.
     fn enter(&mut self, tag: u8) -> Option<DerReader<'a>> {
         let value = self.next()?;
-        if value.tag == tag { Some(DerReader(value.content)) } else { None }
+        if value.tag == tag {
+            Some(DerReader(value.content))
+        } else {
+            None
+        }
     }
 }
 

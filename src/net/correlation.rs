@@ -77,7 +77,10 @@ pub(crate) struct InFlightRequests<F> {
 
 impl<F> Default for InFlightRequests<F> {
     fn default() -> Self {
-        InFlightRequests { pending: BTreeMap::new(), last_response: None }
+        InFlightRequests {
+            pending: BTreeMap::new(),
+            last_response: None,
+        }
     }
 }
 
@@ -99,7 +102,12 @@ impl<F> InFlightRequests<F> {
     }
 
     /// Removes and returns the request that a response belongs to. Returns `None` if no pending request has its id.
-    pub(crate) fn match_response(&mut self, correlation_id: i32, response: PduId, time: Timestamp) -> Option<Exchange<F>> {
+    pub(crate) fn match_response(
+        &mut self,
+        correlation_id: i32,
+        response: PduId,
+        time: Timestamp,
+    ) -> Option<Exchange<F>> {
         let newest_request = self.last_response.map_or(PduId(0), |last| last.newest_request);
         let exchange = self.remove_request(correlation_id, newest_request)?;
         self.last_response = Some(LastResponse {
@@ -132,7 +140,11 @@ impl<F> InFlightRequests<F> {
     /// pending and its id starts with `prefix`. The request stays pending, because the complete response may follow.
     pub(crate) fn match_partial_response(&self, prefix: CorrelationIdPrefix) -> Option<PduId> {
         let (&(correlation_id, request), _) = self.pending.first_key_value()?;
-        if self.len() == 1 && prefix.matches(correlation_id) { Some(request) } else { None }
+        if self.len() == 1 && prefix.matches(correlation_id) {
+            Some(request)
+        } else {
+            None
+        }
     }
 
     /// The request that the server has to respond to next, given that clients count correlation ids upwards. Returns
@@ -154,7 +166,11 @@ impl<F> InFlightRequests<F> {
                 exchange
             }
         };
-        if next.request >= last.newest_request { Some(next) } else { None }
+        if next.request >= last.newest_request {
+            Some(next)
+        } else {
+            None
+        }
     }
 
     /// The time from the last response to the request of `exchange`. Zero if there was no response before it.
@@ -196,7 +212,8 @@ impl<F> InFlightRequests<F> {
         let (older, oldest_kept, _) = requests.select_nth_unstable(surplus);
 
         let next = self.next_expected().map(|exchange| exchange.request);
-        self.pending.retain(|(_, request), _| request >= oldest_kept || Some(*request) == next);
+        self.pending
+            .retain(|(_, request), _| request >= oldest_kept || Some(*request) == next);
         match next {
             Some(next) => older.iter().filter(|request| **request > next).count(),
             None => 0,
@@ -230,14 +247,26 @@ mod tests {
         for (index, &id) in ids.iter().enumerate() {
             let pdu = PduId(index as u32);
             if id > 0 {
-                in_flight.add_request(id, Exchange { request: pdu, api: (0, 0), sent_at: time, length: 0, fact: () });
+                in_flight.add_request(
+                    id,
+                    Exchange {
+                        request: pdu,
+                        api: (0, 0),
+                        sent_at: time,
+                        length: 0,
+                        fact: (),
+                    },
+                );
             } else {
                 let exchange = in_flight.match_response(-id, pdu, time);
                 requests.push(exchange.map(|exchange| exchange.request.0));
             }
         }
         let next_expected = in_flight.next_expected().map(|exchange| exchange.request.0);
-        Matches { requests, next_expected }
+        Matches {
+            requests,
+            next_expected,
+        }
     }
 
     #[test]

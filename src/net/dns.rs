@@ -72,7 +72,12 @@ mod tests {
 
     #[test]
     fn parses_only_complete_responses_to_address_queries() {
-        let expected = |exists| Some(DnsResponse { name: b"kafka-1.internal".to_vec(), exists });
+        let expected = |exists| {
+            Some(DnsResponse {
+                name: b"kafka-1.internal".to_vec(),
+                exists,
+            })
+        };
         let nxdomain = message([0x81, 0x83], NAME);
         assert_eq!(DnsResponse::parse(&nxdomain), expected(false));
         assert_eq!(DnsResponse::parse(&message([0x81, 0x80], NAME)), expected(true));

@@ -8,7 +8,9 @@
 //! Produce request inside a segment. Until then the bytes are shown undecoded, so that the plugin never waits for the
 //! end of a message that does not exist.
 
-use super::recognize::{HEADER_TO_CLIENT_ID, RequestLikelihood, client_id_likelihood, find_produce, request_likelihood};
+use super::recognize::{
+    HEADER_TO_CLIENT_ID, RequestLikelihood, client_id_likelihood, find_produce, request_likelihood,
+};
 use super::tcp::{SeqRange, seq_distance};
 
 /// The default of Kafka's `socket.request.max.bytes`. A larger size prefix is implausible, unless the user raises the
@@ -46,7 +48,11 @@ pub struct Segment<'a> {
 impl<'a> Segment<'a> {
     /// The reason why the captured bytes are too few for a header.
     pub(crate) fn missing_header(&self) -> PduLength {
-        if self.captured.len() < self.length as usize { PduLength::NotCaptured } else { PduLength::NeedMoreData }
+        if self.captured.len() < self.length as usize {
+            PduLength::NotCaptured
+        } else {
+            PduLength::NeedMoreData
+        }
     }
 
     /// The part of the segment from `offset` on, which may be empty. Returns `None` if the byte at `offset` was sent
@@ -56,8 +62,16 @@ impl<'a> Segment<'a> {
         if captured.is_empty() && offset != self.length {
             return None;
         }
-        let sequence = self.sequence.map(|range| SeqRange { start: range.start.wrapping_add(offset), end: range.end });
-        Some(Segment { captured, length: self.length - offset, sequence, max_size: self.max_size })
+        let sequence = self.sequence.map(|range| SeqRange {
+            start: range.start.wrapping_add(offset),
+            end: range.end,
+        });
+        Some(Segment {
+            captured,
+            length: self.length - offset,
+            sequence,
+            max_size: self.max_size,
+        })
     }
 
     /// The size prefix at `offset`. Returns `None` unless all four bytes were captured.
@@ -176,7 +190,10 @@ pub(crate) fn detect_foreign_protocol(bytes: &[u8]) -> Option<ForeignProtocol> {
 
 /// Whether the bytes after a `<` are the first tag of a web page.
 fn is_first_html_tag(tag: &[u8]) -> bool {
-    let starts_with = |name: &[u8]| tag.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
+    let starts_with = |name: &[u8]| {
+        tag.get(..name.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(name))
+    };
     starts_with(b"html") || starts_with(b"!doctype")
 }
 
@@ -236,7 +253,10 @@ pub(crate) struct Framer {
 impl Framer {
     /// A framer for a connection that was opened before the capture started.
     pub(crate) fn mid_stream() -> Framer {
-        Framer { state: FramingState::MidStream, ..Framer::default() }
+        Framer {
+            state: FramingState::MidStream,
+            ..Framer::default()
+        }
     }
 
     /// Whether `segment` holds the first bytes of this direction, and they cannot be Kafka.
@@ -252,7 +272,10 @@ impl Framer {
     pub(crate) fn partial_pdu_progress(&self, total_sent: u32) -> Option<PduProgress> {
         let pdu = self.partial_pdu?;
         let sent_before_pdu = pdu.start.wrapping_sub(self.first_seq?);
-        Some(PduProgress { size: pdu.end?.wrapping_sub(pdu.start), sent: total_sent.saturating_sub(sent_before_pdu) })
+        Some(PduProgress {
+            size: pdu.end?.wrapping_sub(pdu.start),
+            sent: total_sent.saturating_sub(sent_before_pdu),
+        })
     }
 
     /// Whether the last PDU is complete, and the start of the next one is known.
@@ -275,7 +298,12 @@ impl Framer {
     ///
     /// `from_client` is `None` if the sender's role is unknown. `is_pending` returns whether a request with a given
     /// correlation id is waiting for its response.
-    pub(crate) fn advance(&mut self, segment: &Segment, from_client: Option<bool>, is_pending: impl Fn(i32) -> bool) -> Option<u32> {
+    pub(crate) fn advance(
+        &mut self,
+        segment: &Segment,
+        from_client: Option<bool>,
+        is_pending: impl Fn(i32) -> bool,
+    ) -> Option<u32> {
         self.has_skipped |= self.follows_gap(segment);
 
         // TCP does not reassemble a PDU from truncated segments. Such a segment continues a PDU instead of starting one.
@@ -306,7 +334,9 @@ impl Framer {
         self.state = FramingState::InSync;
         match (pdu_offset, remaining) {
             (Some(offset), _) => {
-                self.partial_pdu = segment.sequence.and_then(|range| segment.trailing_pdu(range.start, offset));
+                self.partial_pdu = segment
+                    .sequence
+                    .and_then(|range| segment.trailing_pdu(range.start, offset));
             }
             (None, Some(remaining)) if remaining > segment.length => {}
             (None, Some(remaining)) if remaining == segment.length => self.partial_pdu = None,
@@ -325,7 +355,13 @@ impl Framer {
 
     /// Whether a PDU starts at the first byte of the segment. `continues_pdu` is true if, by its size prefix, the
     /// previous PDU has not ended yet.
-    fn starts_pdu(&self, segment: &Segment, continues_pdu: bool, from_client: Option<bool>, is_pending: impl Fn(i32) -> bool) -> bool {
+    fn starts_pdu(
+        &self,
+        segment: &Segment,
+        continues_pdu: bool,
+        from_client: Option<bool>,
+        is_pending: impl Fn(i32) -> bool,
+    ) -> bool {
         // Other protocols are shown undecoded, not as an invalid size prefix.
         if from_client == Some(false) && !continues_pdu && detect_foreign_protocol(segment.captured).is_some() {
             return false;
@@ -439,8 +475,16 @@ mod tests {
     /// A complete segment that starts at the sequence number `seq`.
     fn segment(captured: &[u8], seq: Option<u32>) -> Segment<'_> {
         let length = captured.len() as u32;
-        let sequence = seq.map(|start| SeqRange { start, end: start + length });
-        Segment { captured, length, sequence, max_size: MAX_SIZE }
+        let sequence = seq.map(|start| SeqRange {
+            start,
+            end: start + length,
+        });
+        Segment {
+            captured,
+            length,
+            sequence,
+            max_size: MAX_SIZE,
+        }
     }
 
     /// Passes bytes from the server while request 7 is pending. Returns whether they start a PDU.
@@ -453,7 +497,11 @@ mod tests {
         let mut framer = Framer::default();
         assert!(!server_sends(&mut framer, &response(6, 18), Some(106)));
         assert!(!server_sends(&mut framer, &response(6, 19), Some(124)));
-        assert!(server_sends(&mut framer, &[&response(7, 24)[..], &[0, 0]].concat(), Some(143)));
+        assert!(server_sends(
+            &mut framer,
+            &[&response(7, 24)[..], &[0, 0]].concat(),
+            Some(143)
+        ));
     }
 
     #[test]
@@ -524,14 +572,25 @@ mod tests {
             assert!(is_other(bytes, true), "{bytes:?}");
             assert!(!is_other(bytes, false), "a correlation id may be any number: {bytes:?}");
         }
-        assert!(!is_other(&[0, 0, 0, 37, 0, 99, 0, 9, 0, 0, 0, 0], true), "an API of a newer Kafka");
-        assert!(!is_other(&[0, 0, 0, 37, 0, 62, 0xff, 0xff, 0, 0, 0, 0], true), "an invalid version");
+        assert!(
+            !is_other(&[0, 0, 0, 37, 0, 99, 0, 9, 0, 0, 0, 0], true),
+            "an API of a newer Kafka"
+        );
+        assert!(
+            !is_other(&[0, 0, 0, 37, 0, 62, 0xff, 0xff, 0, 0, 0, 0], true),
+            "an invalid version"
+        );
         assert!(!is_other(&[0, 0, 0, 37, 0xff], true), "too few bytes to decide");
     }
 
     #[test]
     fn html_without_headers_counts_as_http() {
-        for page in [&b"HTTP/1.1 400"[..], b"<html>\r\n<head>", b"<!DOCTYPE HTML PUBLIC", b"<HTML><BODY>"] {
+        for page in [
+            &b"HTTP/1.1 400"[..],
+            b"<html>\r\n<head>",
+            b"<!DOCTYPE HTML PUBLIC",
+            b"<HTML><BODY>",
+        ] {
             assert_eq!(detect_foreign_protocol(page), Some(ForeignProtocol::Http));
         }
         assert_eq!(detect_foreign_protocol(b"<h"), None);

@@ -100,7 +100,11 @@ impl CaptureGaps {
 
     /// The number of places where data reached its receiver but is missing from the capture.
     pub(crate) fn missing(&self) -> u32 {
-        let at_end = self.has_unseen_acked_data.iter().filter(|is_unseen| **is_unseen).count();
+        let at_end = self
+            .has_unseen_acked_data
+            .iter()
+            .filter(|is_unseen| **is_unseen)
+            .count();
         self.acknowledged_holes.saturating_add(at_end as u32)
     }
 
@@ -217,7 +221,13 @@ mod tests {
     fn a_hole_that_is_filled_was_lost_in_the_network() {
         let before = [(Side::A, AFTER_HOLE, 30, 10), (Side::B, IN_ORDER, 30, 10)];
         assert_eq!(
-            missing(&[&before[..], &[(Side::A, RETRANSMISSION, 30, 10), (Side::B, IN_ORDER, 30, 30)]].concat()),
+            missing(
+                &[
+                    &before[..],
+                    &[(Side::A, RETRANSMISSION, 30, 10), (Side::B, IN_ORDER, 30, 30)]
+                ]
+                .concat()
+            ),
             0
         );
     }

@@ -106,7 +106,9 @@ impl PduIndex {
     /// passes its number on to the next frame.
     pub(crate) fn first_of_frame(&self, frame: u32) -> Option<PduId> {
         let frame_of = |id: PduId| self.get(id).map_or(u32::MAX, |record| record.frame);
-        let end = self.cursor.partition_point(&self.first_in_frame, |id| frame_of(*id) <= frame);
+        let end = self
+            .cursor
+            .partition_point(&self.first_in_frame, |id| frame_of(*id) <= frame);
         let first = *self.first_in_frame.get(end.checked_sub(1)?)?;
         if frame_of(first) == frame { Some(first) } else { None }
     }
@@ -152,7 +154,10 @@ impl PduIndex {
 
     fn get(&self, id: PduId) -> Option<&PduRecord> {
         let record = self.records.get(id.0);
-        debug_assert!(record.is_some() || id >= self.next_id(), "{id:?} was evicted: add it to `State::referenced_pdus`");
+        debug_assert!(
+            record.is_some() || id >= self.next_id(),
+            "{id:?} was evicted: add it to `State::referenced_pdus`"
+        );
         record
     }
 
@@ -179,7 +184,9 @@ impl PduIndex {
 
     /// The number of stray bytes at the start of a segment of `segment_length` bytes, whose first PDU would be `id`.
     pub(crate) fn stray_bytes(&self, id: PduId, frame: u32, segment_length: u32) -> u32 {
-        let is_stray = self.get(id).is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
+        let is_stray = self
+            .get(id)
+            .is_some_and(|record| record.frame == frame && record.kind == PduKind::Stray);
         if !is_stray {
             return 0;
         }
@@ -230,7 +237,10 @@ impl PduIndex {
     /// The number and time of the frame that completes a PDU.
     pub fn frame_ref(&self, id: PduId) -> Option<FrameRef> {
         let record = self.get(id)?;
-        Some(FrameRef { frame: record.frame, time: record.time })
+        Some(FrameRef {
+            frame: record.frame,
+            time: record.time,
+        })
     }
 
     /// The number of the frame that completes a PDU.

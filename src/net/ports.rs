@@ -52,7 +52,10 @@ impl Ports {
 
     /// Whether `port` is configured for Kafka, or commonly used for it.
     pub(crate) fn may_be_server_port(&self, port: u16) -> bool {
-        self.is_server_port(port) || self.is_tls_only_port(port) || is_common_controller_port(port) || is_common_broker_port(port)
+        self.is_server_port(port)
+            || self.is_tls_only_port(port)
+            || is_common_controller_port(port)
+            || is_common_broker_port(port)
     }
 }
 

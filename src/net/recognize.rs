@@ -126,7 +126,11 @@ pub fn request_likelihood(captured: &[u8], length: u32) -> RequestLikelihood {
 /// there to the end of the PDU on the wire.
 pub(crate) fn client_id_likelihood(bytes: &[u8], remaining: usize) -> RequestLikelihood {
     let Some((length, text)) = bytes.split_first_chunk::<2>() else {
-        return if remaining < 2 { RequestLikelihood::None } else { RequestLikelihood::Weak };
+        return if remaining < 2 {
+            RequestLikelihood::None
+        } else {
+            RequestLikelihood::Weak
+        };
     };
     let length = match i16::from_be_bytes(*length) {
         // A null client id.
@@ -190,7 +194,13 @@ fn continues_in_next_segment(bytes: &[u8], remaining: u32, max_size: u32) -> boo
 
 /// The length of the request at the start of `bytes`, or `None` if they do not start a request. `remaining` is the
 /// number of bytes from there to the end of the segment on the wire.
-fn first_request_length(bytes: &[u8], remaining: u32, max_size: u32, sender: SenderRole, tape: &mut Tape) -> Option<u32> {
+fn first_request_length(
+    bytes: &[u8],
+    remaining: u32,
+    max_size: u32,
+    sender: SenderRole,
+    tape: &mut Tape,
+) -> Option<u32> {
     let size = u32::from_be_bytes(*bytes.first_chunk()?);
     if size > max_size {
         return None;
@@ -212,7 +222,13 @@ fn first_request_length(bytes: &[u8], remaining: u32, max_size: u32, sender: Sen
         return Some(length);
     }
 
-    let candidate = RequestCandidate { bytes, length, remaining, likelihood, sender };
+    let candidate = RequestCandidate {
+        bytes,
+        length,
+        remaining,
+        likelihood,
+        sender,
+    };
     if candidate.is_valid(tape) { Some(length) } else { None }
 }
 
@@ -251,7 +267,9 @@ impl RequestCandidate<'_> {
         let header_version = header::request_version(key, version);
         let is_header_valid = decode(&REQUEST_HEADER, header_version, &mut reader, tape).is_ok();
         let body_bytes = self.bytes.get(reader.pos() as usize..).unwrap_or_default();
-        let body = api(key).map(|api| api.request).filter(|request| request.versions.contains(version));
+        let body = api(key)
+            .map(|api| api.request)
+            .filter(|request| request.versions.contains(version));
         let is_body_valid = match body {
             Some(body) if is_header_valid => decode(body, version, &mut reader, tape).is_ok(),
             _ => false,
@@ -264,7 +282,11 @@ impl RequestCandidate<'_> {
             // The schema lacks this version. So the header must contain a client id, and the segment must either
             // contain the whole request or be full-with_size_prefix.
             let has_plausible_length = ends_in_segment || self.remaining >= FULL_SEGMENT;
-            return self.sender != SenderRole::Unknown && !is_broker_only && is_header_valid && is_strong && has_plausible_length;
+            return self.sender != SenderRole::Unknown
+                && !is_broker_only
+                && is_header_valid
+                && is_strong
+                && has_plausible_length;
         };
         let is_exact = is_body_valid && reader.remaining() == 0;
 
@@ -283,7 +305,8 @@ impl RequestCandidate<'_> {
         }
         // The body has to be valid up to its end, or up to the end of the segment. Without a client id, a run of zeros
         // in another protocol is a valid start of a request, so the whole request must be there.
-        let is_valid_start = ran_out_of_bytes(tape) && has_client_id(self.bytes) && self.length - 4 <= MAX_SPLIT_REQUEST_SIZE;
+        let is_valid_start =
+            ran_out_of_bytes(tape) && has_client_id(self.bytes) && self.length - 4 <= MAX_SPLIT_REQUEST_SIZE;
         is_valid_start || is_exact || (is_body_valid && is_strong)
     }
 }
@@ -307,7 +330,8 @@ fn has_client_id(request: &[u8]) -> bool {
 
 /// Whether decoding stopped only because the captured bytes ended.
 fn ran_out_of_bytes(tape: &Tape) -> bool {
-    tape.stop().is_some_and(|stop| matches!(stop.reason, StopReason::NotCaptured { .. }))
+    tape.stop()
+        .is_some_and(|stop| matches!(stop.reason, StopReason::NotCaptured { .. }))
 }
 
 /// Whether decoding found a fault with the severity *Error*.
@@ -410,7 +434,12 @@ fn first_batch_offset(request: &StructView, version: i16) -> Option<usize> {
 /// Whether a PDU from `sender` is a request or a response.
 ///
 /// `client` is the side that is known to be the client. `server` is the side that is the server according to its port.
-pub(crate) fn direction(sender: Side, client: Option<Side>, server: Option<Side>, likelihood: RequestLikelihood) -> Direction {
+pub(crate) fn direction(
+    sender: Side,
+    client: Option<Side>,
+    server: Option<Side>,
+    likelihood: RequestLikelihood,
+) -> Direction {
     let is_request = if let Some(client) = client {
         sender == client
     } else if likelihood == RequestLikelihood::Strong {
@@ -420,7 +449,11 @@ pub(crate) fn direction(sender: Side, client: Option<Side>, server: Option<Side>
     } else {
         likelihood == RequestLikelihood::Weak
     };
-    if is_request { Direction::Request } else { Direction::Response }
+    if is_request {
+        Direction::Request
+    } else {
+        Direction::Response
+    }
 }
 
 #[cfg(test)]

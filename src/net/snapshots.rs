@@ -91,7 +91,9 @@ impl SnapshotTransfer {
         if chunk.position == self.last_position && chunk.bytes.len() == self.last_length {
             // A large batch is not reassembled twice, because the chunk that ends it may be tiny.
             return match &self.last_beginning {
-                ChunkBeginning::BatchEnd(earlier) if earlier.len() > MAX_REPEATED_BYTES => Some(ChunkBeginning::RepeatedBatchEnd),
+                ChunkBeginning::BatchEnd(earlier) if earlier.len() > MAX_REPEATED_BYTES => {
+                    Some(ChunkBeginning::RepeatedBatchEnd)
+                }
                 beginning => Some(beginning.clone()),
             };
         }
@@ -139,8 +141,15 @@ impl SnapshotReassembler {
     }
 
     fn advance(&mut self, chunk: &SnapshotChunk) -> ChunkBeginning {
-        let SnapshotChunk { snapshot, position, bytes } = *chunk;
-        let repeated = self.transfers.get(&snapshot).and_then(|transfer| transfer.beginning_of_repeated(chunk));
+        let SnapshotChunk {
+            snapshot,
+            position,
+            bytes,
+        } = *chunk;
+        let repeated = self
+            .transfers
+            .get(&snapshot)
+            .and_then(|transfer| transfer.beginning_of_repeated(chunk));
         if let Some(beginning) = repeated {
             return beginning;
         }
@@ -188,7 +197,10 @@ impl SnapshotReassembler {
 
     /// Processes a chunk that starts with a batch. Returns its beginning, and the incomplete batch at its end.
     fn start_batch(&self, bytes: &[u8]) -> (ChunkBeginning, Option<Vec<u8>>) {
-        (ChunkBeginning::Batch, self.copy_within_limits(after_complete_batches(bytes)))
+        (
+            ChunkBeginning::Batch,
+            self.copy_within_limits(after_complete_batches(bytes)),
+        )
     }
 
     /// Processes a chunk that continues `partial_batch`. Returns its beginning, and the incomplete batch at its end.
@@ -213,7 +225,11 @@ impl SnapshotReassembler {
     }
 
     fn copy_within_limits(&self, partial_batch: &[u8]) -> Option<Vec<u8>> {
-        if self.can_store(partial_batch.len()) { Some(partial_batch.to_vec()) } else { None }
+        if self.can_store(partial_batch.len()) {
+            Some(partial_batch.to_vec())
+        } else {
+            None
+        }
     }
 }
 

@@ -118,7 +118,11 @@ pub(crate) fn lost_segment_size(mut unacknowledged: impl Iterator<Item = SeqRang
             transmissions = 1;
         }
     }
-    if transmissions >= MIN_TRANSMISSIONS { first.length() } else { 0 }
+    if transmissions >= MIN_TRANSMISSIONS {
+        first.length()
+    } else {
+        0
+    }
 }
 
 /// How the sequence numbers of a frame relate to earlier frames, like Wireshark's `tcp.analysis` flags.
@@ -211,7 +215,10 @@ impl TcpFrame {
             is_controller_port: route.server_port.is_some_and(|port| ports.is_controller_port(port)),
             is_tls: values.is_tls,
             sent: [side_a.bytes_sent(), side_b.bytes_sent()],
-            unacknowledged: [side_a.bytes_unacknowledged_by(&side_b), side_b.bytes_unacknowledged_by(&side_a)],
+            unacknowledged: [
+                side_a.bytes_unacknowledged_by(&side_b),
+                side_b.bytes_unacknowledged_by(&side_a),
+            ],
             lost_segment_size: [side_a.lost_segment_size, side_b.lost_segment_size],
             seq_analysis,
             last_ack: sender.last_ack,
@@ -327,8 +334,14 @@ impl TcpStreams {
     /// Distinguishes a retransmitted SYN from the first one and from its duplicates in the capture.
     fn on_syn(&mut self, frame: &TcpFrame, old_bits: u8) -> TcpEvent {
         let now = frame.frame_ref.time;
-        let is_duplicate = self.last_syn.is_some_and(|(stream, time)| stream == frame.stream && now - time < DUPLICATE_SYN_WINDOW);
+        let is_duplicate = self
+            .last_syn
+            .is_some_and(|(stream, time)| stream == frame.stream && now - time < DUPLICATE_SYN_WINDOW);
         self.last_syn = Some((frame.stream, now));
-        if old_bits == seen::SYN && !is_duplicate { TcpEvent::SynRetransmitted } else { TcpEvent::Syn }
+        if old_bits == seen::SYN && !is_duplicate {
+            TcpEvent::SynRetransmitted
+        } else {
+            TcpEvent::Syn
+        }
     }
 }

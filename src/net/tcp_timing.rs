@@ -348,7 +348,10 @@ impl HalfStream {
         }
         self.next_seq = Some(range.end);
         if range.length() < LARGE_SEGMENT {
-            self.last_small = Some(SmallSegment { end: range.end, acked_at: None });
+            self.last_small = Some(SmallSegment {
+                end: range.end,
+                acked_at: None,
+            });
         }
 
         if seq_distance(range.start, expected) > 0 {
@@ -374,11 +377,18 @@ impl HalfStream {
         if is_acknowledged {
             return None;
         }
-        let original = self.in_flight.iter_mut().find(|segment| seq_distance(segment.end, range.start) > 0)?;
+        let original = self
+            .in_flight
+            .iter_mut()
+            .find(|segment| seq_distance(segment.end, range.start) > 0)?;
 
         let may_be_probe = original.status != SegmentStatus::Skipped && Some(range.end) == self.next_seq;
         original.status = SegmentStatus::Retransmitted;
-        let tolerance = if may_be_probe { TAIL_LOSS_PROBE_WINDOW } else { REORDER_WINDOW };
+        let tolerance = if may_be_probe {
+            TAIL_LOSS_PROBE_WINDOW
+        } else {
+            REORDER_WINDOW
+        };
         if now - original.time <= tolerance {
             return None;
         }
@@ -433,7 +443,11 @@ pub(crate) struct RttEstimator {
 
 impl Default for RttEstimator {
     fn default() -> RttEstimator {
-        RttEstimator { shortest_reliable: TimeDelta::MAX, shortest: [TimeDelta::MAX; 3], samples: 0 }
+        RttEstimator {
+            shortest_reliable: TimeDelta::MAX,
+            shortest: [TimeDelta::MAX; 3],
+            samples: 0,
+        }
     }
 }
 
@@ -484,7 +498,12 @@ mod tests {
     }
 
     fn ack(ms: i64, number: u32) -> TcpHeader {
-        TcpHeader { sender: Side::B, seq_range: None, ack: Some(number), ..data(ms, 0, 0) }
+        TcpHeader {
+            sender: Side::B,
+            seq_range: None,
+            ack: Some(number),
+            ..data(ms, 0, 0)
+        }
     }
 
     fn replay(headers: &[TcpHeader]) -> Observed {
@@ -496,7 +515,11 @@ mod tests {
             }
         }
         Observed {
-            stalls_ms: timing.stalls.iter().map(|stall| (stall.to - stall.from).rounded_millis()).collect(),
+            stalls_ms: timing
+                .stalls
+                .iter()
+                .map(|stall| (stall.to - stall.from).rounded_millis())
+                .collect(),
             rtt_samples_ms,
             has_missing_bytes: timing.has_missing_bytes,
         }
@@ -505,13 +528,25 @@ mod tests {
     #[test]
     fn an_ack_is_timed_from_the_newest_segment() {
         let observed = replay(&[data(0, 0, 10), data(20, 10, 20), ack(50, 20)]);
-        assert_eq!(observed, Observed { rtt_samples_ms: vec![30], ..Observed::default() });
+        assert_eq!(
+            observed,
+            Observed {
+                rtt_samples_ms: vec![30],
+                ..Observed::default()
+            }
+        );
     }
 
     #[test]
     fn a_retransmission_is_a_stall_and_no_rtt_sample() {
         let observed = replay(&[data(0, 0, 10), data(200, 0, 10), ack(201, 10)]);
-        assert_eq!(observed, Observed { stalls_ms: vec![200], ..Observed::default() });
+        assert_eq!(
+            observed,
+            Observed {
+                stalls_ms: vec![200],
+                ..Observed::default()
+            }
+        );
 
         let filled_hole = replay(&[data(0, 0, 10), data(5, 20, 30), data(45, 10, 20), ack(46, 30)]);
         assert_eq!(filled_hole.stalls_ms, [40]);
@@ -526,10 +561,22 @@ mod tests {
         assert!(duplicate.stalls_ms.is_empty());
 
         let reordered = replay(&[data(0, 0, 10), data(5, 20, 30), data(6, 10, 20), ack(9, 30)]);
-        assert_eq!(reordered, Observed { rtt_samples_ms: vec![4], ..Observed::default() });
+        assert_eq!(
+            reordered,
+            Observed {
+                rtt_samples_ms: vec![4],
+                ..Observed::default()
+            }
+        );
 
         let capture_gap = replay(&[data(0, 0, 10), data(5, 20, 30), ack(9, 30)]);
-        assert_eq!(capture_gap, Observed { has_missing_bytes: true, ..reordered });
+        assert_eq!(
+            capture_gap,
+            Observed {
+                has_missing_bytes: true,
+                ..reordered
+            }
+        );
     }
 
     #[test]
@@ -541,6 +588,9 @@ mod tests {
             estimate = estimator.add_sample(TimeDelta::from_millis(ms), false);
         }
         assert_eq!(estimate, TimeDelta::from_millis(31));
-        assert_eq!(estimator.add_sample(TimeDelta::from_millis(1), true), TimeDelta::from_millis(1));
+        assert_eq!(
+            estimator.add_sample(TimeDelta::from_millis(1), true),
+            TimeDelta::from_millis(1)
+        );
     }
 }

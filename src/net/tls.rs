@@ -129,7 +129,11 @@ impl<'a> TlsRecord<'a> {
             return None;
         }
         let body = &rest[..length.min(rest.len())];
-        Some(TlsRecord { content_type, length, body })
+        Some(TlsRecord {
+            content_type,
+            length,
+            body,
+        })
     }
 
     /// Whether this is an encrypted TLS 1.3 record whose plaintext has this length. Encryption adds the content type
@@ -148,14 +152,18 @@ impl<'a> TlsRecord<'a> {
 
     /// Whether the record has the length of a TLS 1.3 Finished message without a certificate.
     fn looks_like_finished(&self) -> bool {
-        FINISHED_LENGTHS.iter().any(|finished| self.has_plaintext_length(*finished))
+        FINISHED_LENGTHS
+            .iter()
+            .any(|finished| self.has_plaintext_length(*finished))
     }
 
     /// Whether the record has the length of an empty TLS 1.3 certificate list, alone or with a Finished message.
     fn looks_like_empty_certificate_list(&self) -> bool {
         const EMPTY_LIST: usize = 8;
         self.has_plaintext_length(EMPTY_LIST)
-            || FINISHED_LENGTHS.iter().any(|finished| self.has_plaintext_length(EMPTY_LIST + finished))
+            || FINISHED_LENGTHS
+                .iter()
+                .any(|finished| self.has_plaintext_length(EMPTY_LIST + finished))
     }
 }
 
@@ -216,7 +224,10 @@ impl TlsState {
             };
         }
         match client {
-            Some(client) => TlsState::Active { session: Box::new(TlsSession::new(client, false, now)), handshake: None },
+            Some(client) => TlsState::Active {
+                session: Box::new(TlsSession::new(client, false, now)),
+                handshake: None,
+            },
             None => TlsState::Done,
         }
     }
@@ -256,8 +267,18 @@ impl TlsReader {
         last_event
     }
 
-    fn on_record(&mut self, record: &TlsRecord, sender: Side, now: Timestamp, is_decrypted: bool) -> Option<(Side, TlsEvent)> {
-        let TlsState::Active { session, handshake: pending_handshake } = &mut self.state else {
+    fn on_record(
+        &mut self,
+        record: &TlsRecord,
+        sender: Side,
+        now: Timestamp,
+        is_decrypted: bool,
+    ) -> Option<(Side, TlsEvent)> {
+        let TlsState::Active {
+            session,
+            handshake: pending_handshake,
+        } = &mut self.state
+        else {
             return None;
         };
         let client = session.client;
@@ -297,7 +318,11 @@ impl TlsReader {
 
     /// Processes the end of the connection. If that shows a failed handshake, returns the client's side and the event.
     pub(crate) fn on_close(&mut self) -> Option<(Side, TlsEvent)> {
-        let TlsState::Active { session, handshake: Some(handshake) } = &mut self.state else {
+        let TlsState::Active {
+            session,
+            handshake: Some(handshake),
+        } = &mut self.state
+        else {
             return None;
         };
         let client = session.client;
@@ -308,7 +333,12 @@ impl TlsReader {
 }
 
 /// Passes a record to the session. Returns the event that applies if the connection cannot be decrypted.
-fn on_record_after_handshake(session: &mut TlsSession, record: &TlsRecord, sender: Side, now: Timestamp) -> Option<TlsEvent> {
+fn on_record_after_handshake(
+    session: &mut TlsSession,
+    record: &TlsRecord,
+    sender: Side,
+    now: Timestamp,
+) -> Option<TlsEvent> {
     if record.content_type == content_type::ALERT || record.looks_like_alert() {
         session.on_alert(sender, now);
         return None;
@@ -319,7 +349,9 @@ fn on_record_after_handshake(session: &mut TlsSession, record: &TlsRecord, sende
 
     let starts_response = session.on_application_data(sender, record.length, now);
     if starts_response && session.responses == 1 {
-        Some(TlsEvent::Undecrypted { has_start: session.has_client_hello })
+        Some(TlsEvent::Undecrypted {
+            has_start: session.has_client_hello,
+        })
     } else if !starts_response && session.is_overdue(now) {
         Some(TlsEvent::RequestRetried)
     } else {
@@ -390,7 +422,11 @@ impl TlsHandshake {
             content_type::ALERT if !self.is_encrypting[side] => self.on_plaintext_alert(from_client, record),
             content_type::HANDSHAKE if self.is_encrypting[side] => {
                 self.has_finished[side] = true;
-                if self.has_finished == [true; 2] { Some(TlsEvent::Established) } else { None }
+                if self.has_finished == [true; 2] {
+                    Some(TlsEvent::Established)
+                } else {
+                    None
+                }
             }
             content_type::HANDSHAKE => {
                 self.on_plaintext_handshake(sender, record);
@@ -404,7 +440,11 @@ impl TlsHandshake {
     fn on_encrypted_client_record(&mut self, record: &TlsRecord) -> Option<TlsEvent> {
         if self.client_certificate != ClientCertificate::Nothing {
             // An alert at this point is the client's `close_notify`, so nothing has failed.
-            return if record.looks_like_alert() { Some(TlsEvent::Established) } else { None };
+            return if record.looks_like_alert() {
+                Some(TlsEvent::Established)
+            } else {
+                None
+            };
         }
         if record.looks_like_alert() {
             return Some(self.fail(TlsFailureCause::ServerCertificate, None));
@@ -454,7 +494,10 @@ impl TlsHandshake {
             return None;
         };
         let rejects_certificate = alert::rejects_certificate(alert);
-        let rejects_parameters = matches!(alert, alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY);
+        let rejects_parameters = matches!(
+            alert,
+            alert::HANDSHAKE_FAILURE | alert::PROTOCOL_VERSION | alert::INSUFFICIENT_SECURITY
+        );
         let rejects_client = !from_client && (rejects_certificate || alert == alert::HANDSHAKE_FAILURE);
 
         let cause = match self.client_rejection_cause() {
@@ -472,7 +515,12 @@ impl TlsHandshake {
             TlsFailureCause::ClientCertificate => self.certificates[self.client as usize].take(),
             TlsFailureCause::NoClientCertificate | TlsFailureCause::NoCommonVersionOrCipher => None,
         };
-        TlsEvent::Failed(TlsFailure { cause, alert, certificate, host: self.host.take() })
+        TlsEvent::Failed(TlsFailure {
+            cause,
+            alert,
+            certificate,
+            host: self.host.take(),
+        })
     }
 
     /// Processes the handshake messages that start in a record.
@@ -519,7 +567,11 @@ impl TlsHandshake {
                 let mut reader = HandshakeReader(body);
                 let is_empty = reader.uint(3) == Some(0);
                 if from_client {
-                    self.client_certificate = if is_empty { ClientCertificate::EmptyList } else { ClientCertificate::Certificate };
+                    self.client_certificate = if is_empty {
+                        ClientCertificate::EmptyList
+                    } else {
+                        ClientCertificate::Certificate
+                    };
                 }
                 self.certificates[sender as usize] = reader.vector(3).and_then(Certificate::parse);
             }
@@ -721,7 +773,10 @@ mod tests {
     fn a_server_rejects_a_client_only_if_it_closes_the_connection() {
         let flight = (SERVER, encrypted(1327));
         let after = |client_record, rest: &[(Side, Vec<u8>)]| {
-            causes(true, &[&[flight.clone(), (CLIENT, encrypted(client_record))], rest].concat())
+            causes(
+                true,
+                &[&[flight.clone(), (CLIENT, encrypted(client_record))], rest].concat(),
+            )
         };
         let alert = (SERVER, encrypted(35));
         for empty in [25, 41, 61, 93] {
@@ -744,7 +799,11 @@ mod tests {
             [None],
             "it ends later"
         );
-        assert_eq!(after(93, &[(CLIENT, encrypted(35)), alert]), [None], "the client ends it");
+        assert_eq!(
+            after(93, &[(CLIENT, encrypted(35)), alert]),
+            [None],
+            "the client ends it"
+        );
     }
 
     #[test]
@@ -755,10 +814,15 @@ mod tests {
         let finished = |sender| {
             (
                 sender,
-                [record(content_type::CHANGE_CIPHER_SPEC, &[1]), record(content_type::HANDSHAKE, &[7; 40])].concat(),
+                [
+                    record(content_type::CHANGE_CIPHER_SPEC, &[1]),
+                    record(content_type::HANDSHAKE, &[7; 40]),
+                ]
+                .concat(),
             )
         };
-        let rejected = |client_record: &[u8], alert| causes(false, &[(CLIENT, client_record.to_vec()), (SERVER, fatal(alert))]);
+        let rejected =
+            |client_record: &[u8], alert| causes(false, &[(CLIENT, client_record.to_vec()), (SERVER, fatal(alert))]);
         assert_eq!(rejected(&empty, 42), [Some(TlsFailureCause::NoClientCertificate)]);
         assert_eq!(rejected(&full, 48), [Some(TlsFailureCause::ClientCertificate)]);
         assert_eq!(

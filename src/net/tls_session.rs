@@ -82,7 +82,10 @@ pub(crate) struct TlsSession {
 impl TlsSession {
     /// Starts a session at the first captured record of a connection.
     pub(crate) fn new(client: Side, has_client_hello: bool, now: Timestamp) -> TlsSession {
-        let hello = PendingTlsRequest { started_at: now, idle_before: TimeDelta::ZERO };
+        let hello = PendingTlsRequest {
+            started_at: now,
+            idle_before: TimeDelta::ZERO,
+        };
         TlsSession {
             client,
             host: None,
@@ -98,7 +101,10 @@ impl TlsSession {
             has_client_data: false,
             server_records: 0,
             min_latency: TimeDelta::MAX,
-            steady: SteadyTraffic { requests: 0, since: now },
+            steady: SteadyTraffic {
+                requests: 0,
+                since: now,
+            },
             last_record_at: now,
         }
     }
@@ -134,7 +140,10 @@ impl TlsSession {
             self.has_client_data = true;
             if self.pending_request.is_none() {
                 self.has_short_record |= length <= MAX_SHORT_RECORD;
-                self.pending_request = Some(PendingTlsRequest { started_at: now, idle_before });
+                self.pending_request = Some(PendingTlsRequest {
+                    started_at: now,
+                    idle_before,
+                });
             }
             return false;
         }
@@ -159,11 +168,18 @@ impl TlsSession {
         if latency <= MAX_STEADY_LATENCY && request.idle_before <= MAX_STEADY_IDLE {
             self.steady.requests = self.steady.requests.saturating_add(1);
         } else {
-            self.steady = SteadyTraffic { requests: 0, since: now };
+            self.steady = SteadyTraffic {
+                requests: 0,
+                since: now,
+            };
         }
 
         let delay = TimeDelta(latency.0.saturating_sub(self.min_latency.0));
-        self.last_response = Some(TlsResponse { started_at: now, delay, length });
+        self.last_response = Some(TlsResponse {
+            started_at: now,
+            delay,
+            length,
+        });
     }
 
     /// Whether the pending request has waited almost as long as clients do (30 s), after many fast responses. A

@@ -67,7 +67,12 @@ pub(crate) struct StreamDissector {
 impl StreamDissector {
     /// Adds a connection to the analysis. `first_seqs` has the sequence number at which each side's data starts, if that
     /// is known.
-    pub(crate) fn new(route: Route, dissect_as: DissectAs, first_seqs: [Option<u32>; 2], analysis: &mut Analysis) -> StreamDissector {
+    pub(crate) fn new(
+        route: Route,
+        dissect_as: DissectAs,
+        first_seqs: [Option<u32>; 2],
+        analysis: &mut Analysis,
+    ) -> StreamDissector {
         let connection = analysis.add_connection(&route);
         if dissect_as == DissectAs::Kafka {
             analysis.set_client(connection, route.sender);
@@ -76,24 +81,39 @@ impl StreamDissector {
             reorder: ReorderBuffer::starting_at(first_seq),
             reassembler: Reassembler::default(),
         });
-        StreamDissector { connection, route, dissect_as, directions }
+        StreamDissector {
+            connection,
+            route,
+            dissect_as,
+            directions,
+        }
     }
 
     /// Adds the payload of a segment. `peer_ack` is the receiver's last acknowledgment number, if one was captured.
-    pub(crate) fn add(&mut self, chunk: StreamChunk, sender: Side, peer_ack: Option<u32>, sink: &mut PduSink<impl PduObserver>) {
+    pub(crate) fn add(
+        &mut self,
+        chunk: StreamChunk,
+        sender: Side,
+        peer_ack: Option<u32>,
+        sink: &mut PduSink<impl PduObserver>,
+    ) {
         if self.dissect_as == DissectAs::Nothing {
             return;
         }
         sink.analysis.on_segment(self.connection, &chunk.to_segment());
         let (buffers, mut splitter) = self.direction(sender, sink);
-        buffers.reorder.add(chunk, peer_ack, &mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
+        buffers.reorder.add(chunk, peer_ack, &mut |chunk| {
+            splitter.reassemble(chunk, &mut buffers.reassembler)
+        });
     }
 
     /// Processes an ACK from `receiver`. Segments no longer wait for a hole that it acknowledges.
     pub(crate) fn on_ack(&mut self, ack: u32, receiver: Side, sink: &mut PduSink<impl PduObserver>) {
         let (buffers, mut splitter) = self.direction(receiver.other(), sink);
         if buffers.reorder.has_hole() {
-            buffers.reorder.release_until(ack, &mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
+            buffers
+                .reorder
+                .release_until(ack, &mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
         }
     }
 
@@ -101,21 +121,33 @@ impl StreamDissector {
     /// capture, that PDU is dissected now, because the data may be its response.
     pub(crate) fn on_ack_with_data(&mut self, ack: u32, receiver: Side, sink: &mut PduSink<impl PduObserver>) {
         let (buffers, mut splitter) = self.direction(receiver.other(), sink);
-        buffers.reassembler.give_up_until(ack, &mut |chunk| splitter.split(chunk));
+        buffers
+            .reassembler
+            .give_up_until(ack, &mut |chunk| splitter.split(chunk));
     }
 
     /// Dissects all segments that wait behind holes, requests first.
     pub(crate) fn flush(&mut self, sink: &mut PduSink<impl PduObserver>) {
-        let client = sink.analysis.state.connection(self.connection).client.unwrap_or(self.route.sender);
+        let client = sink
+            .analysis
+            .state
+            .connection(self.connection)
+            .client
+            .unwrap_or(self.route.sender);
         for sender in [client, client.other()] {
             let (buffers, mut splitter) = self.direction(sender, sink);
-            buffers.reorder.release_all(&mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
+            buffers
+                .reorder
+                .release_all(&mut |chunk| splitter.reassemble(chunk, &mut buffers.reassembler));
         }
     }
 
     /// The size of all buffers in bytes.
     pub(crate) fn memory_usage(&self) -> usize {
-        self.directions.iter().map(|buffers| buffers.reorder.memory_usage() + buffers.reassembler.memory_usage()).sum()
+        self.directions
+            .iter()
+            .map(|buffers| buffers.reorder.memory_usage() + buffers.reassembler.memory_usage())
+            .sum()
     }
 
     /// Frees the buffers that are empty.
@@ -134,7 +166,11 @@ impl StreamDissector {
     }
 
     /// The buffers for the data of `sender`, and the splitter that consumes their output.
-    fn direction<'a, O>(&'a mut self, sender: Side, sink: &'a mut PduSink<O>) -> (&'a mut DirectionBuffers, PduSplitter<'a, O>) {
+    fn direction<'a, O>(
+        &'a mut self,
+        sender: Side,
+        sink: &'a mut PduSink<O>,
+    ) -> (&'a mut DirectionBuffers, PduSplitter<'a, O>) {
         let splitter = PduSplitter {
             connection: self.connection,
             route: Route { sender, ..self.route },
@@ -203,7 +239,10 @@ impl<O: PduObserver> PduSplitter<'_, O> {
     }
 
     fn split_kafka(&mut self, chunk: StreamChunk) -> Option<PartialPdu> {
-        let stray_bytes = self.sink.analysis.stray_bytes(self.connection, self.route.sender, &chunk.to_segment());
+        let stray_bytes = self
+            .sink
+            .analysis
+            .stray_bytes(self.connection, self.route.sender, &chunk.to_segment());
         if stray_bytes > 0 {
             self.dissect(chunk, stray_bytes, true);
         }
@@ -216,7 +255,9 @@ impl<O: PduObserver> PduSplitter<'_, O> {
     fn dissect(&mut self, chunk: StreamChunk, length: u32, is_stray: bool) {
         let Route { ports, sender, .. } = self.route;
         let server = match *self.dissect_as {
-            DissectAs::KafkaByPort(port) => [sender.other(), sender].into_iter().find(|side| ports[*side as usize] == port),
+            DissectAs::KafkaByPort(port) => [sender.other(), sender]
+                .into_iter()
+                .find(|side| ports[*side as usize] == port),
             _ => None,
         };
         let captured_length = chunk.captured.len().min(length as usize);
@@ -231,7 +272,11 @@ impl<O: PduObserver> PduSplitter<'_, O> {
             wanted_records: || O::RECORDS,
         };
 
-        let PduSink { analysis, tape, observer } = &mut *self.sink;
+        let PduSink {
+            analysis,
+            tape,
+            observer,
+        } = &mut *self.sink;
         let summary = analysis.dissect(&pdu, Pass::First, tape);
         observer.on_pdu(&summary, &pdu, tape, analysis);
     }
@@ -256,7 +301,11 @@ impl<O: PduObserver> PduSplitter<'_, O> {
 /// Follows the length fields of the PDUs or TLS records in a chunk, and returns the incomplete one at its end.
 ///
 /// For each complete one, `on_complete` gets the chunk from its first byte on, and its length.
-fn for_each_pdu(chunk: StreamChunk, length_of: fn(&Segment) -> PduLength, mut on_complete: impl FnMut(StreamChunk, u32)) -> Option<PartialPdu> {
+fn for_each_pdu(
+    chunk: StreamChunk,
+    length_of: fn(&Segment) -> PduLength,
+    mut on_complete: impl FnMut(StreamChunk, u32),
+) -> Option<PartialPdu> {
     let mut offset = 0;
     while let Some(rest) = chunk.skip(offset) {
         match length_of(&rest.to_segment()) {
@@ -264,7 +313,12 @@ fn for_each_pdu(chunk: StreamChunk, length_of: fn(&Segment) -> PduLength, mut on
                 on_complete(rest, length);
                 offset += length;
             }
-            PduLength::Known(length) => return Some(PartialPdu { offset, length: Some(length) }),
+            PduLength::Known(length) => {
+                return Some(PartialPdu {
+                    offset,
+                    length: Some(length),
+                });
+            }
             PduLength::NeedMoreData => return Some(PartialPdu { offset, length: None }),
             PduLength::NotCaptured => return None,
         }

@@ -58,14 +58,23 @@ impl<'a> CaptureFile<'a> {
             source.by_ref().take(missing).read_to_end(&mut magic)
         })?;
         let source = io::Cursor::new(magic.clone()).chain(source);
-        let source: Box<dyn Read> = if magic.starts_with(&GZIP_MAGIC) { Box::new(MultiGzDecoder::new(source)) } else { Box::new(source) };
+        let source: Box<dyn Read> = if magic.starts_with(&GZIP_MAGIC) {
+            Box::new(MultiGzDecoder::new(source))
+        } else {
+            Box::new(source)
+        };
 
         let mut file = CaptureFile {
             source,
             buffer: vec![0; BUFFER_SIZE],
             unread: 0..0,
             format: FileFormat::Unknown,
-            current: Packet { link: DataLink::NULL, time: Timestamp(0), captured: &[], length: 0 },
+            current: Packet {
+                link: DataLink::NULL,
+                time: Timestamp(0),
+                captured: &[],
+                length: 0,
+            },
             current_bytes: 0..0,
             has_secrets: false,
         };
@@ -92,7 +101,10 @@ impl<'a> CaptureFile<'a> {
 
     /// The packet that [`advance`](CaptureFile::advance) has moved to.
     pub(crate) fn packet(&self) -> Packet<'_> {
-        Packet { captured: &self.buffer[self.current_bytes.clone()], ..self.current }
+        Packet {
+            captured: &self.buffer[self.current_bytes.clone()],
+            ..self.current
+        }
     }
 
     /// Parses the next header or block, reading more of the source as needed.
@@ -102,12 +114,23 @@ impl<'a> CaptureFile<'a> {
                 Ok((rest, block)) => {
                     self.unread.start = self.unread.end - rest.len();
                     self.has_secrets |= matches!(block, FileBlock::Secrets);
-                    let FileBlock::Packet(Packet { link, time, captured, length }) = block else {
+                    let FileBlock::Packet(Packet {
+                        link,
+                        time,
+                        captured,
+                        length,
+                    }) = block
+                    else {
                         return Ok(ParsedBlock::Other);
                     };
                     let start = captured.as_ptr().addr() - self.buffer.as_ptr().addr();
                     self.current_bytes = start..start + captured.len();
-                    self.current = Packet { link, time, captured: &[], length };
+                    self.current = Packet {
+                        link,
+                        time,
+                        captured: &[],
+                        length,
+                    };
                     return Ok(ParsedBlock::Packet);
                 }
                 Err(PcapError::IncompleteBuffer) => {}
@@ -197,7 +220,11 @@ fn parse_pcap_packet<'b>(parser: &PcapParser, bytes: &'b [u8]) -> Result<(&'b [u
 
     // A pcap file has no markers between packets, so corruption shows as an impossible header. The time in such a
     // header must not become the end of the capture.
-    let nanos_per_tick = if header.ts_resolution == TsResolution::MicroSecond { 1_000 } else { 1 };
+    let nanos_per_tick = if header.ts_resolution == TsResolution::MicroSecond {
+        1_000
+    } else {
+        1
+    };
     let nanos = i64::from(raw.ts_frac) * nanos_per_tick;
     if nanos > i64::from(NANOS_PER_SECOND) || raw.orig_len == 0 {
         return Err(PcapError::InvalidField("the header of a packet is invalid"));

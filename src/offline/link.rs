@@ -62,7 +62,9 @@ pub(crate) fn parse_packet<'a>(packet: &Packet<'a>) -> PacketPayload<'a> {
         DataLink::LINUX_SLL2 => parse_after_header(bytes, 0, 20),
         // The address family differs between operating systems, but the version in the IP header does not.
         DataLink::NULL | DataLink::LOOP => bytes.get(4..).and_then(|ip| LaxSlicedPacket::from_ip(ip).ok()),
-        DataLink::RAW | DataLink::IPV4 | DataLink::IPV6 | DataLink::Unknown(12 | 14) => LaxSlicedPacket::from_ip(bytes).ok(),
+        DataLink::RAW | DataLink::IPV4 | DataLink::IPV6 | DataLink::Unknown(12 | 14) => {
+            LaxSlicedPacket::from_ip(bytes).ok()
+        }
         _ => return PacketPayload::UnknownLinkType,
     };
     let Some(layers) = layers else {
@@ -89,7 +91,10 @@ fn innermost_payload(mut layers: LaxSlicedPacket<'_>, truncated_bytes: usize) ->
         layers = match layers.transport {
             Some(TransportSlice::Tcp(tcp)) => return tcp_segment(net, tcp, truncated_bytes).map(PacketPayload::Tcp),
             Some(TransportSlice::Udp(udp)) if udp.source_port() == DNS_PORT => {
-                return Some(PacketPayload::Dns { message: udp.payload(), receiver: destination_address(net) });
+                return Some(PacketPayload::Dns {
+                    message: udp.payload(),
+                    receiver: destination_address(net),
+                });
             }
             Some(TransportSlice::Udp(udp)) => parse_udp_tunnel(&udp)?,
             _ => parse_ip_in_ip(net)?,

@@ -71,7 +71,10 @@ impl<'a> MergedCaptures<'a> {
     /// Fails if a source cannot be read or is not a capture. The error message names the source.
     pub(crate) fn new(sources: Vec<CaptureSource<'a>>) -> io::Result<MergedCaptures<'a>> {
         let has_several = sources.len() > 1;
-        let mut merged = MergedCaptures { size: Some(0), ..MergedCaptures::default() };
+        let mut merged = MergedCaptures {
+            size: Some(0),
+            ..MergedCaptures::default()
+        };
         for source in sources {
             let size = source.size();
             merged.size = match (merged.size, size) {
@@ -84,7 +87,9 @@ impl<'a> MergedCaptures<'a> {
                     merged.add_unreadable(&path, io::Error::other("it is empty"));
                 }
                 (CaptureSource::Path(path), Some(_)) if has_several => merged.defer(path)?,
-                (source, _) => merged.open.push(OpenCapture::new(source, Rc::clone(&merged.bytes_read))?),
+                (source, _) => merged
+                    .open
+                    .push(OpenCapture::new(source, Rc::clone(&merged.bytes_read))?),
             }
         }
 
@@ -106,7 +111,11 @@ impl<'a> MergedCaptures<'a> {
     }
 
     fn add_unreadable(&mut self, path: &Path, error: io::Error) {
-        self.damaged_files.push(DamagedFile { name: path.display().to_string(), packets: 0, error });
+        self.damaged_files.push(DamagedFile {
+            name: path.display().to_string(),
+            packets: 0,
+            error,
+        });
     }
 
     /// Moves to the next packet and returns it. Returns `Ready(None)` after the last packet, and `Pending` if a stream
@@ -207,7 +216,12 @@ impl<'a> OpenCapture<'a> {
             CaptureSource::Stream(name, inner) => (name, CaptureFile::open(CountingReader { inner, bytes_read })),
         };
         match file {
-            Ok(file) => Ok(OpenCapture { name, file, packets: 0, has_packet: false }),
+            Ok(file) => Ok(OpenCapture {
+                name,
+                file,
+                packets: 0,
+                has_packet: false,
+            }),
             Err(error) => Err(io::Error::new(error.kind(), format!("{name} cannot be read: {error}"))),
         }
     }
@@ -217,7 +231,11 @@ impl<'a> OpenCapture<'a> {
     }
 
     fn into_damaged(self, error: io::Error) -> DamagedFile {
-        DamagedFile { name: self.name, packets: self.packets, error }
+        DamagedFile {
+            name: self.name,
+            packets: self.packets,
+            error,
+        }
     }
 }
 

@@ -67,7 +67,10 @@ impl PcapNgSection {
         let start = bytes.get(..MIN_BLOCK_LENGTH).ok_or(PcapError::IncompleteBuffer)?;
         if start.starts_with(&MAGIC) {
             let is_big_endian = start[8..] == BYTE_ORDER_MAGIC.to_be_bytes();
-            *self = PcapNgSection { is_big_endian, interfaces: Vec::new() };
+            *self = PcapNgSection {
+                is_big_endian,
+                interfaces: Vec::new(),
+            };
         }
 
         let length = self.u32_at(start, 4).unwrap_or(0) as usize;
@@ -75,7 +78,9 @@ impl PcapNgSection {
             return Err(PcapError::InvalidField("a block has an impossible length"));
         }
         let (block, rest) = bytes.split_at_checked(length).ok_or(PcapError::IncompleteBuffer)?;
-        let block = self.parse_block(block).ok_or(PcapError::InvalidField("a block is invalid"))?;
+        let block = self
+            .parse_block(block)
+            .ok_or(PcapError::InvalidField("a block is invalid"))?;
         Ok((rest, block))
     }
 

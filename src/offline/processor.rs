@@ -52,7 +52,11 @@ impl<O: PduObserver> FrameProcessor<O> {
     /// Creates a processor that has seen no frames.
     pub(crate) fn new(analysis: Analysis, observer: O) -> FrameProcessor<O> {
         FrameProcessor {
-            sink: PduSink { analysis, tape: Tape::new(), observer },
+            sink: PduSink {
+                analysis,
+                tape: Tape::new(),
+                observer,
+            },
             streams: StreamTable::default(),
             frames: None,
             bytes_since_eviction: 0,
@@ -64,8 +68,14 @@ impl<O: PduObserver> FrameProcessor<O> {
     pub(crate) fn process(&mut self, packet: &Packet) {
         let first_time = self.frames.map_or(packet.time, |frames| frames.first_time);
         let number = self.frames.map_or(1, |frames| frames.last.frame + 1);
-        let frame = FrameRef { frame: number, time: packet.time };
-        self.frames = Some(ProcessedFrames { first_time, last: frame });
+        let frame = FrameRef {
+            frame: number,
+            time: packet.time,
+        };
+        self.frames = Some(ProcessedFrames {
+            first_time,
+            last: frame,
+        });
 
         let memory_before = self.estimated_memory();
         match parse_packet(packet) {
@@ -73,7 +83,10 @@ impl<O: PduObserver> FrameProcessor<O> {
             PacketPayload::Dns { message, receiver } => self.sink.analysis.on_dns_message(message, receiver, frame),
             PacketPayload::Other => {}
             PacketPayload::UnknownLinkType => {
-                let unknown = self.unknown_links.get_or_insert(UnknownLinkFrames { first_link: packet.link, count: 0 });
+                let unknown = self.unknown_links.get_or_insert(UnknownLinkFrames {
+                    first_link: packet.link,
+                    count: 0,
+                });
                 unknown.count += 1;
             }
         }

@@ -280,7 +280,9 @@ impl PduObserver for Tap {
     const NEEDS_HISTORY: bool = false;
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) { self.add_pdu(&tapped, analysis); }
+        if let Some(tapped) = TappedPdu::new(summary, pdu, tape, &analysis.state) {
+            self.add_pdu(&tapped, analysis);
+        }
     }
 }
 
@@ -309,7 +311,9 @@ impl PduObserver for VecDeque<Message> {
     const NEEDS_HISTORY: bool = true;
 
     fn on_pdu(&mut self, summary: &Summary, pdu: &Pdu, tape: &Tape, analysis: &Analysis) {
-        if !pdu.is_stray { self.push_back(Message::from_pdu(summary, pdu, tape, analysis)); }
+        if !pdu.is_stray {
+            self.push_back(Message::from_pdu(summary, pdu, tape, analysis));
+        }
     }
 }
 
@@ -325,7 +329,10 @@ mod tests {
         for folder in ["ok", "bad", "cases"] {
             for entry in captures.join(folder).read_dir().expect("the folder exists") {
                 let path = entry.expect("the folder can be listed").path();
-                if path.extension().is_some_and(|extension| extension == "pcap" || extension == "pcapng") {
+                if path
+                    .extension()
+                    .is_some_and(|extension| extension == "pcap" || extension == "pcapng")
+                {
                     files.push(path);
                 }
             }

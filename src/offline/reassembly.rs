@@ -22,7 +22,10 @@ pub(crate) struct PartialPdu {
 impl PartialPdu {
     /// This PDU relative to a segment that has `count` more bytes at its start.
     pub(crate) fn shifted_by(self, count: u32) -> PartialPdu {
-        PartialPdu { offset: self.offset + count, length: self.length }
+        PartialPdu {
+            offset: self.offset + count,
+            length: self.length,
+        }
     }
 }
 
@@ -52,7 +55,11 @@ pub(crate) struct Reassembler {
 
 impl Reassembler {
     /// Adds the next chunk. Returns whether it completes a PDU that was [truncated](Reassembler::truncate).
-    pub(crate) fn add(&mut self, chunk: StreamChunk, dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) -> bool {
+    pub(crate) fn add(
+        &mut self,
+        chunk: StreamChunk,
+        dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>,
+    ) -> bool {
         self.give_up_until(chunk.sequence, dissect);
         self.last_frame = Some(chunk.frame_ref);
 
@@ -110,8 +117,19 @@ impl Reassembler {
     }
 
     /// Dissects the current PDU with the bytes that were collected.
-    fn finish(&mut self, sequence: u32, length: u32, frame_ref: FrameRef, dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>) {
-        dissect(StreamChunk { sequence, captured: &self.bytes, length, frame_ref });
+    fn finish(
+        &mut self,
+        sequence: u32,
+        length: u32,
+        frame_ref: FrameRef,
+        dissect: &mut impl FnMut(StreamChunk) -> Option<PartialPdu>,
+    ) {
+        dissect(StreamChunk {
+            sequence,
+            captured: &self.bytes,
+            length,
+            frame_ref,
+        });
         self.current = None;
     }
 
@@ -125,7 +143,10 @@ impl Reassembler {
             return;
         };
         if let Some(rest) = chunk.skip(partial.offset) {
-            self.current = Some(PduInProgress { sequence: rest.sequence, length: partial.length });
+            self.current = Some(PduInProgress {
+                sequence: rest.sequence,
+                length: partial.length,
+            });
             self.bytes.extend_from_slice(rest.captured);
         }
     }
@@ -170,7 +191,10 @@ mod tests {
     use super::*;
     use crate::bytes::time::Timestamp;
 
-    const FRAME: FrameRef = FrameRef { frame: 1, time: Timestamp(0) };
+    const FRAME: FrameRef = FrameRef {
+        frame: 1,
+        time: Timestamp(0),
+    };
 
     /// Reassembles text PDUs that start with their length in two digits. Each segment has its sequence number and its
     /// text, in which a dot stands for a byte that was not captured.
@@ -194,7 +218,12 @@ mod tests {
         let mut reassembler = Reassembler::default();
         for &(sequence, text) in segments {
             let captured = text.trim_end_matches('.').as_bytes();
-            let chunk = StreamChunk { sequence, captured, length: text.len() as u32, frame_ref: FRAME };
+            let chunk = StreamChunk {
+                sequence,
+                captured,
+                length: text.len() as u32,
+                frame_ref: FRAME,
+            };
             reassembler.add(chunk, &mut dissect);
         }
         pdus
@@ -205,7 +234,11 @@ mod tests {
         let stream = "05abc03d07efghi";
         for second in 1..stream.len() {
             for third in second + 1..stream.len() {
-                let segments = [(0, &stream[..second]), (second as u32, &stream[second..third]), (third as u32, &stream[third..])];
+                let segments = [
+                    (0, &stream[..second]),
+                    (second as u32, &stream[second..third]),
+                    (third as u32, &stream[third..]),
+                ];
                 assert_eq!(reassemble(&segments), ["05abc", "03d", "07efghi"]);
             }
         }
@@ -221,9 +254,17 @@ mod tests {
     #[test]
     fn a_size_prefix_reserves_no_memory() {
         let mut reassembler = Reassembler::default();
-        let huge_pdu = PartialPdu { offset: 0, length: Some(100 << 20) };
+        let huge_pdu = PartialPdu {
+            offset: 0,
+            length: Some(100 << 20),
+        };
         for sequence in [0, 100] {
-            let chunk = StreamChunk { sequence, captured: &[0; 100], length: 100, frame_ref: FRAME };
+            let chunk = StreamChunk {
+                sequence,
+                captured: &[0; 100],
+                length: 100,
+                frame_ref: FRAME,
+            };
             reassembler.add(chunk, &mut |_| Some(huge_pdu));
         }
         assert!((200..=400).contains(&reassembler.memory_usage()));

@@ -58,7 +58,10 @@ impl<'a> StreamChunk<'a> {
         Segment {
             captured: self.captured,
             length: self.length,
-            sequence: Some(SeqRange { start: self.sequence, end: self.end() }),
+            sequence: Some(SeqRange {
+                start: self.sequence,
+                end: self.end(),
+            }),
             max_size: MAX_SIZE,
         }
     }
@@ -75,13 +78,29 @@ pub(crate) struct OwnedChunk {
 impl OwnedChunk {
     /// Copies a chunk.
     pub(crate) fn new(chunk: StreamChunk) -> OwnedChunk {
-        let StreamChunk { sequence, captured, length, frame_ref } = chunk;
-        OwnedChunk { header: StreamChunk { sequence, captured: &[], length, frame_ref }, bytes: captured.into() }
+        let StreamChunk {
+            sequence,
+            captured,
+            length,
+            frame_ref,
+        } = chunk;
+        OwnedChunk {
+            header: StreamChunk {
+                sequence,
+                captured: &[],
+                length,
+                frame_ref,
+            },
+            bytes: captured.into(),
+        }
     }
 
     /// Borrows the chunk.
     pub(crate) fn chunk(&self) -> StreamChunk<'_> {
-        StreamChunk { captured: &self.bytes, ..self.header }
+        StreamChunk {
+            captured: &self.bytes,
+            ..self.header
+        }
     }
 }
 
@@ -101,7 +120,10 @@ pub(crate) struct ReorderBuffer {
 impl ReorderBuffer {
     /// Creates a buffer for a direction that starts at `first_seq`, or else with its first captured segment.
     pub(crate) fn starting_at(first_seq: Option<u32>) -> ReorderBuffer {
-        ReorderBuffer { next_seq: first_seq, ..ReorderBuffer::default() }
+        ReorderBuffer {
+            next_seq: first_seq,
+            ..ReorderBuffer::default()
+        }
     }
 
     /// Adds a segment. `peer_ack` is the receiver's last acknowledgment number, if one was captured.
@@ -116,7 +138,9 @@ impl ReorderBuffer {
         if distance <= 0 {
             self.deliver_new_bytes(chunk, deliver);
         } else {
-            let index = self.waiting.partition_point(|other| seq_distance(other.header.sequence, chunk.sequence) <= 0);
+            let index = self
+                .waiting
+                .partition_point(|other| seq_distance(other.header.sequence, chunk.sequence) <= 0);
             self.waiting.insert(index, OwnedChunk::new(chunk));
             self.waiting_bytes += chunk.captured.len();
         }
@@ -152,7 +176,9 @@ impl ReorderBuffer {
     /// Delivers waiting segments up to the first hole that is still worth waiting for.
     fn release(&mut self, skips_hole_before: impl Fn(&StreamChunk) -> bool, deliver: &mut impl FnMut(StreamChunk)) {
         while let Some(first) = self.waiting.front() {
-            let is_in_order = self.next_seq.is_some_and(|next| seq_distance(first.header.sequence, next) <= 0);
+            let is_in_order = self
+                .next_seq
+                .is_some_and(|next| seq_distance(first.header.sequence, next) <= 0);
             let is_over_limit = self.waiting.len() > MAX_WAITING_SEGMENTS || self.waiting_bytes > MAX_WAITING_BYTES;
             if !(is_in_order || is_over_limit || skips_hole_before(&first.header)) {
                 return;
@@ -166,7 +192,9 @@ impl ReorderBuffer {
 
     /// Delivers the part of a chunk that was not delivered before.
     fn deliver_new_bytes(&mut self, chunk: StreamChunk, deliver: &mut impl FnMut(StreamChunk)) {
-        let duplicate_bytes = self.next_seq.map_or(0, |next| seq_distance(next, chunk.sequence).max(0));
+        let duplicate_bytes = self
+            .next_seq
+            .map_or(0, |next| seq_distance(next, chunk.sequence).max(0));
         let Some(mut chunk) = chunk.skip(duplicate_bytes as u32) else {
             return;
         };
@@ -199,7 +227,10 @@ mod tests {
                 sequence: to_seq(*offset),
                 captured: text.as_bytes(),
                 length: text.len() as u32,
-                frame_ref: FrameRef { frame, time: Timestamp::from_secs(frame.into()) },
+                frame_ref: FrameRef {
+                    frame,
+                    time: Timestamp::from_secs(frame.into()),
+                },
             };
             buffer.add(chunk, ack.map(to_seq), &mut |chunk| {
                 delivered.push(format!("{}{}", chunk.captured.escape_ascii(), chunk.frame_ref.frame));
@@ -210,13 +241,19 @@ mod tests {
 
     #[test]
     fn duplicate_bytes_are_delivered_once() {
-        assert_eq!(reorder(&[(0, "ab", None), (0, "ab", None), (1, "bcd", None)]), "ab1 cd3");
+        assert_eq!(
+            reorder(&[(0, "ab", None), (0, "ab", None), (1, "bcd", None)]),
+            "ab1 cd3"
+        );
     }
 
     #[test]
     fn segments_wait_for_a_retransmission() {
         let ack = Some(0);
-        assert_eq!(reorder(&[(4, "ef", ack), (2, "cd", ack), (2, "cd", ack), (0, "ab", ack)]), "ab4 cd4 ef4");
+        assert_eq!(
+            reorder(&[(4, "ef", ack), (2, "cd", ack), (2, "cd", ack), (0, "ab", ack)]),
+            "ab4 cd4 ef4"
+        );
     }
 
     #[test]
@@ -226,7 +263,13 @@ mod tests {
 
     #[test]
     fn without_acks_a_hole_is_skipped_after_a_timeout() {
-        let segments = [(1, "b", None), (2, "c", None), (3, "d", None), (4, "e", None), (5, "f", None)];
+        let segments = [
+            (1, "b", None),
+            (2, "c", None),
+            (3, "d", None),
+            (4, "e", None),
+            (5, "f", None),
+        ];
         assert_eq!(reorder(&segments[..4]), "");
         assert_eq!(reorder(&segments), "b1 c2 d3 e4 f5");
     }

@@ -45,7 +45,12 @@ enum EvictionClass {
 }
 
 impl EvictionClass {
-    const ALL: [EvictionClass; 4] = [EvictionClass::Active, EvictionClass::Waiting, EvictionClass::Inactive, EvictionClass::Foreign];
+    const ALL: [EvictionClass; 4] = [
+        EvictionClass::Active,
+        EvictionClass::Waiting,
+        EvictionClass::Inactive,
+        EvictionClass::Foreign,
+    ];
 
     /// The maximum number of connections in this class.
     const fn limit(self) -> usize {
@@ -128,12 +133,21 @@ impl StreamTable {
 
     /// Moves a connection to another key if a SYN opens a new connection with the same addresses.
     fn retire_if_reopened(&mut self, key: StreamKey, syn: &TcpSegment, sender: Side) {
-        let is_reopened = self.streams.get(&key).is_some_and(|stream| stream.tcp.is_reopened_by(syn, sender));
+        let is_reopened = self
+            .streams
+            .get(&key)
+            .is_some_and(|stream| stream.tcp.is_reopened_by(syn, sender));
         if !is_reopened {
             return;
         }
         if let Some(old) = self.streams.remove(&key) {
-            self.streams.insert(StreamKey { replaced: Some(old.index), ..key }, old);
+            self.streams.insert(
+                StreamKey {
+                    replaced: Some(old.index),
+                    ..key
+                },
+                old,
+            );
         }
     }
 
@@ -148,7 +162,9 @@ impl StreamTable {
     pub(crate) fn evict_old_state<O: PduObserver>(&mut self, now: Timestamp, sink: &mut PduSink<O>) {
         self.evict_early_segments();
         self.evict_buffers(now, sink);
-        let may_exceed_limit = EvictionClass::ALL.iter().any(|class| self.streams.len() > class.limit());
+        let may_exceed_limit = EvictionClass::ALL
+            .iter()
+            .any(|class| self.streams.len() > class.limit());
         if may_exceed_limit {
             self.evict_streams(now, sink);
         }
@@ -156,7 +172,8 @@ impl StreamTable {
         if !O::NEEDS_HISTORY {
             let indexes: HashSet<u32> = self.streams.values().map(|stream| stream.index).collect();
             let connections: HashSet<_> = self.streams.values().filter_map(|stream| stream.connection()).collect();
-            sink.analysis.evict_history(|index| indexes.contains(&index), |id| connections.contains(&id));
+            sink.analysis
+                .evict_history(|index| indexes.contains(&index), |id| connections.contains(&id));
         }
     }
 
@@ -207,7 +224,11 @@ impl StreamTable {
     /// Frees reassembly buffers. The most recently active connections keep theirs, as far as the limits allow.
     fn evict_buffers(&mut self, now: Timestamp, sink: &mut PduSink<impl PduObserver>) {
         let dissectors = self.buffering_dissectors();
-        let largest = dissectors.iter().map(|(_, dissector)| dissector.memory_usage()).max().unwrap_or(0);
+        let largest = dissectors
+            .iter()
+            .map(|(_, dissector)| dissector.memory_usage())
+            .max()
+            .unwrap_or(0);
 
         let mut kept_bytes = 0;
         for (last_frame, dissector) in dissectors {
@@ -259,7 +280,13 @@ struct TrackedStream {
 
 impl TrackedStream {
     fn new(index: u32, frame: FrameRef) -> TrackedStream {
-        TrackedStream { index, last_frame: frame, tcp: TcpTracker::default(), dissector: None, early_segments: Vec::new() }
+        TrackedStream {
+            index,
+            last_frame: frame,
+            tcp: TcpTracker::default(),
+            dissector: None,
+            early_segments: Vec::new(),
+        }
     }
 
     /// The id of the connection in the analysis, if it is dissected.
@@ -268,7 +295,13 @@ impl TrackedStream {
     }
 
     /// Processes a segment in the same order as the plugin: first its payload, then its effect on the connection.
-    fn on_segment(&mut self, segment: &TcpSegment, frame: FrameRef, mut route: Route, sink: &mut PduSink<impl PduObserver>) {
+    fn on_segment(
+        &mut self,
+        segment: &TcpSegment,
+        frame: FrameRef,
+        mut route: Route,
+        sink: &mut PduSink<impl PduObserver>,
+    ) {
         self.last_frame = frame;
         let segment_analysis = self.tcp.on_segment(segment, route.sender);
         route.server_port = self.tcp.server_port;
@@ -327,7 +360,13 @@ impl TrackedStream {
     }
 
     /// Passes the TCP state after a segment to the analysis, unless nothing of interest has changed.
-    fn report_tcp_state(&self, segment: &TcpSegment, route: Route, segment_analysis: SegmentAnalysis, analysis: &mut Analysis) {
+    fn report_tcp_state(
+        &self,
+        segment: &TcpSegment,
+        route: Route,
+        segment_analysis: SegmentAnalysis,
+        analysis: &mut Analysis,
+    ) {
         let is_unusual = segment_analysis.repeats_previous || segment_analysis.seq_analysis != SeqAnalysis::default();
         if !is_unusual && !analysis.state.streams.is_relevant(self.index, self.tcp.completeness) {
             return;
@@ -348,11 +387,19 @@ impl TrackedStream {
 
     /// Decides whether to dissect the connection from this chunk on: by its ports, in the order in which Wireshark tries
     /// them, or else by its content.
-    fn recognize(&self, chunk: StreamChunk, route: Route, sink: &mut PduSink<impl PduObserver>) -> Option<StreamDissector> {
+    fn recognize(
+        &self,
+        chunk: StreamChunk,
+        route: Route,
+        sink: &mut PduSink<impl PduObserver>,
+    ) -> Option<StreamDissector> {
         let PduSink { analysis, tape, .. } = sink;
         let ports = &analysis.state.ports;
         let candidates = [route.server_port, Some(route.ports[0]), Some(route.ports[1])];
-        let server_port = candidates.into_iter().flatten().find(|port| ports.is_server_port(*port));
+        let server_port = candidates
+            .into_iter()
+            .flatten()
+            .find(|port| ports.is_server_port(*port));
 
         let dissect_as = if let Some(port) = server_port {
             DissectAs::KafkaByPort(port)
@@ -390,6 +437,15 @@ fn payload_of<'a>(segment: &TcpSegment<'a>, frame_ref: FrameRef) -> Option<Strea
         return None;
     }
     // A SYN takes up the sequence number before its payload.
-    let sequence = if tcp.syn() { tcp.sequence_number().wrapping_add(1) } else { tcp.sequence_number() };
-    Some(StreamChunk { sequence, captured: tcp.payload(), length: segment.length, frame_ref })
+    let sequence = if tcp.syn() {
+        tcp.sequence_number().wrapping_add(1)
+    } else {
+        tcp.sequence_number()
+    };
+    Some(StreamChunk {
+        sequence,
+        captured: tcp.payload(),
+        length: segment.length,
+        frame_ref,
+    })
 }

@@ -90,7 +90,10 @@ impl TcpTracker {
         if tcp.ack() {
             seq_analysis.acks_unseen = self.on_ack(tcp.acknowledgment_number(), sender);
         }
-        SegmentAnalysis { seq_analysis, repeats_previous: self.unacknowledged[sender as usize].ends_with_repetition() }
+        SegmentAnalysis {
+            seq_analysis,
+            repeats_previous: self.unacknowledged[sender as usize].ends_with_repetition(),
+        }
     }
 
     fn update_completeness(&mut self, segment: &TcpSegment) {
@@ -113,7 +116,11 @@ impl TcpTracker {
 
     /// Processes a SYN or a SYN-ACK.
     fn on_syn(&mut self, segment: &TcpSegment, sender: Side) {
-        let server = if segment.tcp.ack() { segment.source } else { segment.destination };
+        let server = if segment.tcp.ack() {
+            segment.source
+        } else {
+            segment.destination
+        };
         self.server_port = Some(server.port());
         self.scales[sender as usize] = window_scale(&segment.tcp);
         self.sides[sender as usize].base = Some(segment.tcp.sequence_number());
@@ -134,12 +141,20 @@ impl TcpTracker {
         let tcp = &segment.tcp;
         let range = seq_range(segment);
         // Windows are only scaled if both sides offer it.
-        let scale = if self.scales.contains(&WindowScale::Off) { WindowScale::Off } else { self.scales[sender as usize] };
+        let scale = if self.scales.contains(&WindowScale::Off) {
+            WindowScale::Off
+        } else {
+            self.scales[sender as usize]
+        };
         TcpHeader {
             time,
             sender,
             seq_range: if range.length() > 0 { Some(range) } else { None },
-            ack: if tcp.ack() { Some(tcp.acknowledgment_number()) } else { None },
+            ack: if tcp.ack() {
+                Some(tcp.acknowledgment_number())
+            } else {
+                None
+            },
             window: tcp.window_size(),
             scale,
         }
@@ -157,7 +172,10 @@ impl TcpTracker {
     pub(crate) fn sequence_numbers(&self) -> [SequenceNumbers; 2] {
         [0, 1].map(|side| {
             let newest_first = self.unacknowledged[side].0.iter().rev().copied();
-            SequenceNumbers { lost_segment_size: lost_segment_size(newest_first), ..self.sides[side] }
+            SequenceNumbers {
+                lost_segment_size: lost_segment_size(newest_first),
+                ..self.sides[side]
+            }
         })
     }
 }
@@ -167,7 +185,10 @@ fn seq_range(segment: &TcpSegment) -> SeqRange {
     let tcp = &segment.tcp;
     let flag_length = if tcp.syn() || tcp.fin() { 1 } else { 0 };
     let start = tcp.sequence_number();
-    SeqRange { start, end: start.wrapping_add(segment.length + flag_length) }
+    SeqRange {
+        start,
+        end: start.wrapping_add(segment.length + flag_length),
+    }
 }
 
 fn window_scale(syn: &TcpSlice) -> WindowScale {
@@ -187,7 +208,11 @@ impl UnacknowledgedSegments {
     /// Adds a transmission. A full list only accepts retransmissions of its oldest segment.
     fn push(&mut self, range: SeqRange) {
         let repeats_oldest = self.0.front().is_some_and(|oldest| oldest.start == range.start);
-        let limit = if repeats_oldest { 2 * MAX_UNACKNOWLEDGED } else { MAX_UNACKNOWLEDGED };
+        let limit = if repeats_oldest {
+            2 * MAX_UNACKNOWLEDGED
+        } else {
+            MAX_UNACKNOWLEDGED
+        };
         if self.0.len() < limit {
             self.0.push_back(range);
         }

@@ -52,8 +52,16 @@ pub(crate) fn alter_partition_request(request: &StructView, out: &mut String) {
         return;
     };
     out.push_str(" ISR ");
-    let brokers_with_epochs = first.structs(ISR_WITH_EPOCHS).filter_map(|state| state.int(ISR_BROKER_ID));
-    phrases::write_list(first.values(ISR).filter_map(|found| found.int()).chain(brokers_with_epochs), out);
+    let brokers_with_epochs = first
+        .structs(ISR_WITH_EPOCHS)
+        .filter_map(|state| state.int(ISR_BROKER_ID));
+    phrases::write_list(
+        first
+            .values(ISR)
+            .filter_map(|found| found.int())
+            .chain(brokers_with_epochs),
+        out,
+    );
     ALTER_REQUEST_PARTITIONS.write_more(request, out);
 }
 
@@ -132,11 +140,7 @@ pub(crate) fn update_features_request(request: &StructView, out: &mut String) {
     } else if first.boolean(DOWNGRADE) == Some(true) {
         out.push_str(", downgrade allowed");
     }
-    phrases::write_and_more(phrases::array_length(request, UPDATES),
-        "feature",
-        "features",
-        out,
-    );
+    phrases::write_and_more(phrases::array_length(request, UPDATES), "feature", "features", out);
     phrases::write_flag(request, VALIDATE_ONLY, "validate only", out);
 }
 

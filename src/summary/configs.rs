@@ -32,16 +32,8 @@ pub(crate) fn alter_request(request: &StructView, out: &mut String) {
         }
         phrases::write_short(config.text(CONFIG).unwrap_or_default(), out);
     }
-    phrases::write_and_more(phrases::array_length(&first, CONFIGS),
-        "config",
-        "configs",
-        out,
-    );
-    phrases::write_and_more(phrases::array_length(request, RESOURCES),
-        "resource",
-        "resources",
-        out,
-    );
+    phrases::write_and_more(phrases::array_length(&first, CONFIGS), "config", "configs", out);
+    phrases::write_and_more(phrases::array_length(request, RESOURCES), "resource", "resources", out);
     phrases::write_flag(request, VALIDATE_ONLY, "validate only", out);
 }
 
@@ -57,11 +49,7 @@ pub(crate) fn alter_response(response: &StructView, out: &mut String) {
     };
     out.push_str(", ");
     write_resource(first.int(TYPE), first.text(NAME), out);
-    phrases::write_and_more(phrases::array_length(response, RESOURCES),
-        "resource",
-        "resources",
-        out,
-    );
+    phrases::write_and_more(phrases::array_length(response, RESOURCES), "resource", "resources", out);
 }
 
 /// Writes a config resource: `BROKER 3`, `BROKER default`.

@@ -115,7 +115,13 @@ fn write_first_array(message: &'static MessageSpec, view: &StructView, out: &mut
     }
 }
 
-fn write_first_element(message: &'static MessageSpec, element: &FieldSpec, view: &StructView, array_ord: u16, out: &mut String) {
+fn write_first_element(
+    message: &'static MessageSpec,
+    element: &FieldSpec,
+    view: &StructView,
+    array_ord: u16,
+    out: &mut String,
+) {
     if matches!(element.kind, FieldType::Struct(_)) {
         if let Some(first) = view.structs(array_ord).next() {
             super::write_struct_summary(message.field_id(array_ord + 1), &first, None, out);

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use super::{errors, generic};
 use super::partitions::PartitionFields;
 use super::phrases::write_short;
+use super::{errors, generic};
 use crate::bytes::tape::StructView;
 use crate::schema::MessageSpec;
 use crate::schema::messages::*;
@@ -47,7 +47,7 @@ pub(crate) fn commit_request(request: &StructView, out: &mut String) {
     }
     write_named("group", request.text(GROUP), out);
     let first = COMMIT_PARTITIONS.write_first(request, out);
-if let Some(offset) = first.and_then(|first| first.int(OFFSET)) {
+    if let Some(offset) = first.and_then(|first| first.int(OFFSET)) {
         let _ = write!(out, " at {offset}");
     }
     COMMIT_PARTITIONS.write_more(request, out);
@@ -100,7 +100,7 @@ pub(crate) fn streams_heartbeat_response(response: &StructView, out: &mut String
 
     write_named("member", response.text(MEMBER), out);
     errors::write_errors(&STREAMS_GROUP_HEARTBEAT_RESPONSE, response, out);
-    
+
     let statuses = response.structs(STATUSES);
     let first_error = statuses.clone().find(|status| status.int(CODE) != Some(DELAYED));
     let Some(status) = first_error.or_else(|| statuses.clone().next()) else {

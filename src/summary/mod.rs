@@ -57,7 +57,10 @@ const MESSAGE_SUMMARIES: &[(&MessageSpec, SummaryFn)] = &[
     (&REMOVE_RAFT_VOTER_REQUEST, quorum::remove_voter_request),
     (&UPDATE_RAFT_VOTER_REQUEST, quorum::update_voter_request),
     (&UPDATE_RAFT_VOTER_RESPONSE, quorum::update_voter_response),
-    (&CONTROLLER_REGISTRATION_REQUEST, cluster::controller_registration_request),
+    (
+        &CONTROLLER_REGISTRATION_REQUEST,
+        cluster::controller_registration_request,
+    ),
     (&ALTER_PARTITION_REQUEST, cluster::alter_partition_request),
     (&ALTER_PARTITION_RESPONSE, cluster::alter_partition_response),
     (&ALLOCATE_PRODUCER_IDS_REQUEST, cluster::allocate_producer_ids_request),
@@ -89,7 +92,10 @@ const MESSAGE_SUMMARIES: &[(&MessageSpec, SummaryFn)] = &[
 
 /// The structs that have a specific label.
 const STRUCT_LABELS: &[(FieldId, SummaryFn)] = &[
-    (API_VERSIONS_RESPONSE.id_of("ApiKeys.SupportedApi"), versions::supported_api),
+    (
+        API_VERSIONS_RESPONSE.id_of("ApiKeys.SupportedApi"),
+        versions::supported_api,
+    ),
     (
         API_VERSIONS_RESPONSE.id_of("SupportedFeatures.SupportedFeature"),
         versions::supported_feature,
@@ -122,8 +128,14 @@ const STRUCT_LABELS: &[(FieldId, SummaryFn)] = &[
         DESCRIBE_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"),
         quotas::describe_response_entry,
     ),
-    (ALTER_CLIENT_QUOTAS_REQUEST.id_of("Entries.Entry"), quotas::alter_request_entry),
-    (ALTER_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"), quotas::alter_response_entry),
+    (
+        ALTER_CLIENT_QUOTAS_REQUEST.id_of("Entries.Entry"),
+        quotas::alter_request_entry,
+    ),
+    (
+        ALTER_CLIENT_QUOTAS_RESPONSE.id_of("Entries.Entry"),
+        quotas::alter_response_entry,
+    ),
 ];
 
 /// Summarizes a DescribeAcls request, whose top-level fields are an ACL filter: `, TOPIC orders LITERAL User:alice ANY
@@ -247,8 +259,6 @@ fn write_time(ms: i64, out: &mut String) {
     let (hour, minute, second, millisecond) = time.to_hms_milli();
     let _ = write!(out, " ({date} {hour:02}:{minute:02}:{second:02}.{millisecond:03} UTC)");
 }
-
-
 
 #[cfg(test)]
 mod tests {

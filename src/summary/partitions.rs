@@ -64,14 +64,13 @@ impl PartitionFields {
     }
 }
 
-/// The first name that is neither null nor empty.
-fn name<'a>(topic: &StructView<'a>, names: &[u16]) -> Option<FoundValue<'a>> {
-    let found = names.iter().filter_map(|ord| topic.find(*ord));
-    let mut said = found.filter(|found| match found.uuid() {
+/// The first of a topic's name and id that is neither null nor empty.
+fn topic_name<'a>(topic: &StructView<'a>, names: &[u16]) -> Option<FoundValue<'a>> {
+    let is_set = |value: &FoundValue| match value.uuid() {
         Some(id) => id != [0; 16],
-        None => found.text().is_some_and(|text| !text.is_empty()),
-    });
-    said.next()
+        None => value.text().is_some_and(|text| !text.is_empty()),
+    };
+    names.iter().filter_map(|ord| topic.find(*ord)).find(is_set)
 }
 
 /// Writes `, orders and 2 more topics`, for an array of structs with a name or an id.

@@ -326,7 +326,8 @@ pub(crate) fn voter_state(voter: &StructView, out: &mut String) {
 /// Labels an observer in a DescribeQuorum response: `2, log end 4012`.
 pub(crate) fn observer_state(observer: &StructView, out: &mut String) {
     const ID: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.ReplicaId");
-    const LOG_END_OFFSET: u16 = DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.LogEndOffset");
+    const LOG_END_OFFSET: u16 =
+        DESCRIBE_QUORUM_RESPONSE.ord("Topics.Topic.Partitions.Partition.Observers.Observer.LogEndOffset");
 
     write_replica_state([ID, LOG_END_OFFSET], observer, out);
 }

@@ -1,7 +1,7 @@
 //! Summaries of client quotas: `user alice, client-id default`.
 
-use super::generic::write_entity;
 use super::errors::write_error;
+use super::generic::write_entity;
 use crate::bytes::tape::StructView;
 use crate::schema::messages::*;
 

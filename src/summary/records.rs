@@ -123,7 +123,9 @@ fn write_record_types(events: &[TapeEvent], out: &mut String) {
     let mut counts: [Option<(RecordKind, u32)>; MAX_RECORD_TYPES] = [None; MAX_RECORD_TYPES];
     let mut others = 0;
     for kind in events.iter().filter_map(RecordKind::from_event) {
-        let slot = counts.iter_mut().find(|slot| slot.is_none_or(|(counted, _)| counted == kind));
+        let slot = counts
+            .iter_mut()
+            .find(|slot| slot.is_none_or(|(counted, _)| counted == kind));
         match slot {
             Some(Some((_, count))) => *count += 1,
             Some(free_slot) => *free_slot = Some((kind, 1)),
@@ -175,7 +177,11 @@ pub(crate) fn write_offset_and_types(view: &StructView, out: &mut String) -> boo
     const BASE_OFFSET: FieldId = BATCHES.id_of("RecordBatch.BaseOffset");
 
     let first_offset = view.events().iter().find_map(|event| match *event {
-        TapeEvent::Leaf { field: BASE_OFFSET, value: FieldValue::Int(offset), .. } => Some(offset),
+        TapeEvent::Leaf {
+            field: BASE_OFFSET,
+            value: FieldValue::Int(offset),
+            ..
+        } => Some(offset),
         _ => None,
     });
     let original_length = out.len();
@@ -196,8 +202,8 @@ fn write_record(record: &StructView, state: &State, out: &mut String) {
     out.push_str("Record");
     let Some(offset) = record.int(OFFSET) else { return };
     let _ = write!(out, ": offset {offset}");
-    
-if let Some(metadata) = find_nested(record, METADATA_RECORD) {
+
+    if let Some(metadata) = find_nested(record, METADATA_RECORD) {
         out.push_str(", ");
         write_metadata_record(&metadata, state, out);
         return;
@@ -214,7 +220,9 @@ if let Some(metadata) = find_nested(record, METADATA_RECORD) {
 /// The first struct with this id inside a record.
 fn find_nested<'a>(record: &StructView<'a>, id: FieldId) -> Option<StructView<'a>> {
     let events = record.events();
-    let start = events.iter().position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
+    let start = events
+        .iter()
+        .position(|event| matches!(event, TapeEvent::Open { field, .. } if *field == id))?;
     Some(StructView::new(node_events(&events[start..]), record.pdu(), id.message))
 }
 
@@ -227,8 +235,11 @@ fn write_header(header: &StructView, out: &mut String) {
     write_short(header.text(KEY).unwrap_or_default(), out);
     let Some(value) = header.find(VALUE) else { return };
     out.push_str(" = ");
-    if value.value == FieldValue::Null { out.push_str("null"); return; }
-match printable_prefix(value.payload()) {
+    if value.value == FieldValue::Null {
+        out.push_str("null");
+        return;
+    }
+    match printable_prefix(value.payload()) {
         Some(text) => write_short(text.as_bytes(), out),
         None => phrases::write_count(value.size() as u64, "byte", "bytes", out),
     }
@@ -283,8 +294,10 @@ pub(crate) fn printable_prefix(bytes: &[u8]) -> Option<&str> {
         }
         Err(_) => return None,
     };
-    if text.is_empty() || !is_printable(text) { return None; }
-Some(text)
+    if text.is_empty() || !is_printable(text) {
+        return None;
+    }
+    Some(text)
 }
 
 /// Writes a message in format v0 or v1: `Record Set: offset 7, key "k1", 34 bytes, gzip`.
@@ -376,7 +389,7 @@ fn write_metadata_record(metadata: &StructView, state: &State, out: &mut String)
         let _ = write!(out, " of unknown version {}", metadata.int(VERSION).unwrap_or(-1));
         return;
     };
-    
+
     let original_length = out.len();
     out.push_str(": ");
     let start = out.len();

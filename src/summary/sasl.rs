@@ -28,7 +28,10 @@ pub(crate) fn handshake_response(response: &StructView, out: &mut String) {
         return;
     }
     let mut separator = ", server has ";
-    for mechanism in response.values(SASL_HANDSHAKE_RESPONSE.ord("Mechanisms")).take(MAX_MECHANISMS) {
+    for mechanism in response
+        .values(SASL_HANDSHAKE_RESPONSE.ord("Mechanisms"))
+        .take(MAX_MECHANISMS)
+    {
         out.push_str(separator);
         write_text(mechanism.text().unwrap_or_default(), out);
         separator = ", ";

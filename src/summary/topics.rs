@@ -41,7 +41,13 @@ pub(crate) fn replace_topic_id_with_name(
 
 fn first_topic_id(events: &[TapeEvent], pdu: &[u8]) -> Option<[u8; 16]> {
     events.iter().take(MAX_EVENTS_BEFORE_TOPIC_ID).find_map(|event| {
-        let TapeEvent::Leaf { field, at, value: FieldValue::Uuid, .. } = *event else {
+        let TapeEvent::Leaf {
+            field,
+            at,
+            value: FieldValue::Uuid,
+            ..
+        } = *event
+        else {
             return None;
         };
         if schema::field(field)?.names != ValueNames::TopicIds {
@@ -61,11 +67,7 @@ pub(crate) fn create_request(request: &StructView, out: &mut String) {
     };
     out.push_str(", ");
     topic_to_create(&first, out);
-    phrases::write_and_more(phrases::array_length(request, TOPICS),
-        "topic",
-        "topics",
-        out,
-    );
+    phrases::write_and_more(phrases::array_length(request, TOPICS), "topic", "topics", out);
     phrases::write_flag(request, VALIDATE_ONLY, "validate only", out);
 }
 
@@ -226,7 +228,9 @@ pub(crate) fn produce_request(request: &StructView, out: &mut String) {
         let partitions = request
             .structs(PRODUCE_REQUEST_PARTITIONS.topics)
             .flat_map(|topic| topic.structs(PRODUCE_REQUEST_PARTITIONS.partitions));
-        let bytes: u64 = partitions.map(|partition| phrases::bytes_length(&partition, RECORDS)).sum();
+        let bytes: u64 = partitions
+            .map(|partition| phrases::bytes_length(&partition, RECORDS))
+            .sum();
         let _ = write!(out, ", {bytes} bytes");
     }
     if let Some(acks) = request.int(ACKS_FIELD) {
@@ -264,7 +268,11 @@ pub(crate) fn produce_response(response: &StructView, out: &mut String) {
     let Some(first) = PRODUCE_RESPONSE_PARTITIONS.write_first(response, out) else {
         return;
     };
-    if !failed { if let Some(offset) = first.int(OFFSET) { let _ = write!(out, " at {offset}"); } }
+    if !failed {
+        if let Some(offset) = first.int(OFFSET) {
+            let _ = write!(out, " at {offset}");
+        }
+    }
     if let Some(leader) = first.nested_struct(LEADER) {
         phrases::write_leader(leader.int(ID), leader.int(EPOCH), out);
     }

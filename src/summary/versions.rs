@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::errors::write_error;
-use super::{feature};
+use super::feature;
 use crate::bytes::tape::StructView;
 use crate::bytes::text::write_text;
 use crate::schema::messages::{API_VERSIONS_REQUEST as REQUEST, API_VERSIONS_RESPONSE as RESPONSE};

@@ -12,6 +12,7 @@ use kraft::internals::bytes::pdu::{ConnectionId, PduId};
 use kraft::internals::bytes::tape::Tape;
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::SeqRange;
 use kraft::internals::net::tcp_timing::{TcpHeader, WindowScale};
 
 use super::captured::{Captured, as_sent, first_pass, side};
@@ -82,7 +83,10 @@ fn each_segment_as_a_pdu(path: &Path) -> (Vec<(Captured, Option<PduId>)>, Analys
         let server = Some(Side::A);
         let length = bytes.len() as u32;
         let begin = tcp.sequence_number();
-        let data = Some((begin, begin.wrapping_add(length)));
+        let data = Some(SeqRange {
+            start: begin,
+            end: begin.wrapping_add(length),
+        });
         let acknowledges = Some(tcp.acknowledgment_number());
         let tick = TcpHeader {
             time,

@@ -12,7 +12,7 @@ use kraft::internals::bytes::tape::{ByteRange, Tape, TapeEvent};
 use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
-use kraft::internals::net::tcp::{SeqAnalysis, TcpFrame, seen};
+use kraft::internals::net::tcp::{SeqAnalysis, SeqRange, TcpFrame, seen};
 use kraft::internals::report::selection::TappedPdu;
 
 use super::told::{Told, told};
@@ -213,7 +213,7 @@ impl Talk {
     /// The beginning of an answer with this number of bytes, which does not end.
     pub fn begin_answer(&mut self, line: Line, size: u32) {
         let captured = &size.to_be_bytes();
-        let sequence = Some((1, 5));
+        let sequence = Some(SeqRange { start: 1, end: 5 });
         let segment = Segment {
             captured,
             length: 4,

@@ -11,6 +11,7 @@ use kraft::internals::bytes::time::Timestamp;
 use kraft::internals::decode::message::{DecodeContext, RecordsWanted, decode, decode_with_context};
 use kraft::internals::net::framing::Segment;
 use kraft::internals::net::recognize::Side;
+use kraft::internals::net::tcp::SeqRange;
 use kraft::internals::schema::messages::{FETCH_RESPONSE, REQUEST_HEADER, RESPONSE_HEADER};
 use kraft::internals::schema::{self, Direction};
 
@@ -161,7 +162,10 @@ impl Exchange {
         let length = captured.len() as u32;
         let first = next[sender as usize];
         next[sender as usize] = first.wrapping_add(length);
-        let sequence = Some((first, next[sender as usize]));
+        let sequence = Some(SeqRange {
+            start: first,
+            end: next[sender as usize],
+        });
         let first_pdu = self.analysis.state.connection_mut(*id).first_pdu(
             sender,
             &Segment {

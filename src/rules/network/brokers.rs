@@ -158,7 +158,9 @@ fn too_large(case: &EventContext, report: &mut Reporter) -> Option<()> {
     let bytes = match case.pending_request() {
         Some(_) => call_of_client(case)?.fact.info.produce()?.largest_batch?.0,
         None => {
-            let size = connection.flows[client].partial_pdu_progress(case.tcp?.sent[client]?)?.size;
+            let size = connection.flows[client]
+                .partial_pdu_progress(case.tcp?.sent[client]?)?
+                .size;
             Some(size).filter(|size| *size >= HUGE && connection.exchanges.has_seen_response())?
         }
     };

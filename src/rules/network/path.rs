@@ -10,6 +10,7 @@ use crate::findings::rule::Rule;
 use crate::findings::sentence::say;
 use crate::findings::subject::Goal;
 use crate::net::correlation::Exchange;
+use crate::net::framing::PduProgress;
 use crate::net::tcp::{IDLE_THRESHOLD, LARGE_SEGMENT, LOSS_TIMEOUT, TcpEvent, seen};
 use crate::rules::stages::{first_sign, goes_on};
 use crate::state::connection::PendingRequest;
