@@ -99,7 +99,8 @@ impl<'a> ByteReader<'a> {
     /// Goes back to an earlier offset.
     pub(crate) fn rewind(&mut self, pos: u32) {
         debug_assert!(pos <= self.pos);
-        (self.pos, self.rest) = (pos, self.between(pos, self.end));
+        self.pos = pos;
+        self.rest = self.between(pos, self.end);
     }
 
     /// Returns a reader that is confined to the next `size` bytes. The caller must have checked that so many remain.

@@ -25,7 +25,8 @@ pub(super) fn hide_sensitive_configs(tape: &mut Tape, first_event: usize, versio
                 events: event_count,
                 ..
             } => {
-                if is_marked_sensitive(field, node_events(&events[position..]), version) {
+                let node = node_events(&events[position..]);
+                if is_marked_sensitive(field, node, version) {
                     sensitive_end = position + event_count as usize;
                 }
             }

@@ -121,12 +121,14 @@ impl BatchDecoder<'_, '_> {
         let is_complete = value.content_len <= self.reader.remaining();
         match control_type {
             Some(control_type) if is_complete => {
-                if self.try_decode_value(value, |decoder| decoder.decode_control_value(control_type)) {
+                let is_decoded = self.try_decode_value(value, |decoder| decoder.decode_control_value(control_type));
+                if is_decoded {
                     return Ok(());
                 }
             }
             None if is_complete && self.is_metadata_log => {
-                if self.try_decode_value(value, BatchDecoder::decode_metadata_record) {
+                let is_decoded = self.try_decode_value(value, BatchDecoder::decode_metadata_record);
+                if is_decoded {
                     return Ok(());
                 }
                 self.tape.add_fault(
