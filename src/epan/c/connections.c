@@ -1,10 +1,10 @@
 /*
- * Finds the connection of a packet, and passes on what TCP knows of it.
+ * Finds the connection of a packet, and reports the state of Wireshark's TCP analysis to Rust.
  *
- * Wireshark calls the dissector only for segments with data, so it never sees a refused SYN. There are three ways to see such frames. A
- * listener on the tap `tcp` is called too late to add items to a frame, and not at all in the first of tshark's two passes. A postdissector
- * is called for every frame of every protocol, which costs time. The dissector of TCP's MSS option is called for each SYN. This file
- * combines the last two.
+ * Wireshark calls the dissector only for segments with data, so it never sees a refused SYN. There are three ways to
+ * see such frames. A listener on the tap `tcp` is called too late to add items to a frame, and not at all in the first
+ * of tshark's two passes. A postdissector is called for every frame of every protocol, which costs time. The dissector
+ * of TCP's MSS option is called for each SYN. This file combines the last two.
  */
 #include "parts.h"
 
@@ -21,7 +21,10 @@ static void
 on_file_open(void)
 {
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
-    kraft_file_opened(controller_ports ? controller_ports->ranges : NULL, controller_ports ? controller_ports->nranges : 0);
+    if (controller_ports)
+        kraft_file_opened(controller_ports->ranges, controller_ports->nranges);
+    else
+        kraft_file_opened(NULL, 0);
     kraft_claim_tls_ports();
 }
 
@@ -40,16 +43,19 @@ kraft_is_only_controller_port(guint32 port)
         controller_ports->ranges[0].high == port;
 }
 
+/* Whether the sender of a packet is side B. The sides are ordered by port, and then by address. */
 gboolean
 kraft_source_is_b(packet_info *pinfo)
 {
-    return pinfo->srcport != pinfo->destport ? pinfo->srcport > pinfo->destport : cmp_address(&pinfo->src, &pinfo->dst) > 0;
+    if (pinfo->srcport != pinfo->destport)
+        return pinfo->srcport > pinfo->destport;
+    return cmp_address(&pinfo->src, &pinfo->dst) > 0;
 }
 
 /*
- * A postdissector is called for every frame, which costs time. Therefore, it is only registered when it is needed: at the first
- * SYN to a port of Kafka (noticed by its MSS option), or at the first Kafka message. It then stays registered. Captures
- * without Kafka are not affected.
+ * A postdissector is called for every frame, which costs time. Therefore, it is only registered when it is needed: at
+ * the first SYN to a port of Kafka (noticed by its MSS option), or at the first Kafka message. It then stays
+ * registered. Captures without Kafka are not affected.
  */
 static dissector_handle_t postdissector_handle;
 static gboolean is_postdissector_enabled;
@@ -69,7 +75,10 @@ nanoseconds(const nstime_t *time)
     return (gint64)time->secs * 1000000000 + time->nsecs;
 }
 
-/* What TCP knows of a conversation. get_tcp_conversation_data() would discard what its analysis has found about this segment. */
+/*
+ * The TCP analysis of a conversation. get_tcp_conversation_data() would discard what the analysis has found about this
+ * segment.
+ */
 static const struct tcp_analysis *
 analysis_of(conversation_t *conversation)
 {
@@ -80,7 +89,7 @@ analysis_of(conversation_t *conversation)
     return (const struct tcp_analysis *)conversation_get_proto_data(conversation, proto_tcp);
 }
 
-/* The ends of a packet. Without its conversation, the port of the server is not looked up. */
+/* The frame and endpoints of a packet. Without its conversation, the port of the server is not looked up. */
 kraft_packet
 kraft_packet_of(packet_info *pinfo, conversation_t *conversation)
 {
@@ -98,41 +107,42 @@ kraft_packet_of(packet_info *pinfo, conversation_t *conversation)
     return packet;
 }
 
-/* One side of a connection. It must still be valid after the packet. */
+/* A copy of one endpoint of a connection, which stays valid after the packet. */
 typedef struct {
-    int type, length;       /* of the address; -1 if the address is too long to be stored */
+    int type;   /* of the address */
+    int length; /* of the address; -1 if the address is too long to be stored */
     guint8 bytes[16];
     guint32 port;
 } cached_endpoint;
 
 static gboolean
-endpoint_matches(const cached_endpoint *cache, const address *addr, guint32 port)
+endpoint_matches(const cached_endpoint *endpoint, const address *addr, guint32 port)
 {
-    return cache->port == port && cache->length == addr->len && cache->type == addr->type
-        && (cache->length == 0 || memcmp(cache->bytes, addr->data, (size_t)cache->length) == 0);
+    return endpoint->port == port && endpoint->length == addr->len && endpoint->type == addr->type
+        && (endpoint->length == 0 || memcmp(endpoint->bytes, addr->data, (size_t)endpoint->length) == 0);
 }
 
 static void
-store_endpoint(cached_endpoint *cache, const address *addr, guint32 port)
+store_endpoint(cached_endpoint *endpoint, const address *addr, guint32 port)
 {
-    cache->type = addr->type;
-    cache->length = addr->len <= (int)sizeof cache->bytes ? addr->len : -1;
-    if (cache->length > 0)
-        memcpy(cache->bytes, addr->data, (size_t)cache->length);
-    cache->port = port;
+    endpoint->type = addr->type;
+    endpoint->length = addr->len <= (int)sizeof endpoint->bytes ? addr->len : -1;
+    if (endpoint->length > 0)
+        memcpy(endpoint->bytes, addr->data, (size_t)endpoint->length);
+    endpoint->port = port;
 }
 
 /*
- * A cache of recent connections, by their ports, because a lookup takes as long as decoding a small message. Valid in the first
- * pass only: later passes see frames in any order, so they always look up the connection. A new TCP stream can be a new
- * conversation with the same addresses and ports, so entries from before the newest stream are not used.
+ * A cache of recent connections, by their ports, because a lookup takes as long as decoding a small message. Valid in
+ * the first pass only: later passes see frames in any order, so they always look up the connection. A new TCP stream
+ * can be a new conversation with the same addresses and ports, so entries from before the newest stream are not used.
  */
 typedef struct {
     conversation_t *conversation; /* NULL if there is none */
-    guint32 connection;     /* from kraft_add_connection() */
-    gboolean is_from_first_pass;    /* whether it was looked up on the first pass */
-    guint32 stream_count;        /* number of TCP streams at that time */
-    cached_endpoint endpoints[2];       /* A and B, as in kraft_pdu */
+    guint32 connection;           /* from kraft_add_connection() */
+    gboolean is_from_first_pass;  /* whether it was looked up on the first pass */
+    guint32 stream_count;         /* number of TCP streams at that time */
+    cached_endpoint endpoints[2]; /* A and B, as in kraft_pdu */
 } cached_connection;
 
 static cached_connection cache[64];
@@ -150,10 +160,15 @@ find_in_cache(packet_info *pinfo)
     const cached_connection *entry = cache_slot_of(pinfo);
     gboolean is_b = kraft_source_is_b(pinfo);
 
-    if (entry->conversation && entry->is_from_first_pass && entry->stream_count == get_tcp_stream_count() && !PINFO_FD_VISITED(pinfo)
-        && endpoint_matches(&entry->endpoints[is_b], &pinfo->src, pinfo->srcport) && endpoint_matches(&entry->endpoints[!is_b], &pinfo->dst, pinfo->destport))
-        return entry;
-    return NULL;
+    if (!entry->conversation || !entry->is_from_first_pass || PINFO_FD_VISITED(pinfo))
+        return NULL;
+    if (entry->stream_count != get_tcp_stream_count())
+        return NULL;
+    if (!endpoint_matches(&entry->endpoints[is_b], &pinfo->src, pinfo->srcport))
+        return NULL;
+    if (!endpoint_matches(&entry->endpoints[!is_b], &pinfo->dst, pinfo->destport))
+        return NULL;
+    return entry;
 }
 
 static const cached_connection *
@@ -216,10 +231,13 @@ server_by_port(packet_info *pinfo, gboolean source_is_b)
     return pinfo->match_uint == pinfo->srcport ? source_is_b : -1;
 }
 
-/* Whether the current frame was passed on as a tick. */
+/* Whether the TCP header of the current frame has been reported. */
 static gboolean is_header_reported;
 
-/* In the first pass, passes each frame of a connection on once: before its first PDU, or else at its end. */
+/*
+ * In the first pass, reports the TCP header of each frame of a connection once: before its first PDU, or else at its
+ * end.
+ */
 static void
 report_tcp_header(packet_info *pinfo, const struct tcp_analysis *tcp, guint32 connection)
 {
@@ -264,7 +282,7 @@ kraft_clear_connection_cache(void)
     memset(cache, 0, sizeof cache);
 }
 
-/* The values of one side. */
+/* The sequence numbers of one direction. */
 static kraft_tcp_flow
 flow_of(const tcp_flow_t *flow)
 {
@@ -273,10 +291,18 @@ flow_of(const tcp_flow_t *flow)
 
     if (!info)
         return (kraft_tcp_flow){ 0 };
-    return (kraft_tcp_flow){ (flow->static_flags & base_is_known) != 0, flow->base_seq, info->nextseq, info->lastack, info->segments };
+    return (kraft_tcp_flow){
+        .has_base = (flow->static_flags & base_is_known) != 0,
+        .base = flow->base_seq,
+        .next = info->nextseq,
+        .last_ack = info->lastack,
+        .unacknowledged = info->segments,
+    };
 }
 
-/* Whether the last two segments of a side are the same, and not acknowledged. TCP's analysis has the newest one first. */
+/*
+ * Whether the last two segments of a side are the same, and not acknowledged. TCP's analysis has the newest one first.
+ */
 static gboolean
 repeats_last_segment(const tcp_flow_t *flow)
 {
@@ -289,7 +315,8 @@ repeats_last_segment(const tcp_flow_t *flow)
 enum {
     LOST_PACKET = 0x0002,
     ACK_LOST_PACKET = 0x0004,
-    ANY_RETRANSMISSION = 0x0001 | 0x0200 | 0x0400 | 0x2000 /* RETRANSMISSION, OUT_OF_ORDER, FAST_RETRANSMISSION, SPURIOUS_RETRANSMISSION */
+    /* RETRANSMISSION, OUT_OF_ORDER, FAST_RETRANSMISSION, SPURIOUS_RETRANSMISSION */
+    ANY_RETRANSMISSION = 0x0001 | 0x0200 | 0x0400 | 0x2000
 };
 
 /* Whether TCP's analysis has found any of these about this segment. */
@@ -308,14 +335,17 @@ report_tcp_state(packet_info *pinfo)
     guint32 connection;
     kraft_packet packet;
     kraft_tcp_state state;
+    gboolean is_relevant;
 
     if (!tcp)
         return;
     connection = GPOINTER_TO_UINT(conversation_get_proto_data(conversation, proto_kraft));
     if (connection != 0 && !is_header_reported)
         report_tcp_header(pinfo, tcp, connection);
-    if (!(kraft_is_completeness_relevant(tcp->stream, tcp->conversation_completeness) || repeats_last_segment(tcp->fwd)
-        || has_flag(tcp, LOST_PACKET | ACK_LOST_PACKET | ANY_RETRANSMISSION)))
+    is_relevant = kraft_is_completeness_relevant(tcp->stream, tcp->conversation_completeness)
+        || repeats_last_segment(tcp->fwd)
+        || has_flag(tcp, LOST_PACKET | ACK_LOST_PACKET | ANY_RETRANSMISSION);
+    if (!is_relevant)
         return;
     /* An ICMP error contains the headers of a packet, but it is not a part of the connection. */
     if (proto_is_frame_protocol(pinfo->layers, "icmp") || proto_is_frame_protocol(pinfo->layers, "icmpv6"))
@@ -360,12 +390,16 @@ static dissector_handle_t mss_handle;
 static int
 dissect_mss(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    if (!is_postdissector_enabled && kraft_may_be_server_port((guint16)pinfo->destport) && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
+    if (!is_postdissector_enabled && kraft_may_be_server_port((guint16)pinfo->destport)
+        && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
         kraft_enable_postdissector();
     return call_dissector_only(mss_handle, tvb, pinfo, tree, data);
 }
 
-/* Called in the handoff, after TCP has registered its options. TCP shows the name of the dissector's protocol for an option. */
+/*
+ * Called in the handoff, after TCP has registered its options. TCP shows the name of the dissector's protocol for an
+ * option.
+ */
 void
 kraft_register_postdissector(int protocol)
 {

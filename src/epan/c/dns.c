@@ -1,5 +1,5 @@
 /*
- * Reads the answers of name servers before Wireshark's DNS dissector does: a client that cannot resolve the name of a broker never
+ * Reads DNS responses before Wireshark's DNS dissector does: a client that cannot resolve the name of a broker never
  * connects to it.
  */
 #include "parts.h"

@@ -5,8 +5,8 @@
 #include "shim.h"
 
 /*
- * Differences between Wireshark versions. Only use functions that exist in all versions. Otherwise, a plugin for another
- * version fails with a missing symbol, and Wireshark cannot report the wrong version.
+ * Differences between Wireshark versions. Only use functions that exist in all versions. Otherwise, a plugin for
+ * another version fails with a missing symbol, and Wireshark cannot report the wrong version.
  */
 #if KRAFT_WIRESHARK >= 404
 typedef bool kraft_bool;
@@ -15,13 +15,13 @@ typedef gboolean kraft_bool;
 #endif
 
 /*
- * One dissection of a frame. The PDUs of a frame are always dissected in the same order. Therefore, the id of the first PDU and
- * the index identify each PDU in later passes. Valid as long as the packet.
+ * One dissection of a frame. The PDUs of a frame are always dissected in the same order. Therefore, the id of the first
+ * PDU and the index identify each PDU in later passes. Valid as long as the packet.
  */
 typedef struct kraft_frame_state {
-    guint32 first_id;     /* in later passes: plus 1; 0 if unknown */
-    guint32 next_ordinal; /* index of the next PDU */
-    wmem_list_t *subdissector_calls;  /* of the current PDU; NULL if there are none */
+    guint32 first_id;                /* in later passes: plus 1; 0 if unknown */
+    guint32 next_ordinal;            /* index of the next PDU */
+    wmem_list_t *subdissector_calls; /* of the current PDU; NULL if there are none */
 } kraft_frame_state;
 
 /* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
@@ -29,7 +29,7 @@ void kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
 
-/* connections.c: finds the connection of a packet, and passes on what TCP knows of it */
+/* connections.c: finds the connection of a packet, and reports the state of Wireshark's TCP analysis */
 gboolean kraft_is_controller_port(guint32 port);
 gboolean kraft_is_only_controller_port(guint32 port);
 gboolean kraft_source_is_b(packet_info *pinfo);
@@ -48,16 +48,16 @@ void kraft_register_tls(void);
 void kraft_claim_tls_ports(void);
 int kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 from);
 
-/* dns.c: finds names that a name server does not know */
+/* dns.c: finds failed DNS lookups */
 void kraft_register_dns(void);
 
-/* tables.c: shows what has changed in the tables of Wireshark's windows */
+/* tables.c: feeds the statistics tables, and refreshes their windows */
 #define KRAFT_TAP "kraft_tables"
 gboolean kraft_has_listeners(void);
 void kraft_tap_frame(packet_info *pinfo);
 void kraft_refresh_windows(guint32 frame);
 
-/* topics.c: passes keys and values to other dissectors */
+/* topics.c: passes keys and values to subdissectors */
 gboolean kraft_has_subdissectors(void);
 void kraft_call_subdissectors(kraft_pdu *pdu);
 void kraft_register_formats(void);

@@ -1,6 +1,7 @@
 /*
- * The ways in which epan offers a segment: by port, by Decode As, and to heuristics, in TCP and inside TLS. Also contains the gates for
- * ports that belong to other dissectors. Whose a segment is, src/analysis/classify.rs decides.
+ * The ways in which epan offers a segment: by port, by Decode As, and to heuristics, in TCP and inside TLS. Also
+ * contains the gates for ports that belong to other dissectors.
+ * src/analysis/classify.rs decides which protocol a segment has.
  */
 #include "parts.h"
 
@@ -13,18 +14,24 @@ static dissector_handle_t kraft_handle;
 /* The default port of controllers, for the preference and as a number. */
 #define CONTROLLER_PORTS "9093"
 #define CONTROLLER_PORT 9093
-/* The default port of brokers. It is not in the preference, whose ports are taken for those of controllers. */
+/* The default port of brokers. It is not in the preference, whose ports are assumed to be those of controllers. */
 #define BROKER_PORT 9092
 
-/* The last frame that a port has led here, and that was left to others. */
+/* The last frame that came here by its port, and was left to other dissectors. */
 static guint32 declined_frame;
 
-/* Asks whose a segment is. `port` is the one that has led here if nothing else speaks for Kafka, and otherwise 0. */
+/* Determines the protocol of a segment. `port` is the matching port if nothing else suggests Kafka, and otherwise 0. */
 static kraft_classification
 classify_segment(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp, guint32 port)
 {
-    const kraft_incoming_segment incoming = { kraft_segment_of(tvb, tcp), kraft_connection_of(pinfo), kraft_source_is_b(pinfo), pinfo->num,
-        !PINFO_FD_VISITED(pinfo), (guint16)port };
+    const kraft_incoming_segment incoming = {
+        .segment = kraft_segment_of(tvb, tcp),
+        .connection = kraft_connection_of(pinfo),
+        .sender_is_b = kraft_source_is_b(pinfo),
+        .frame = pinfo->num,
+        .first_pass = !PINFO_FD_VISITED(pinfo),
+        .port = (guint16)port,
+    };
     const kraft_classification result = kraft_classify_segment(&incoming);
 
     if (result.protocol == KRAFT_OTHER)
@@ -32,7 +39,7 @@ classify_segment(tvbuff_t *tvb, packet_info *pinfo, const struct tcpinfo *tcp, g
     return result;
 }
 
-/* Shows the header with Wireshark's own dissector. */
+/* Shows a PROXY protocol header with Wireshark's dissector for it. */
 static void
 show_proxy_header(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint length)
 {
@@ -43,8 +50,8 @@ show_proxy_header(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *dat
 }
 
 /*
- * Cancels what another dissector still waits for. It may have taken the server's bytes before the first captured request, and
- * asked TCP for more. TCP would then put the next response behind those bytes.
+ * Cancels what another dissector still waits for. It may have taken the server's bytes before the first captured
+ * request, and asked TCP for more. TCP would then put the next response behind those bytes.
  */
 static void
 cancel_reassembly(packet_info *pinfo)
@@ -74,11 +81,12 @@ claim_if_plaintext_kafka(packet_info *pinfo)
 }
 
 /*
- * Dissects a segment with a PROXY header and more data. From 4.4 on, the dissector of the header claims the connection. This
- * makes sure that a second pass shows the same as the first.
+ * Dissects a segment with a PROXY header and more data. From 4.4 on, the dissector of the header claims the connection.
+ * This makes sure that a second pass shows the same as the first.
  */
 static int
-dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp, kraft_classification result)
+dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp,
+    kraft_classification result)
 {
     struct tcpinfo rest = *tcp;
     tvbuff_t *payload = tvb_new_subset_remaining(tvb, result.proxy_header);
@@ -94,8 +102,8 @@ dissect_proxied(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struc
 }
 
 /*
- * Whether the preference is the reason for a call, as far as one can tell. Wireshark handles a changed preference like Decode As for
- * all of its ports. With the default, port 9093 has its gate instead, so only Decode As calls for it.
+ * Whether the preference is the reason for a call, as far as one can tell. Wireshark handles a changed preference like
+ * Decode As for all of its ports. With the default, port 9093 has its gate instead, so only Decode As calls for it.
  */
 static gboolean
 is_called_by_preference(guint32 port)
@@ -104,14 +112,15 @@ is_called_by_preference(guint32 port)
 }
 
 /*
- * Dissects connections selected with Decode As, ports in the preference, and claimed connections. With Decode As, the content
- * is not checked.
+ * Dissects connections selected with Decode As, ports in the preference, and claimed connections. With Decode As, the
+ * content is not checked.
  */
 static int
 dissect_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     const struct tcpinfo *tcp = (const struct tcpinfo *)data;
-    const kraft_classification result = classify_segment(tvb, pinfo, tcp, is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0);
+    const guint32 port = is_called_by_preference(pinfo->match_uint) ? pinfo->match_uint : 0;
+    const kraft_classification result = classify_segment(tvb, pinfo, tcp, port);
 
     if (result.protocol == KRAFT_OTHER)
         return 0;
@@ -130,15 +139,17 @@ dissect_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
 }
 
 /*
- * Whether the segment may start with a request, which nearly none of another protocol does. On a port of Kafka, the request may also
- * start inside it. Later passes know the connection already.
+ * Whether the segment may start with a request, which segments of other protocols rarely appear to do. On a port of
+ * Kafka, the request may also start inside it. Later passes know the connection already.
  */
 static gboolean
 may_start_kafka(tvbuff_t *tvb, packet_info *pinfo)
 {
     const guint length = PINFO_FD_VISITED(pinfo) ? 0 : tvb_captured_length(tvb);
 
-    return length > 0 && (pinfo->num == declined_frame || kraft_may_start_kafka(tvb_get_ptr(tvb, 0, length), length));
+    if (length == 0)
+        return FALSE;
+    return pinfo->num == declined_frame || kraft_may_start_kafka(tvb_get_ptr(tvb, 0, length), length);
 }
 
 /* Whether a connection uses Kafka from this segment on. */
@@ -158,8 +169,8 @@ static kraft_bool
 heuristic_tcp(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     /*
-     * The dissector of the conversation would be called first. It did not accept this frame, and the first pass dissected it as
-     * Kafka.
+     * The dissector of the conversation would be called first. It did not accept this frame, and the first pass
+     * dissected it as Kafka.
      */
     if (PINFO_FD_VISITED(pinfo) && kraft_frame_has_pdus(pinfo->num))
         return dissect_tcp(tvb, pinfo, tree, data) != 0;
@@ -189,12 +200,13 @@ heuristic_tls(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 }
 
 /*
- * Gates: dissectors in front of others. Some of Linux's ephemeral ports, from which brokers connect, belong to other dissectors.
- * Wireshark checks ports before heuristics, so the owner of such a port would always get the connection. Therefore, a gate replaces
- * each owner. If a connection starts with a request, it is Kafka; everything else goes to the owner.
+ * Gates: dissectors in front of others. Some of Linux's ephemeral ports, from which brokers connect, belong to other
+ * dissectors. Wireshark checks ports before heuristics, so the owner of such a port would always get the connection.
+ * Therefore, a gate replaces each owner. If a connection starts with a request, it is Kafka; everything else goes to
+ * the owner.
  *
- * Such a gate is registered as a part of its owner's protocol and has its name. It therefore still works if KRaft is disabled, and
- * Decode As shows the owner. Ports 9092 and 9093 have gates of their own.
+ * Such a gate is registered as a part of its owner's protocol and has its name. It therefore still works if KRaft is
+ * disabled, and Decode As shows the owner. Ports 9092 and 9093 have gates of their own.
  */
 #define FIRST_EPHEMERAL_PORT 32768
 #define LAST_EPHEMERAL_PORT 60999
@@ -207,8 +219,8 @@ static int proto_gate = -1;
 void
 kraft_register_gate(void)
 {
-    proto_gate = proto_register_protocol_in_name_only("KRaft, by content", "KRaft by content", "kraft.by_content", proto_kraft,
-        FT_PROTOCOL);
+    proto_gate = proto_register_protocol_in_name_only("KRaft, by content", "KRaft by content", "kraft.by_content",
+        proto_kraft, FT_PROTOCOL);
 }
 
 static gboolean
@@ -270,11 +282,12 @@ dissect_by_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 static int
 dissect_gate(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
-    dissector_handle_t owner = (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
+    dissector_handle_t owner =
+        (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
 
     /*
-     * epan accepts requests for more data only from the dissector directly above TCP. That must be the called dissector, not
-     * the gate.
+     * epan accepts requests for more data only from the dissector directly above TCP. That must be the called
+     * dissector, not the gate.
      */
     pinfo->can_desegment = pinfo->saved_can_desegment;
     if (!passes_gate(tvb, pinfo))
@@ -292,12 +305,12 @@ dissect_controller_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, voi
     return kraft_is_controller_port(pinfo->match_uint) ? dissect_by_port(tvb, pinfo, tree, data) : 0;
 }
 
-/* Wireshark's own Kafka dissector, which has port 9092 without the plugin. */
+/* Wireshark's built-in Kafka dissector, which has port 9092 without the plugin. */
 static dissector_handle_t kafka_handle;
 
 /*
- * The gate of port 9092. Wireshark's own dissector gets nothing while KRaft is enabled: the diagnosis would miss those messages,
- * and that dissector shows passwords.
+ * The gate of port 9092. Wireshark's built-in dissector gets nothing while KRaft is enabled: the diagnosis would miss
+ * those messages, and that dissector shows passwords.
  */
 static int
 dissect_broker_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
@@ -313,7 +326,8 @@ static void
 claim_broker_port(void)
 {
     const char *name = "KRaft instead of Kafka";
-    int gate = proto_register_protocol_in_name_only(name, name, "kraft.gate.kafka", proto_get_id_by_filter_name("tcp"), FT_PROTOCOL);
+    int tcp = proto_get_id_by_filter_name("tcp");
+    int gate = proto_register_protocol_in_name_only(name, name, "kraft.gate.kafka", tcp, FT_PROTOCOL);
 
     kafka_handle = find_dissector_add_dependency("kafka", proto_kraft);
     dissector_add_uint("tcp.port", BROKER_PORT, create_dissector_handle(dissect_broker_port, gate));
@@ -337,7 +351,8 @@ kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix
     char *name = g_strdup_printf("%s%s", dissector_handle_get_protocol_short_name(owner), suffix);
     char *filter = g_strdup_printf("kraft.gate.%s", proto_get_protocol_filter_name(protocol));
 
-    return create_dissector_handle(gate, proto_register_protocol_in_name_only(name, name, filter, protocol, FT_PROTOCOL));
+    return create_dissector_handle(gate,
+        proto_register_protocol_in_name_only(name, name, filter, protocol, FT_PROTOCOL));
 }
 
 /* Registers the gate for a port. Ports of the same owner share a gate. */
@@ -362,7 +377,8 @@ register_gates(void)
     dissector_table_foreach("tcp.port", record_port_owner, NULL);
     g_hash_table_foreach(port_owners, install_gate, gates);
     g_hash_table_destroy(gates);
-    dissector_add_uint("tcp.port", CONTROLLER_PORT, kraft_create_gate(dissect_controller_port, kraft_handle, " by port"));
+    dissector_add_uint("tcp.port", CONTROLLER_PORT,
+        kraft_create_gate(dissect_controller_port, kraft_handle, " by port"));
     claim_broker_port();
 }
 
@@ -370,8 +386,8 @@ void
 kraft_register_dissectors(void)
 {
     /*
-     * Controllers use port 9093 by default. Wireshark checks ports before heuristics, and some ephemeral ports belong to other
-     * protocols. This also creates the preferences kraft.tcp.port and kraft.tls.port.
+     * Controllers use port 9093 by default. Wireshark checks ports before heuristics, and some ephemeral ports belong
+     * to other protocols. This also creates the preferences kraft.tcp.port and kraft.tls.port.
      */
     kraft_handle = register_dissector("kraft", dissect_tcp, proto_kraft);
     /* With a description of its own, Wireshark 4.4 would call the preference kraft.tls.port.kraft_tls. */

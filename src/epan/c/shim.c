@@ -1,10 +1,10 @@
 /*
- * Passes PDUs between epan and Rust. Also contains the guard around painting, and what Wireshark's headers define as macros or
- * inline functions. There is no protocol logic here.
+ * Passes PDUs between epan and Rust. Also contains the guard around painting, and what Wireshark's headers define as
+ * macros or inline functions. There is no protocol logic here.
  *
- * epan reports errors with longjmp, which must never skip a Rust function that owns memory. Therefore, each entry point works
- * in steps: it collects what Rust needs; Rust decodes without calling epan; Rust paints inside a guard; after Rust has
- * returned, the shim throws the exception that was caught, or requests missing bytes.
+ * epan reports errors with longjmp, which must never skip a Rust function that owns memory. Therefore, each entry point
+ * works in steps: it collects what Rust needs; Rust decodes without calling epan; Rust paints inside a guard; after
+ * Rust has returned, the shim throws the exception that was caught, or requests missing bytes.
  */
 #include "shim.h"
 #include "parts.h"
@@ -75,8 +75,8 @@ ref_type_of(int protocol)
 }
 
 /*
- * Whether expert items are needed: by a tap, or by a filter for a field that all of them have. epan registers both after all
- * dissectors.
+ * Whether expert items are needed: by a tap, or by a filter for a field that all of them have. epan registers both
+ * after all dissectors.
  */
 static gboolean
 are_experts_needed(void)
@@ -91,8 +91,8 @@ are_experts_needed(void)
 }
 
 /*
- * Whether a filter or column needs fields of Wireshark's own Kafka dissector. epan marks the protocol if it needs one of its fields.
- * Who disables that dissector wants none of them.
+ * Whether a filter or column needs fields of Wireshark's built-in Kafka dissector. epan marks the protocol if it needs
+ * one of its fields. A user who has disabled that dissector wants none of them.
  */
 static gboolean
 are_builtin_fields_needed(void)
@@ -138,8 +138,10 @@ reset_first_pass(void)
     first_pass_frame = 0;
 }
 
-/* Whether somebody reads the tree itself, and not only the fields that a filter or output option names. The protocol hierarchy
- * statistics do. */
+/*
+ * Whether somebody reads the tree itself, and not only the fields that a filter or output option names. The protocol
+ * hierarchy statistics do.
+ */
 static gboolean
 is_tree_read(proto_tree *tree)
 {
@@ -157,15 +159,22 @@ determine_needs(kraft_pdu *pdu)
         pdu->columns = pinfo->cinfo;
     pdu->has_subdissectors = tree && kraft_has_subdissectors();
     pdu->needs_builtin_fields = tree && are_builtin_fields_needed();
-    pdu->needs_fields = proto_field_is_referenced(tree, proto_kraft) || pdu->has_subdissectors || pdu->needs_builtin_fields;
+    pdu->needs_fields = proto_field_is_referenced(tree, proto_kraft) || pdu->has_subdissectors
+        || pdu->needs_builtin_fields;
     pdu->is_visible = tree && PTREE_DATA(tree)->visible;
     /* Only if a filter or output option names the protocol itself, not only one of its fields. */
     pdu->needs_label = pdu->is_visible
         || (pdu->needs_fields && ref_type_of(proto_kraft) > HF_REF_TYPE_INDIRECT);
     pdu->needs_protocol_item = pdu->needs_label || pdu->has_subdissectors || (tree && is_tree_read(tree));
     pdu->needs_experts = pdu->is_visible || are_experts_needed();
-    /* Wireshark's main window shows the highest severity in the file. A column shows the highest severity of each packet. */
-    pdu->severity = pinfo->cinfo && pinfo->cinfo->col_first[COL_EXPERT] >= 0 ? 0 : expert_get_highest_severity();
+    /*
+     * Wireshark's main window shows the highest severity in the file. A column shows the highest severity of each
+     * packet.
+     */
+    if (pinfo->cinfo && pinfo->cinfo->col_first[COL_EXPERT] >= 0)
+        pdu->severity = 0;
+    else
+        pdu->severity = expert_get_highest_severity();
 }
 
 /* The data that is the same for all PDUs in a segment. */
@@ -196,8 +205,8 @@ load_next_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
 }
 
 /*
- * Passes data about the PDU to a tap after the packet. epan has room for 5000 entries per packet, for all taps together, and
- * prints a warning for each further one. Only made-up packets have so many PDUs.
+ * Passes data about the PDU to a tap after the packet. epan has room for 5000 entries per packet, for all taps
+ * together, and prints a warning for each further one. Only crafted packets have so many PDUs.
  */
 static void
 queue_for_tap(int tap, const kraft_pdu *pdu, const void *data)
@@ -208,7 +217,7 @@ queue_for_tap(int tap, const kraft_pdu *pdu, const void *data)
         tap_queue_packet(tap, pdu->pinfo, data);
 }
 
-/* Passes the facts from the PDU to the tables, if any is open. */
+/* Passes the PDU to the tables, if any is open. */
 static void
 feed_tables(const kraft_pdu *pdu)
 {
@@ -231,7 +240,7 @@ feed_statistics(const kraft_pdu *pdu)
         queue_for_tap(kraft_tap, pdu, stats);
 }
 
-/* Throws no exception, but returns it. */
+/* Decodes and paints a PDU. An exception is returned instead of thrown. */
 static kraft_exception
 decode_and_paint(kraft_pdu *pdu)
 {
@@ -281,15 +290,17 @@ dissect_pdu(tvbuff_t *tvb, packet_info *pinfo _U_, proto_tree *tree _U_, void *d
 }
 
 /*
- * The length of the PDU at offset. If the size prefix is implausible, the rest of the segment counts as one PDU, so that the
- * plugin does not wait for more data. The invalid size is then reported.
+ * The length of the PDU at offset. If the size prefix is implausible, the rest of the segment counts as one PDU, so
+ * that the plugin does not wait for more data. The invalid size is then reported.
  */
 static guint
 pdu_length(packet_info *pinfo _U_, tvbuff_t *tvb, int offset, void *data _U_)
 {
     guint32 size = tvb_get_ntohl(tvb, offset);
 
-    return size <= max_message_size ? SIZE_PREFIX + size : (guint)tvb_reported_length_remaining(tvb, offset);
+    if (size > max_message_size)
+        return (guint)tvb_reported_length_remaining(tvb, offset);
+    return SIZE_PREFIX + size;
 }
 
 kraft_segment
@@ -321,8 +332,8 @@ is_one_pdu(const kraft_segment *segment)
 }
 
 /*
- * All that tcp_dissect_pdus() and show() do for such a segment if there is no tree, at a fraction of their cost: no byte is missing, and no
- * record is offered to other dissectors.
+ * Does what tcp_dissect_pdus() and dissect_loaded_pdu() do for a segment of one PDU without a tree, at a fraction of
+ * their cost: no byte is missing, and no record is passed to a subdissector.
  */
 static void
 dissect_single_pdu(kraft_pdu *pdu, tvbuff_t *tvb)
@@ -345,8 +356,8 @@ dissect_stray_bytes(kraft_pdu pdu, tvbuff_t *tvb, guint32 length)
 }
 
 /*
- * Shows the PDUs of a segment. TCP never completes a PDU of which a segment is cut, so such a PDU is shown at once. Without reassembly,
- * the segment is marked as a fragment. epan then does not report missing bytes as malformed.
+ * Shows the PDUs of a segment. TCP never completes a PDU of which a segment is cut, so such a PDU is shown at once.
+ * Without reassembly, the segment is marked as a fragment. epan then does not report missing bytes as malformed.
  */
 static void
 dissect_pdus(kraft_pdu *pdu, tvbuff_t *tvb, kraft_split split)
@@ -436,8 +447,9 @@ kraft_set_origin(proto_item *item, tvbuff_t *tvb, guint32 start, guint32 length)
 
 /*
  * Sets the text of an item. The label must be UTF-8 without control characters. Then the result is the same as that of
- * proto_item_set_text(), which formats and checks it byte by byte and costs ten times as much. If the label contains the value
- * of the field, that starts at value_at and goes to the end; otherwise, value_at is 0. Columns with details show this part.
+ * proto_item_set_text(), which formats and checks it byte by byte and costs ten times as much. If the label contains
+ * the value of the field, that starts at value_at and goes to the end; otherwise, value_at is 0. Columns with details
+ * show this part.
  */
 void
 kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 value_at _U_)
@@ -458,8 +470,8 @@ kraft_set_label(proto_item *item, const char *label, guint32 length, guint32 val
 }
 
 /*
- * Sets the Info column, which must be writable. The text has the same condition, for the same reason: then the result is the same
- * as that of col_add_str().
+ * Sets the Info column, which must be writable. As for kraft_set_label(), the text must be UTF-8 without control
+ * characters. Then the result is the same as that of col_add_str().
  */
 void
 kraft_set_info(column_info *columns, const char *info, guint32 length)
@@ -481,8 +493,8 @@ kraft_set_info(column_info *columns, const char *info, guint32 length)
 }
 
 /*
- * Adds decompressed or reassembled bytes as a data source, which the GUI shows in an additional tab. The copy is valid as long
- * as the packet.
+ * Adds decompressed or reassembled bytes as a data source, which the GUI shows in an additional tab. The copy is valid
+ * as long as the packet.
  */
 tvbuff_t *
 kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name)
@@ -509,8 +521,8 @@ kraft_register_statistics(void)
 }
 
 /*
- * Finds or adds a row in a statistics tree, and updates its value as mode says. Returns the id of the row. All rows are created
- * as possible parents: epan would search for other rows by name in the whole tree.
+ * Finds or adds a row in a statistics tree, and updates its value as mode says. Returns the id of the row. All rows are
+ * created as possible parents: epan would search for other rows by name in the whole tree.
  */
 int
 kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode mode, gint value)
@@ -518,7 +530,7 @@ kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode m
     return stats_tree_manip_node_int(mode, tree, name, parent, TRUE, value);
 }
 
-/* Puts a row above or below others, however the user sorts them. */
+/* Keeps rows that have counted something above the others, however the user sorts them. */
 void
 kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted)
 {

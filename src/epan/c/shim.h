@@ -21,34 +21,34 @@ typedef struct {
     tvbuff_t *tvb;
     packet_info *pinfo;
     proto_tree *tree;
-    gboolean needs_fields;     /* a field of the plugin is needed */
-    gboolean needs_builtin_fields; /* a field of Wireshark's own Kafka dissector is needed */
-    gboolean has_subdissectors;    /* keys or values are needed by other dissectors */
-    gboolean is_visible;    /* the whole tree is visible, including texts */
-    gboolean needs_protocol_item;  /* the protocol's item is needed, not only fields below it */
-    gboolean needs_label;   /* the text of that item is needed */
-    gboolean needs_experts; /* expert items are needed, even without a tree */
-    gint severity;          /* otherwise, only more severe expert items are needed */
-    column_info *columns;   /* NULL if the Info column is not needed */
+    gboolean needs_fields;                 /* a field of the plugin is needed */
+    gboolean needs_builtin_fields;         /* a field of Wireshark's built-in Kafka dissector is needed */
+    gboolean has_subdissectors;            /* keys or values are needed by subdissectors */
+    gboolean is_visible;                   /* the whole tree is visible, including texts */
+    gboolean needs_protocol_item;          /* the protocol's item is needed, not only fields below it */
+    gboolean needs_label;                  /* the text of that item is needed */
+    gboolean needs_experts;                /* expert items are needed, even without a tree */
+    gint severity;                         /* otherwise, only more severe expert items are needed */
+    column_info *columns;                  /* NULL if the Info column is not needed */
 
     struct kraft_frame_state *frame_state; /* the current dissection of the frame (not used by Rust) */
-    const guint8 *captured; /* the captured bytes, starting with the size prefix; NULL if there are none */
+    const guint8 *captured;                /* starting with the size prefix; NULL if nothing was captured */
     guint32 captured_length;
-    guint32 length;         /* on the wire */
+    guint32 length;                        /* on the wire */
     guint32 frame;
-    gint64 time_ns;         /* of the frame, since the epoch */
-    guint32 connection;     /* from kraft_add_connection() */
-    gboolean sender_is_b;   /* sides are ordered by port, then by address: A is the lower one */
-    gint server;            /* the server according to its port: 0 is A, 1 is B, -1 unknown */
-    guint32 session_timeout_ms; /* from the preference */
+    gint64 time_ns;                        /* of the frame, since the epoch */
+    guint32 connection;                    /* from kraft_add_connection() */
+    gboolean sender_is_b;                  /* sides are ordered by port, then by address: A is the lower one */
+    gint server;                           /* the server according to its port: 0 is A, 1 is B, -1 unknown */
+    guint32 session_timeout_ms;            /* from the preference */
     gboolean first_pass;
-    guint32 ordinal;        /* index of the PDU in its frame */
-    guint32 first_id;       /* in later passes: id of the first PDU in the frame, plus 1; 0 if unknown */
-    gboolean stray;         /* kraft_split_segment() could not assign the bytes to a message */
-    gboolean is_reassembly_off; /* the user has turned off reassembly, in KRaft or TCP */
+    guint32 ordinal;                       /* index of the PDU in its frame */
+    guint32 first_id;                      /* in later passes: id of the first PDU in the frame, plus 1; 0 if unknown */
+    gboolean stray;                        /* kraft_split_segment() could not assign the bytes to a message */
+    gboolean is_reassembly_off;            /* the user has turned off reassembly, in KRaft or TCP */
 
-    guint32 missing_at;     /* out: offset of bytes that are needed but not captured */
-    guint32 missing_length; /* out: their number; 0 if none are missing */
+    guint32 missing_at;                    /* out: offset of bytes that are needed but not captured */
+    guint32 missing_length;                /* out: their number; 0 if none are missing */
 } kraft_pdu;
 
 /* Data from TCP or TLS, usually one segment. */
@@ -56,19 +56,19 @@ typedef struct {
     const guint8 *captured;
     guint32 captured_length;
     guint32 length;
-    gboolean has_sequence;  /* whether the next two fields are known (not inside TLS) */
+    gboolean has_sequence; /* whether the next two fields are known (not inside TLS) */
     guint32 sequence;
     guint32 next_sequence;
-    guint32 max_size;       /* the maximum plausible size prefix */
+    guint32 max_size;      /* the maximum plausible size prefix */
 } kraft_segment;
 
-/* How it is split into PDUs. */
+/* How a segment is split into PDUs. */
 typedef struct {
-    guint32 stray;          /* the number of bytes before the first PDU that starts in it */
-    gboolean will_be_cut;   /* its last PDU continues in segments that the snap length cuts */
+    guint32 stray;        /* the number of bytes before the first PDU that starts in the segment */
+    gboolean will_be_cut; /* the last PDU continues in segments that the snap length cuts */
 } kraft_split;
 
-/* A frame and its ends. Sides are numbered as in kraft_pdu: 0 is A, 1 is B. */
+/* A frame and its endpoints. Sides are numbered as in kraft_pdu: 0 is A, 1 is B. */
 typedef struct {
     guint32 frame;
     gint64 time_ns;
@@ -76,60 +76,61 @@ typedef struct {
     const guint8 *addresses[2];
     guint32 address_lengths[2];
     guint16 ports[2];
-    guint16 server_port;    /* according to TCP's handshake; 0 if that was not captured */
-    guint32 connection;     /* from kraft_add_connection(); 0 if nothing was read on it */
+    guint16 server_port; /* according to TCP's handshake; 0 if that was not captured */
+    guint32 connection;  /* from kraft_add_connection(); 0 if nothing was dissected on it */
 } kraft_packet;
 
-/* What TCP's analysis has of one side. */
+/* The state of one direction in Wireshark's TCP analysis (tcp_flow_t). */
 typedef struct {
     gboolean has_base;
-    guint32 base;           /* base_seq */
-    guint32 next;           /* nextseq */
-    guint32 last_ack;   /* lastack */
+    guint32 base;     /* base_seq */
+    guint32 next;     /* nextseq */
+    guint32 last_ack; /* lastack */
     const tcp_unacked_t *unacknowledged;
 } kraft_tcp_flow;
 
-/* What it has of a connection after a frame. */
+/* The state of a connection in Wireshark's TCP analysis, after a frame. */
 typedef struct {
-    guint32 stream;         /* tcp.stream */
+    guint32 stream;                 /* tcp.stream */
     guint8 completeness;            /* tcp.completeness */
-    gboolean is_tls;        /* the frame contains TLS */
-    gboolean previous_not_captured;         /* tcp.analysis.lost_segment */
-    gboolean acks_unseen; /* tcp.analysis.ack_lost_segment */
+    gboolean is_tls;                /* the frame contains TLS */
+    gboolean previous_not_captured; /* tcp.analysis.lost_segment */
+    gboolean acks_unseen;           /* tcp.analysis.ack_lost_segment */
     gboolean is_retransmission;     /* tcp.analysis.retransmission or tcp.analysis.out_of_order */
     kraft_tcp_flow sides[2];
 } kraft_tcp_state;
 
-/* What the header of TCP in a frame tells about time. */
+/* The fields of a TCP header that the latency breakdown needs. */
 typedef struct {
-    guint32 connection;     /* from kraft_add_connection() */
+    guint32 connection; /* from kraft_add_connection() */
     gint64 time_ns;
     gboolean sender_is_b;
-    guint32 begin, end;     /* the sequence numbers of its data; the same if it has none */
-    guint32 last_ack;   /* 0 if it acknowledges nothing */
+    guint32 begin;      /* the sequence number of the first byte of data */
+    guint32 end;        /* the sequence number after the data; equal to begin if there is none */
+    guint32 last_ack;   /* 0 if nothing is acknowledged */
     guint16 window;
-    gint16 scale;           /* win_scale: -1 if it is unknown, -2 if there is none */
+    gint16 scale;       /* win_scale: -1 if it is unknown, -2 if there is none */
 } kraft_tcp_header;
 
-/* A segment of a connection that is taken for Kafka's. */
+/* A segment of a connection that is presumed to be Kafka. */
 typedef struct {
     kraft_segment segment;
-    guint32 connection;     /* from kraft_add_connection() */
+    guint32 connection; /* from kraft_add_connection() */
     gboolean sender_is_b;
     guint32 frame;
     gboolean first_pass;
-    guint16 port;           /* if only this port has led to the plugin; otherwise 0 */
+    guint16 port;       /* the port, if nothing else suggests Kafka; otherwise 0 */
 } kraft_incoming_segment;
 
 typedef enum { KRAFT_KAFKA, KRAFT_TLS, KRAFT_OTHER } kraft_protocol;
 
-/* The length of the PROXY header in that segment, and whose the data behind it is. */
+/* The length of the PROXY header in a segment, and the protocol of the data after it. */
 typedef struct {
     guint32 proxy_header;
     kraft_protocol protocol;
 } kraft_classification;
 
-/* Memory for a Tally of Rust. It is valid as long as the packet. */
+/* Memory for Rust's PduStats. It is valid as long as the packet. */
 typedef struct {
     guint64 stats[22];
 } kraft_pdu_stats;
@@ -145,7 +146,7 @@ typedef struct {
 /* A table. Rust never frees it. */
 typedef struct {
     const char *title;
-    const char *argument;   /* for tshark's option -z */
+    const char *argument; /* for tshark's option -z */
     const kraft_column *columns;
     guint32 column_count;
     const char *const *sections;
@@ -154,22 +155,22 @@ typedef struct {
 
 /* A row in a section of a table. */
 typedef struct {
-    guint32 table;          /* in the order of their registration */
+    guint32 table; /* in the order of their registration */
     guint32 section;
     guint32 row;
 } kraft_row;
 
-/* What the window "Diagnosis" shows. The texts are valid until the next call of a function of the window. */
+/* The content of the Diagnosis window. The texts are valid until the next call of a kraft_window_ function. */
 typedef struct {
-    const char *text;       /* NULL if there is no report */
-    guint32 entries;        /* the number of troubles and notes */
-    const char *filter;     /* of the chosen one; NULL if there is none */
-    guint32 frame;          /* its first frame */
+    const char *text;   /* NULL if there is no report */
+    guint32 entries;    /* the number of problems and notes */
+    const char *filter; /* the display filter of the selected entry; NULL if there is none */
+    guint32 frame;      /* the first frame of the selected entry */
 } kraft_view;
 
 /*
- * Rust functions, called by C. Only the two that paint, which run inside the guard, and the functions for statistics call epan. The
- * latter run outside the guard, because epan's counters never throw.
+ * Rust functions, called by C. Only the two that paint, which run inside the guard, and the functions for statistics
+ * call epan. The latter run outside the guard, because epan's counters never throw.
  */
 guint32 kraft_add_connection(const kraft_packet *packet);
 gboolean kraft_may_be_server_port(guint16 port);
@@ -205,7 +206,8 @@ tap_packet_status kraft_tree_packet(stats_tree *tree, packet_info *pinfo, epan_d
     tap_flags_t flags);
 void kraft_tree_cleanup(stats_tree *tree);
 void kraft_srt_init(struct register_srt *srt, GArray *tables);
-tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *stats, tap_flags_t flags);
+tap_packet_status kraft_srt_packet(void *data, packet_info *pinfo, epan_dissect_t *edt, const void *stats,
+    tap_flags_t flags);
 void kraft_tap_pdu(const kraft_pdu *pdu);
 void kraft_table_packet(guint32 listener, guint32 frame);
 gboolean kraft_print_report(guint32 listener, gboolean is_masked);
@@ -230,16 +232,18 @@ void kraft_set_label(proto_item *item, const char *label, guint32 length, guint3
 void kraft_set_info(column_info *columns, const char *info, guint32 length);
 void kraft_register_topics(void);
 dissector_handle_t kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key);
-void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start, guint32 length, proto_tree *tree);
-tvbuff_t *kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length, const char *name);
+void kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
+    guint32 length, proto_tree *tree);
+tvbuff_t *kraft_add_data_source(tvbuff_t *parent, packet_info *pinfo, const guint8 *bytes, guint32 length,
+    const char *name);
 void kraft_register_tap(void);
 void kraft_register_statistics(void);
 void kraft_register_tables(const kraft_table *tables, guint32 count);
 void kraft_register_window(void);
 void kraft_register_option(const char *name, guint32 listener);
 void kraft_clear_table(guint32 table);
-void kraft_show_text(const kraft_row *row, guint32 column, const char *text);
-void kraft_show_number(const kraft_row *row, guint32 column, double number);
+void kraft_show_text(const kraft_row *position, guint32 column, const char *text);
+void kraft_show_number(const kraft_row *position, guint32 column, double number);
 void kraft_tree_set_sort_top(stats_tree *tree, const char *name, int parent, gboolean has_counted);
 int kraft_tree_row(stats_tree *tree, const char *name, int parent, manip_node_mode mode, gint value);
 

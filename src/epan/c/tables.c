@@ -1,11 +1,12 @@
 /*
- * Statistics tables (-z kraft,brokers and others), based on Wireshark's simple tables. tshark prints a table after the last
- * packet; the GUI has a menu entry for each. Wireshark keeps only one table of each kind, even if it is opened several times.
+ * Statistics tables (-z kraft,brokers and others), based on Wireshark's simple tables. tshark prints a table after the
+ * last packet; the GUI has a menu entry for each. Wireshark keeps only one table of each kind, even if it is opened
+ * several times.
  *
- * tshark draws its listeners after the last packet, the newest one first. With the first packet for a table, the plugin adds a
- * listener of its own, which therefore shows all rows just before tshark prints them. A window of Wireshark does not announce when it
- * draws. It reads all packets once more, takes the rows after the last one, and closes its listener. So the rows are shown after the last
- * packet that tables count.
+ * tshark draws its listeners after the last packet, the newest one first. With the first packet for a table, the plugin
+ * adds a listener of its own, which therefore shows all rows just before tshark prints them. A window of Wireshark does
+ * not announce when it draws. It reads all packets once more, takes the rows after the last one, and closes its
+ * listener. So the rows are shown after the last packet that tables count.
  */
 #include "parts.h"
 
@@ -19,11 +20,11 @@
 typedef struct {
     stat_tap_table_ui ui;
     stat_tap_table_item *columns;
-    const char **names;          /* of the columns, without padding */
-    guint *widths;               /* of the columns, when printed */
-    gboolean is_printed;         /* by tshark, which does not align columns itself */
-    stat_tap_table **sections;   /* NULL if it has had no row yet, so that empty ones are not shown */
-    guint *allocated_rows;                 /* by section: rows that exist; Wireshark may show fewer */
+    const char **names;        /* of the columns, without padding */
+    guint *widths;             /* of the columns, when printed */
+    gboolean is_printed;       /* by tshark, which does not align columns itself */
+    stat_tap_table **sections; /* NULL if it has had no row yet, so that empty ones are not shown */
+    guint *allocated_rows;     /* by section: rows that exist; Wireshark may show fewer */
     const kraft_table *table;
 } table_state;
 
@@ -61,13 +62,15 @@ set_width(table_state *state, guint column, guint width)
     g_free((gpointer)item->field_format);
     g_free((gpointer)item->column_name);
     item->field_format = g_strdup_printf(formats[state->table->columns[column].kind], width);
-    item->column_name = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%*s" : "%-*s", (int)width, state->names[column]);
+    item->column_name = g_strdup_printf(item->align == TAP_ALIGN_RIGHT ? "%*s" : "%-*s", (int)width,
+        state->names[column]);
 }
 
 static void
 widen_column(table_state *state, guint column, guint width)
 {
-    if (state->is_printed && width > state->widths[column] && width <= MAX_COLUMN_WIDTH && column + 1 < state->table->column_count)
+    if (state->is_printed && width > state->widths[column] && width <= MAX_COLUMN_WIDTH
+        && column + 1 < state->table->column_count)
         set_width(state, column, width);
 }
 
@@ -90,11 +93,14 @@ static void
 add_section(table_state *state, guint32 section)
 {
     state->allocated_rows[section] = 0;
-    state->sections[section] = stat_tap_init_table(state->table->sections[section], (int)state->table->column_count, 0, NULL);
+    state->sections[section] = stat_tap_init_table(state->table->sections[section], (int)state->table->column_count,
+        0, NULL);
     stat_tap_add_table(&state->ui, state->sections[section]);
 }
 
-/* When the rows of windows were last shown or cleared. Sections are listed in the order in which they first had rows. */
+/*
+ * When the rows of windows were last shown or cleared. Sections are listed in the order in which they first had rows.
+ */
 static gint64 last_refresh_time;
 
 static void
@@ -120,7 +126,10 @@ set_cell(stat_tap_table *section, guint row, guint column, stat_tap_table_item_t
     g_free(text);
 }
 
-/* All cells of a column need the same type: tshark would stop printing the row, and a window compares them. An unknown number is -1. */
+/*
+ * All cells of a column need the same type: tshark would stop printing the row, and a window compares them. An unknown
+ * number is -1.
+ */
 static void
 clear_row(const table_state *state, stat_tap_table *section, guint row)
 {
@@ -146,7 +155,9 @@ kraft_clear_table(guint32 table)
 {
     table_state *state = &tables[table];
 
-    for (guint32 i = 0; is_open(state) && i < state->table->section_count; i++) {
+    if (!is_open(state))
+        return;
+    for (guint32 i = 0; i < state->table->section_count; i++) {
         stat_tap_table *section = state->sections[i];
 
         if (!section)
@@ -237,7 +248,9 @@ static gboolean is_window_counting;
 void
 kraft_refresh_windows(guint32 frame)
 {
-    if (!is_window_counting || frame > last_counted_frame || (frame < last_counted_frame && g_get_monotonic_time() - last_refresh_time < G_USEC_PER_SEC))
+    if (!is_window_counting || frame > last_counted_frame)
+        return;
+    if (frame < last_counted_frame && g_get_monotonic_time() - last_refresh_time < G_USEC_PER_SEC)
         return;
     for (guint32 i = 0; kraft_has_listeners() && i < table_count; i++) {
         if (!tables[i].is_printed && is_open(&tables[i]))
@@ -252,28 +265,29 @@ table_packet(void *data, packet_info *pinfo, epan_dissect_t *edt _U_, const void
     const table_state *state = state_of_ui(((const stat_data_t *)data)->stat_tap_data);
 
     kraft_table_packet((guint32)(state - tables), pinfo->num);
-    is_window_counting |= !state->is_printed;
-    if (state->is_printed)
+    if (state->is_printed) {
         refresh_before_printing();
-    else
+    } else {
+        is_window_counting = TRUE;
         kraft_refresh_windows(pinfo->num);
+    }
     return TAP_PACKET_REDRAW;
 }
 
-/* The section of a row. Adds rows up to this one if necessary. */
+/* Adds rows up to this one if necessary, and returns their section. */
 static stat_tap_table *
-ensure_row(const kraft_row *place)
+ensure_row(const kraft_row *position)
 {
-    table_state *state = &tables[place->table];
-    guint *allocated_rows = &state->allocated_rows[place->section];
+    table_state *state = &tables[position->table];
+    guint *allocated_rows = &state->allocated_rows[position->section];
     stat_tap_table *section;
 
-    if (!state->sections[place->section])
-        add_section(state, place->section);
-    section = state->sections[place->section];
-    while (section->num_elements <= place->row && section->num_elements < *allocated_rows)
+    if (!state->sections[position->section])
+        add_section(state, position->section);
+    section = state->sections[position->section];
+    while (section->num_elements <= position->row && section->num_elements < *allocated_rows)
         section->num_elements++;
-    while (section->num_elements <= place->row) {
+    while (section->num_elements <= position->row) {
         stat_tap_table_item_type empty_cell = { 0 };
 
         stat_tap_init_table_row(section, section->num_elements, 1, &empty_cell);
@@ -284,22 +298,22 @@ ensure_row(const kraft_row *place)
 }
 
 void
-kraft_show_text(const kraft_row *place, guint32 column, const char *text)
+kraft_show_text(const kraft_row *position, guint32 column, const char *text)
 {
-    stat_tap_table *section = ensure_row(place);
+    stat_tap_table *section = ensure_row(position);
     stat_tap_table_item_type cell = { 0 };
 
     cell.type = TABLE_ITEM_STRING;
     cell.value.string_value = g_strdup(text);
-    set_cell(section, place->row, column, &cell);
-    widen_column(&tables[place->table], column, (guint)g_utf8_strlen(text, -1));
+    set_cell(section, position->row, column, &cell);
+    widen_column(&tables[position->table], column, (guint)g_utf8_strlen(text, -1));
 }
 
-/* For all other columns. Wireshark's whole numbers have 32 bits, so totals are floats. */
+/* Sets a cell of a numeric column. Wireshark's integers have 32 bits, so totals are floats. */
 void
-kraft_show_number(const kraft_row *place, guint32 column, double number)
+kraft_show_number(const kraft_row *position, guint32 column, double number)
 {
-    table_state *state = &tables[place->table];
+    table_state *state = &tables[position->table];
     const gboolean is_seconds = state->table->columns[column].kind == KRAFT_SECONDS;
     stat_tap_table_item_type cell = { .type = state->columns[column].type };
     gchar digits[64];
@@ -307,7 +321,7 @@ kraft_show_number(const kraft_row *place, guint32 column, double number)
     if (cell.type == TABLE_ITEM_FLOAT && !state->is_printed) {
         /* A window would show six decimals. It sorts texts by their characters, so all have the same length. */
         snprintf(digits, sizeof digits, is_seconds ? "%10.3f s" : "%13.0f", number);
-        kraft_show_text(place, column, digits);
+        kraft_show_text(position, column, digits);
         return;
     }
     if (cell.type == TABLE_ITEM_FLOAT)
@@ -316,7 +330,7 @@ kraft_show_number(const kraft_row *place, guint32 column, double number)
         cell.value.uint_value = (guint)MIN(number, G_MAXUINT);
     else
         cell.value.int_value = (gint)number;
-    set_cell(ensure_row(place), place->row, column, &cell);
+    set_cell(ensure_row(position), position->row, column, &cell);
     if (state->is_printed)
         widen_column(state, column, (guint)snprintf(digits, sizeof digits, "%.*f", is_seconds ? 3 : 0, number));
 }
@@ -324,8 +338,9 @@ kraft_show_number(const kraft_row *place, guint32 column, double number)
 static void
 describe_columns(table_state *state)
 {
-    static const stat_tap_table_item_enum types[] = { TABLE_ITEM_STRING, TABLE_ITEM_INT, TABLE_ITEM_UINT, TABLE_ITEM_FLOAT,
-        TABLE_ITEM_FLOAT };
+    static const stat_tap_table_item_enum types[] = {
+        TABLE_ITEM_STRING, TABLE_ITEM_INT, TABLE_ITEM_UINT, TABLE_ITEM_FLOAT, TABLE_ITEM_FLOAT
+    };
     static const char *const formats[] = { "%s", "%d", "%u", "%.0f", "%.3f" };
     guint count = state->table->column_count;
 
@@ -368,7 +383,7 @@ register_table(table_state *state, const kraft_table *table)
     register_stat_tap_table_ui(&state->ui);
 }
 
-/* An option -z NAME[,mask][,FILTER] for which the plugin prints all by itself. */
+/* An option -z NAME[,mask][,FILTER] whose output the plugin prints itself. */
 typedef struct {
     stat_tap_ui ui;
     guint32 listener;
@@ -396,7 +411,9 @@ print_option(void *data)
 static gboolean
 start_option(printed_option *option, const char *argument)
 {
-    const char *name = option->ui.cli_string, *rest = argument + strlen(name);
+    const char *name = option->ui.cli_string;
+    const char *rest = argument + strlen(name);
+    const char *filter;
     GString *error;
 
     if (option->is_given) {
@@ -407,7 +424,9 @@ start_option(printed_option *option, const char *argument)
     option->is_masked = strcmp(rest, ",mask") == 0 || g_str_has_prefix(rest, ",mask,");
     if (option->is_masked)
         rest += strlen(",mask");
-    error = register_tap_listener(KRAFT_TAP, option, *rest == ',' ? rest + 1 : NULL, TL_REQUIRES_NOTHING, NULL, option_packet, print_option, NULL);
+    filter = *rest == ',' ? rest + 1 : NULL;
+    error = register_tap_listener(KRAFT_TAP, option, filter, TL_REQUIRES_NOTHING, NULL, option_packet, print_option,
+        NULL);
     if (error) {
         report_failure("-z %s: %s", name, error->str);
         g_string_free(error, TRUE);
@@ -435,8 +454,9 @@ init_option(const char *argument, void *data)
 #endif
 
 /*
- * Of two options with one name, epan keeps the first. Programs add those of tables after all protocols, so ours replaces that of a
- * table. Only tshark gets it, because Wireshark must open the table's window. Each program has a fixed name, whatever its file is called.
+ * Of two options with one name, epan keeps the first. Programs add those of tables after all protocols, so ours
+ * replaces that of a table. Only tshark gets it, because Wireshark must open the table's window. Each program has a
+ * fixed name, whatever its file is called.
  */
 void
 kraft_register_option(const char *name, guint32 listener)

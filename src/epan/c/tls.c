@@ -1,6 +1,7 @@
 /*
- * Reads the TLS records of connections to Kafka's ports before Wireshark's TLS dissector does. Wireshark's tap for TLS only has
- * decrypted records, and comes too late to add findings to a frame. src/net/tls.rs explains what the records reveal.
+ * Reads the TLS records of connections to Kafka's ports before Wireshark's TLS dissector does. Wireshark's tap for TLS
+ * only has decrypted records, and comes too late to add findings to a frame. src/net/tls.rs explains what the records
+ * reveal.
  */
 #include "parts.h"
 
@@ -10,14 +11,14 @@
 static dissector_handle_t tls_handle;
 static dissector_handle_t records_handle;
 
-/* The next frames of the connection belong to this dissector. Earlier ones must look the same in a second pass. */
+/* Assigns the connection to a dissector from this frame on. Earlier ones must look the same in a second pass. */
 static void
 hand_over(packet_info *pinfo, guint32 frame, dissector_handle_t handle)
 {
     conversation_set_dissector_from_frame_number(find_or_create_conversation(pinfo), frame, handle);
 }
 
-/* A record that continues in the next segment comes again, when TCP has put it together. */
+/* A record that continues in the next segment comes again, after TCP has reassembled it. */
 static int
 dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
@@ -35,7 +36,10 @@ dissect_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
     return call_dissector_only(tls_handle, tvb, pinfo, tree, data);
 }
 
-/* Dissects a segment that begins with a TLS record, on a connection to a port of Kafka. From the frame `from` on, all is TLS. */
+/*
+ * Dissects a segment that begins with a TLS record, on a connection to a port of Kafka. From first_frame on, the
+ * connection is TLS.
+ */
 int
 kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data, guint32 first_frame)
 {
@@ -48,8 +52,8 @@ kraft_dissect_tls_records(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, v
 }
 
 /*
- * The gate of the ports where only TLS is taken for Kafka's. All else goes to the dissector that had the port, or to the heuristics. A
- * port keeps its gate when it leaves the preference.
+ * The gate of the ports on which only TLS is assumed to be Kafka. Everything else goes to the dissector that had the
+ * port, or to the heuristics. A port keeps its gate when it leaves the preference.
  */
 static dissector_handle_t gate_handle;
 static GHashTable *port_owners;
@@ -58,7 +62,8 @@ static int
 dissect_port(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
 {
     const kraft_segment segment = kraft_segment_of(tvb, NULL);
-    dissector_handle_t owner = (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
+    dissector_handle_t owner =
+        (dissector_handle_t)g_hash_table_lookup(port_owners, GUINT_TO_POINTER(pinfo->match_uint));
 
     if (kraft_is_tls_port((guint16)pinfo->match_uint) && kraft_begins_tls_record(&segment)
         && proto_is_protocol_enabled(find_protocol_by_id(proto_kraft)))
@@ -100,6 +105,7 @@ kraft_register_tls(void)
     records_handle = kraft_create_gate(dissect_records, tls_handle, ", seen by KRaft");
     /* It is a part of TCP's protocol, so that the owner of a port gets its segments if KRaft or TLS is disabled. */
     gate_handle = create_dissector_handle(dissect_port,
-        proto_register_protocol_in_name_only(name, name, "kraft.gate.tls_port", proto_get_id_by_filter_name("tcp"), FT_PROTOCOL));
+        proto_register_protocol_in_name_only(name, name, "kraft.gate.tls_port", proto_get_id_by_filter_name("tcp"),
+        FT_PROTOCOL));
     port_owners = g_hash_table_new(g_direct_hash, g_direct_equal);
 }

@@ -1,6 +1,6 @@
 /*
- * Passes the keys and values of topics to other dissectors. They are selected by topic name in dissector tables, which Decode
- * As and Lua can fill.
+ * Passes the keys and values of records to subdissectors. They are selected by topic name in dissector tables, which
+ * Decode As and Lua can fill.
  */
 #include "parts.h"
 
@@ -9,18 +9,22 @@
 #include <epan/proto_data.h>
 #include <epan/show_exception.h>
 
-/* A key or value for another dissector. */
+/* A key or value that is queued for a subdissector. */
 typedef struct {
     dissector_handle_t handle;
     tvbuff_t *tvb;
     proto_tree *tree;
 } subdissector_call;
 
-/* The key for packet data with the first topic of the packet, which Decode As suggests. Key 0 is used for the visit. */
+/*
+ * The key for packet data with the first topic of the packet, which Decode As suggests. Key 0 is used for the
+ * kraft_frame_state.
+ */
 #define TOPIC_DATA_KEY 1
 
 /* The dissectors for values and keys, by topic name. */
-static dissector_table_t value_dissectors, key_dissectors;
+static dissector_table_t value_dissectors;
+static dissector_table_t key_dissectors;
 
 /* Whether the tables contain any dissectors. */
 static gboolean has_subdissectors;
@@ -33,8 +37,8 @@ check_table_entry(const gchar *table _U_, ftenum_t selector _U_, gpointer key _U
 }
 
 /*
- * Checks the tables once per file, because a lookup for each packet would be slow, and the tables are usually empty. Decode As
- * is loaded before a file is opened, and Wireshark reloads the file when it changes.
+ * Checks the tables once per file, because a lookup for each packet would be slow, and the tables are usually empty.
+ * Decode As is loaded before a file is opened, and Wireshark reloads the file when it changes.
  */
 void
 kraft_check_subdissectors(void)
@@ -54,13 +58,16 @@ kraft_has_subdissectors(void)
 dissector_handle_t
 kraft_find_subdissector(const kraft_pdu *pdu, const char *topic, gboolean is_key)
 {
-    if (!p_get_proto_data(pdu->pinfo->pool, pdu->pinfo, proto_kraft, TOPIC_DATA_KEY))
-        p_add_proto_data(pdu->pinfo->pool, pdu->pinfo, proto_kraft, TOPIC_DATA_KEY, wmem_strdup(pdu->pinfo->pool, topic));
+    packet_info *pinfo = pdu->pinfo;
+
+    if (!p_get_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY))
+        p_add_proto_data(pinfo->pool, pinfo, proto_kraft, TOPIC_DATA_KEY, wmem_strdup(pinfo->pool, topic));
     return dissector_get_string_handle(is_key ? key_dissectors : value_dissectors, topic);
 }
 
 void
-kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start, guint32 length, proto_tree *tree)
+kraft_queue_subdissector(const kraft_pdu *pdu, dissector_handle_t handle, tvbuff_t *tvb, guint32 start,
+    guint32 length, proto_tree *tree)
 {
     subdissector_call *call = wmem_new(pdu->pinfo->pool, subdissector_call);
 
@@ -93,8 +100,8 @@ call_all_subdissectors(wmem_list_t *subdissector_calls, packet_info *pinfo)
 }
 
 /*
- * Calls the other dissectors. They may throw exceptions or call this dissector again, so Rust must have returned. They must not
- * change the columns.
+ * Calls the queued subdissectors. They may throw exceptions or call this dissector again, so Rust must have returned.
+ * They must not change the columns.
  */
 void
 kraft_call_subdissectors(kraft_pdu *pdu)
@@ -116,7 +123,8 @@ kraft_call_subdissectors(kraft_pdu *pdu)
 }
 
 /* Common formats of records, which Decode As offers for topics. Lua can add others. */
-static const char *const formats[] = { "json", "xml", "protobuf", "cbor", "msgpack", "bson", "data-text-lines", "data" };
+static const char *const formats[] = { "json", "xml", "protobuf", "cbor", "msgpack", "bson", "data-text-lines",
+    "data" };
 
 static void
 topic_label(packet_info *pinfo, gchar *result)
@@ -137,15 +145,17 @@ kraft_register_topics(void)
 {
     static build_valid_func topic_values[] = { topic_value };
     static decode_as_value_t topics = { topic_label, 1, topic_values };
-    static decode_as_t value_decode_as = { "kraft", "kraft.topic", 1, 0, &topics, NULL, NULL, decode_as_default_populate_list,
-        decode_as_default_reset, decode_as_default_change, NULL };
-    static decode_as_t key_decode_as = { "kraft", "kraft.topic.key", 1, 0, &topics, NULL, NULL, decode_as_default_populate_list,
-        decode_as_default_reset, decode_as_default_change, NULL };
+    static decode_as_t value_decode_as = { "kraft", "kraft.topic", 1, 0, &topics, NULL, NULL,
+        decode_as_default_populate_list, decode_as_default_reset, decode_as_default_change, NULL };
+    static decode_as_t key_decode_as = { "kraft", "kraft.topic.key", 1, 0, &topics, NULL, NULL,
+        decode_as_default_populate_list, decode_as_default_reset, decode_as_default_change, NULL };
 
     value_dissectors = register_dissector_table("kraft.topic", "Kafka topic (values)", proto_kraft, FT_STRING, FALSE);
-    key_dissectors = register_dissector_table("kraft.topic.key", "Kafka topic (keys)", proto_kraft, FT_STRING,
-        FALSE);
-    /* For a new row, the dialog selects the table that was registered first in 4.0, and the last one in 4.4. Select values. */
+    key_dissectors = register_dissector_table("kraft.topic.key", "Kafka topic (keys)", proto_kraft, FT_STRING, FALSE);
+    /*
+     * For a new row, the dialog selects the table that was registered first in 4.0, and the last one in 4.4. Select
+     * values.
+     */
 #if KRAFT_WIRESHARK >= 404
     register_decode_as(&key_decode_as);
     register_decode_as(&value_decode_as);

@@ -1,8 +1,10 @@
 /*
- * The menu Kafka, and its window "What is wrong?". This is the text window that Wireshark lends to scripts (epan/funnel.h). It wraps, but
- * it cannot scroll on command, and a line cannot be clicked. So the chosen trouble stands on top, and buttons lead to its packets.
+ * The menu Kafka, and its Diagnosis window. This is the text window that Wireshark lends to scripts (epan/funnel.h). It
+ * wraps, but it cannot scroll on command, and a line cannot be clicked. So the selected problem is on top, and buttons
+ * lead to its packets.
  *
- * While Wireshark applies a filter or reads a file, it handles clicks. So the window may be gone after each call that makes it do that.
+ * While Wireshark applies a filter or reads a file, it handles clicks. So the window may be gone after each call that
+ * makes it do that.
  */
 #include "parts.h"
 
@@ -17,12 +19,12 @@
 /* There is at most one window. */
 static struct {
     funnel_text_window_t *text; /* NULL if it is closed */
-    char *shown;                /* its text. If that is set again, it scrolls to the top */
-    guint32 selected;             /* the place of the chosen trouble or note */
+    char *shown;                /* the current text; setting it again would scroll to the top */
+    guint32 selected;           /* the index of the selected problem or note */
     gboolean is_masked;
-    gboolean missed_start;       /* it was opened while Wireshark was reading, and waits for the next reading */
-    guint32 frame;              /* the last one that it has had */
-    guint32 reported_frame;           /* the last one that the answer covers */
+    gboolean missed_start;      /* opened while Wireshark was reading; waits for the next pass */
+    guint32 frame;              /* the last frame that the window has seen */
+    guint32 reported_frame;     /* the last frame that the report covers */
 } window;
 
 static void
@@ -43,7 +45,7 @@ current_view(void)
 {
     kraft_view view = kraft_window_view(window.selected, window.is_masked);
 
-    /* In a live capture, troubles come and go. */
+    /* In a live capture, problems come and go. */
     if (window.selected > 0 && window.selected >= view.entries) {
         window.selected = 0;
         view = kraft_window_view(window.selected, window.is_masked);
@@ -51,7 +53,10 @@ current_view(void)
     return view;
 }
 
-/* The answer, or NULL. If it is not for the whole capture, it says so first: "No trouble found" may not be true of the rest. */
+/*
+ * The report, or NULL. If it does not cover the whole capture, it says so first: "No problems detected" may not be true
+ * of the rest.
+ */
 static char *
 report_text(void)
 {
@@ -62,18 +67,24 @@ report_text(void)
     if (!report || !file || !file->ws_info_supported)
         return g_strdup(report);
     if (window.reported_frame < file->cf_count && file->cf_state != FILE_READ_IN_PROGRESS)
-        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.\n\n%s", window.reported_frame, file->cf_count, report);
+        return g_strdup_printf("ONLY FRAMES 1 TO %u OF %u WERE READ.\n\n%s", window.reported_frame, file->cf_count,
+            report);
     if (file->cf_state != FILE_READ_DONE)
         return g_strdup_printf("So far, up to frame %u:\n\n%s", window.reported_frame, report);
     return g_strdup(report);
 }
 
-/* Shows the answer, below a line that says what a button has done. Qt takes a text for HTML if its first line looks like that. */
+/*
+ * Shows the report, below a status line that says what a button has done. Qt takes a text for HTML if its first line
+ * looks like that.
+ */
 static void
 show_report(const char *status)
 {
-    char *line = g_strdelimit(g_strconcat(status ? status : "", status ? "\n\n" : "", NULL), "<&", '?'), *report = report_text();
-    char *text = g_strconcat(line, report ? report : has_capture ? READING : NO_CAPTURE, NULL);
+    char *line = status ? g_strdelimit(g_strconcat(status, "\n\n", NULL), "<&", '?') : g_strdup("");
+    char *report = report_text();
+    const char *placeholder = has_capture ? READING : NO_CAPTURE;
+    char *text = g_strconcat(line, report ? report : placeholder, NULL);
 
     set_text(text);
     g_free(text);
@@ -92,15 +103,17 @@ reset(void *data _U_)
 }
 
 static tap_packet_status
-on_kafka_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
+on_kafka_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_,
+    tap_flags_t flags _U_)
 {
     kraft_window_packet(pinfo->num);
     return TAP_PACKET_DONT_REDRAW;
 }
 
-/* Each frame may change the answer: time passes in which nobody has answered. */
+/* Any frame may change the report, because time passes in which requests get no response. */
 static tap_packet_status
-on_any_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_, tap_flags_t flags _U_)
+on_any_frame(void *data _U_, packet_info *pinfo, epan_dissect_t *edt _U_, const void *tap_data _U_,
+    tap_flags_t flags _U_)
 {
     window.frame = pinfo->num;
     return TAP_PACKET_REDRAW;
@@ -125,7 +138,7 @@ on_file_open(void)
     }
 }
 
-/* The answer for a file must not stay when it is closed. Wireshark also does that before it dissects a file anew. */
+/* The report on a file must not stay when the file is closed. Wireshark also closes a file before it redissects it. */
 static void
 on_file_close(void)
 {
@@ -219,7 +232,8 @@ on_save_html(funnel_text_window_t *text _U_, void *data _U_)
 {
     const funnel_ops_t *ops = funnel_get_funnel_ops();
     char *path = unused_html_path();
-    const char *names[] = { "File", NULL }, *values[] = { path, NULL };
+    const char *names[] = { "File", NULL };
+    const char *values[] = { path, NULL };
 
     ops->new_dialog(ops->ops_id, "Save the report as HTML", names, values, on_save_confirmed, NULL, NULL);
     g_free(path);
@@ -228,8 +242,9 @@ on_save_html(funnel_text_window_t *text _U_, void *data _U_)
 
 /* --- The window --- */
 
-/* The data of the listeners only tells them apart. */
-static char message_listener, frame_listener;
+/* The addresses of these variables identify the two tap listeners. */
+static char message_listener;
+static char frame_listener;
 
 static void
 on_window_closed(void *data _U_)
@@ -251,8 +266,8 @@ listen_to(const char *tap, void *data, tap_reset_cb on_reset, tap_packet_cb on_p
 }
 
 /*
- * Wireshark refuses to read the frames again for taps while it is busy. It then dissects them anew when it is done. That is only the last
- * resort: in a first pass, a display filter sees nothing of later frames, such as kraft.response_in.
+ * Wireshark refuses to read the frames again for taps while it is busy. It then redissects them when it is done. That
+ * is only the last resort: in a first pass, a display filter sees nothing of later frames, such as kraft.response_in.
  */
 static void
 read_frames(const funnel_ops_t *ops)
@@ -269,7 +284,11 @@ static void
 open_window(ext_menubar_gui_type type _U_, gpointer object _U_, gpointer data _U_)
 {
     static const struct { const char *label; funnel_bt_cb_t click; } buttons[] = {
-        { "Next problem", on_next_problem }, { "Show packets", on_show_packets }, { "Mask", on_mask }, { "Copy", on_copy }, { "Save HTML...", on_save_html },
+        { "Next problem", on_next_problem },
+        { "Show packets", on_show_packets },
+        { "Mask", on_mask },
+        { "Copy", on_copy },
+        { "Save HTML...", on_save_html },
     };
     const funnel_ops_t *ops = funnel_get_funnel_ops();
 
@@ -298,8 +317,8 @@ kraft_register_window(void)
 {
     if (g_strcmp0(g_get_prgname(), "tshark") == 0)
         return;
-    ext_menubar_add_entry(ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE), "&" TITLE, "Diagnose the Kafka traffic in this capture",
-        open_window, NULL);
+    ext_menubar_add_entry(ext_menubar_register_menu(proto_kraft, "&Kafka", TRUE), "&" TITLE,
+        "Diagnose the Kafka traffic in this capture", open_window, NULL);
     register_init_routine(on_file_open);
     register_cleanup_routine(on_file_close);
 }
