@@ -1,7 +1,7 @@
-//! The filter names of Wireshark's own Kafka dissector, whose port the plugin takes.
+//! The filter names of Wireshark's built-in Kafka dissector, whose port the plugin takes over.
 //!
-//! Filters, columns and scripts of many people use these names. They also find the messages that this plugin decodes: the fields are
-//! added as hidden items, but only while somebody asks for one of them.
+//! Many users have filters, columns and scripts with these names. They also match the messages that this plugin
+//! decodes: the fields are added as hidden items, but only while one of them is requested.
 
 use std::ffi::CStr;
 use std::sync::OnceLock;
@@ -9,42 +9,51 @@ use std::sync::OnceLock;
 use super::register::HeaderField;
 use super::sys;
 
-/// A field of Wireshark's own dissector.
+/// A field of Wireshark's built-in Kafka dissector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BuiltinField {
-    /// In requests and responses.
+    /// The API key, in requests and responses.
     ApiKey,
-    /// In requests.
+    /// The API key, in requests.
     RequestKey,
-    /// In responses.
+    /// The API key, in responses.
     ResponseKey,
-    /// In requests.
+    /// The API version, in requests.
     ApiVersion,
-    /// In requests.
+    /// Another name for the API version, in requests.
     RequestVersion,
-    /// In responses.
+    /// The API version, in responses.
     ResponseVersion,
-    /// In both.
+    /// The correlation id, in requests and responses.
     CorrelationId,
-    /// In both.
+    /// The size prefix, in requests and responses.
     Length,
-    /// In requests.
+    /// The client id, in requests.
     ClientId,
-    /// Every error code, also 0.
+    /// Every error code, including 0.
     Error,
-    /// A topic.
+    /// A topic name.
     Topic,
-    /// A partition.
+    /// A partition index.
     PartitionId,
     /// An offset.
     Offset,
-    /// A group.
+    /// A group id.
     ConsumerGroup,
     /// The frame of the request, in a response.
     RequestFrame,
 }
 
-/// All of them in the order of [`BuiltinField`], with their filter names and types.
+/// A registered field of the built-in dissector, with its type.
+#[derive(Clone, Copy)]
+pub(crate) struct TypedField {
+    /// The registered field.
+    pub(crate) hf: HeaderField,
+    /// The type, which determines the function that adds an item.
+    pub(crate) kind: sys::ftenum,
+}
+
+/// The filter name and type of each field, in the order of [`BuiltinField`].
 const NAMES: [(BuiltinField, &CStr, sys::ftenum); 15] = [
     (BuiltinField::ApiKey, c"kafka.api_key", sys::FT_INT16),
     (BuiltinField::RequestKey, c"kafka.request_key", sys::FT_INT16),
@@ -64,18 +73,21 @@ const NAMES: [(BuiltinField, &CStr, sys::ftenum); 15] = [
 ];
 
 const _: () = {
-    let mut place = 0;
-    while place < NAMES.len() {
-        assert!(NAMES[place].0 as usize == place, "NAMES has another order than Name");
-        place += 1;
+    let mut index = 0;
+    while index < NAMES.len() {
+        assert!(
+            NAMES[index].0 as usize == index,
+            "NAMES must be in the order of BuiltinField"
+        );
+        index += 1;
     }
 };
 
-/// The fields of Wireshark's own dissector that this Wireshark has.
+/// The fields of the built-in dissector that this Wireshark has.
 pub(crate) struct BuiltinFields {
     /// The protocol itself.
     pub(crate) protocol: HeaderField,
-    /// In the order of [`NAMES`].
+    /// The fields, in the order of [`NAMES`].
     fields: [Option<HeaderField>; NAMES.len()],
 }
 
@@ -86,12 +98,13 @@ unsafe impl Sync for BuiltinFieldsCell {}
 
 static BUILTIN_FIELDS: BuiltinFieldsCell = BuiltinFieldsCell(OnceLock::new());
 
-/// The fields; `None` if there is no such dissector.
+/// The fields of the built-in dissector; `None` if this Wireshark has no such dissector.
 pub(crate) fn builtin_fields() -> Option<&'static BuiltinFields> {
     BUILTIN_FIELDS.0.get()?.as_ref()
 }
 
-/// Finds the fields. A field of another type is left out, because epan would report a bug when it is used.
+/// Looks up the fields of the built-in dissector. A field of an unexpected type is left out, because epan would report
+/// a bug when it is used.
 ///
 /// # Safety
 /// Call this only when all dissectors have registered their fields.
@@ -111,9 +124,13 @@ impl BuiltinFields {
         self.fields.iter().flatten().any(|hf| hf.is_printed())
     }
 
-    /// The field and its type, if somebody asks for it.
-    pub(crate) fn if_requested(&self, name: BuiltinField) -> Option<(HeaderField, sys::ftenum)> {
-        let place = name as usize;
-        Some((self.fields[place].filter(|hf| hf.is_requested())?, NAMES[place].2))
+    /// Returns a field if this Wireshark has it, and a filter, column or output option needs it.
+    pub(crate) fn if_requested(&self, field: BuiltinField) -> Option<TypedField> {
+        let hf = self.fields[field as usize]?;
+        if !hf.is_requested() {
+            return None;
+        }
+        let (_, _, kind) = NAMES[field as usize];
+        Some(TypedField { hf, kind })
     }
 }

@@ -1,18 +1,16 @@
 //! Registers the plugin with epan: the protocol, and all fields, subtrees and expert items.
 
 use std::collections::BTreeSet;
-use std::env;
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::ops::Range;
-use std::ptr;
 use std::sync::{LazyLock, OnceLock};
+use std::{env, ptr};
 
 use foldhash::HashMap;
 
-use super::builtin::find_fields;
-use super::sys;
+use super::{builtin, sys, tables};
 use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
-use crate::bytes::fault;
+use crate::bytes::fault::FAULT_EXPERT_INFOS;
 use crate::bytes::tape::FieldId;
 use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
 use crate::rules;
@@ -20,7 +18,7 @@ use crate::schema::messages::{GENERATED, TAGS};
 use crate::schema::subject::FieldSubject;
 use crate::schema::values::ValueNames;
 use crate::schema::{
-    FIELDS, FILTER_NAMES, FILTERS, FieldContent, FieldSpec, FieldType, FilterType, MESSAGES, METADATA_RECORDS,
+    self, FIELDS, FILTER_NAMES, FILTERS, FieldContent, FieldSpec, FieldType, FilterType, MESSAGES, METADATA_RECORDS,
     field_index, generated, header,
 };
 
@@ -29,12 +27,12 @@ use crate::schema::{
 #[allow(non_upper_case_globals)]
 static plugin_version: [u8; env!("CARGO_PKG_VERSION").len() + 1] = c_array(concat!(env!("CARGO_PKG_VERSION"), "\0"));
 
-/// The Wireshark version that this plugin was built for. Other minor versions refuse to load it.
+/// The major version of Wireshark that this plugin was built for.
 #[unsafe(no_mangle)]
 #[allow(non_upper_case_globals)]
 static plugin_want_major: c_int = sys::WIRESHARK_VERSION_MAJOR as c_int;
 
-/// See [`plugin_want_major`].
+/// The minor version of Wireshark that this plugin was built for. Other minor versions do not load it.
 #[unsafe(no_mangle)]
 #[allow(non_upper_case_globals)]
 static plugin_want_minor: c_int = sys::WIRESHARK_VERSION_MINOR as c_int;
@@ -46,7 +44,7 @@ const fn c_array<const N: usize>(text: &str) -> [u8; N] {
 /// Wireshark calls this after loading the plugin.
 #[unsafe(no_mangle)]
 extern "C" fn plugin_register() {
-    // SAFETY: Wireshark has initialised epan's registration before it loads plugins.
+    // SAFETY: Wireshark has initialized epan's registration before it loads plugins.
     unsafe { sys::kraft_register_plugin() };
 }
 
@@ -56,11 +54,59 @@ extern "C" fn plugin_describe() -> u32 {
     1
 }
 
-/// A registered field.
+/// Registers the protocol. This is the first of two calls from Wireshark.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_register_protocol() {
+    // SAFETY: epan calls this during registration, and everything that is passed to it is never freed.
+    unsafe {
+        let protocol =
+            sys::proto_register_protocol(c"Apache Kafka (KRaft)".as_ptr(), c"KRaft".as_ptr(), c"kraft".as_ptr());
+        sys::proto_kraft = protocol;
+
+        let fields = register_fields(protocol);
+        let subtrees = register_subtrees();
+        let experts = register_experts(protocol);
+        set_registry(build_registry(fields, subtrees, experts));
+
+        sys::kraft_register_gate();
+        sys::kraft_register_topics();
+        sys::kraft_register_preferences(sys::prefs_register_protocol(protocol, None));
+        sys::kraft_register_tap();
+        sys::kraft_register_window();
+    }
+    tables::register();
+}
+
+/// Registers the ports and heuristics that lead to the dissector. This is the second call from Wireshark.
+#[unsafe(no_mangle)]
+extern "C" fn kraft_register_handoff() {
+    // SAFETY: epan calls this during registration, after all protocols have registered their fields.
+    unsafe {
+        sys::kraft_register_dissectors();
+        sys::kraft_register_statistics();
+        builtin::find_fields();
+    }
+}
+
+/// The expert item for a panic in this plugin.
+pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
+    "internal_error",
+    Severity::Error,
+    ExpertGroup::Undecoded,
+    "A bug in this dissector: please report it with the capture",
+);
+
+/// A registered field, which Wireshark's code calls an `hf`. It points to memory that is never freed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HeaderField(*const sys::header_field_info);
 
 impl HeaderField {
+    /// The handle of a field that has been registered.
+    #[inline]
+    pub(super) fn new(registered: &'static sys::hf_register_info) -> HeaderField {
+        HeaderField(&raw const registered.hfinfo)
+    }
+
     /// epan's id of the field.
     #[inline]
     pub(crate) fn id(self) -> c_int {
@@ -68,110 +114,58 @@ impl HeaderField {
         unsafe { (*self.0).id }
     }
 
-    /// Whether a filter, column or output option needs this field. If so, its item is needed even if nobody views the whole
-    /// tree. Corresponds to `proto_field_is_referenced` in epan's proto.h.
+    /// Whether a filter, column or output option needs this field. If so, its item is needed even if the tree is not
+    /// visible. Corresponds to `proto_field_is_referenced` in epan's proto.h.
     #[inline]
     pub(crate) fn is_referenced(self) -> bool {
         // SAFETY: as above. epan updates the value before it dissects a packet.
         unsafe { (*self.0).ref_type != sys::HF_REF_TYPE_NONE }
     }
 
-    /// Whether tshark prints this field, but does not mark it as needed. It then makes the whole tree visible.
+    /// Whether tshark prints this field, but does not mark it as referenced. It then makes the whole tree visible.
     #[inline]
     pub(crate) fn is_printed(self) -> bool {
-        !MARKS_WHAT_IT_PRINTS && PRINTED.contains(&self.id())
+        !TSHARK_MARKS_PRINTED_FIELDS && PRINTED_FIELDS.contains(&self.id())
     }
 
-    /// Whether one of these two is the case.
+    /// Whether the field is [referenced](Self::is_referenced) or [printed](Self::is_printed).
     #[inline]
     pub(crate) fn is_requested(self) -> bool {
         self.is_referenced() || self.is_printed()
     }
 
-    /// A field of another dissector, if it has this type.
+    /// Looks up a field of another dissector. Returns `None` if there is none with this name and type.
     ///
     /// # Safety
     /// Call this only when that dissector has registered its fields.
     pub(crate) unsafe fn by_name(name: &CStr, kind: sys::ftenum) -> Option<HeaderField> {
         // SAFETY: as the caller promises. Registered fields are never freed.
         let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).cast_const().as_ref() }?;
-        (info.type_ == kind).then_some(HeaderField(info))
+        if info.type_ == kind {
+            Some(HeaderField(info))
+        } else {
+            None
+        }
     }
 }
 
-/// Up to version 4.0, tshark does not mark the fields that it prints with `-T fields -e`.
-const MARKS_WHAT_IT_PRINTS: bool = sys::WIRESHARK_VERSION_MAJOR * 100 + sys::WIRESHARK_VERSION_MINOR >= 404;
+/// Up to version 4.0, tshark does not mark the fields that it prints with `-T fields -e` as referenced.
+const TSHARK_MARKS_PRINTED_FIELDS: bool = sys::WIRESHARK_VERSION_MAJOR * 100 + sys::WIRESHARK_VERSION_MINOR >= 404;
 
-/// The ids of these fields, from tshark's arguments: `-e kraft.topic.name`.
-static PRINTED: LazyLock<Vec<c_int>> = LazyLock::new(|| {
-    let names = env::args_os().filter_map(|argument| {
-        let argument = argument.into_string().ok()?;
-        let start = argument.find("kraft.").or_else(|| argument.find("kafka."))?;
-        CString::new(&argument[start..]).ok()
-    });
-    // SAFETY: all dissectors are registered before a packet is dissected. Registered fields are never freed.
-    names
-        .filter_map(|name| unsafe { Some(sys::proto_registrar_get_byname(name.as_ptr()).as_ref()?.id) })
+/// The ids of the fields that tshark's arguments name, as in `-e kraft.topic.name`.
+static PRINTED_FIELDS: LazyLock<Vec<c_int>> = LazyLock::new(|| {
+    env::args_os()
+        .filter_map(|argument| field_in_argument(argument.to_str()?))
         .collect()
 });
 
-/// Everything that was registered.
-pub(crate) struct Registry {
-    /// The fields, in the order of [`FILTERS`].
-    filters: &'static [sys::hf_register_info],
-    /// Those of them that need decoded records.
-    of_records: Vec<HeaderField>,
-    /// For each field in [`FIELDS`], where epan stores whether its filter is needed. Fields that can contain another message
-    /// always count as needed.
-    asked: Vec<*const sys::hf_ref_type>,
-    /// The same for fields that can occur anywhere, such as `kraft.null`.
-    anywhere: Vec<*const sys::hf_ref_type>,
-    /// The subtrees of the fields, in the same order.
-    subtrees: &'static [c_int],
-    /// Marks a null value.
-    pub(crate) null: HeaderField,
-    /// Replaces the value of a secret.
-    pub(crate) secret: HeaderField,
-    /// Kafka's text form of a UUID.
-    pub(crate) uuid: HeaderField,
-    /// The frame of the response.
-    pub(crate) response_in: HeaderField,
-    /// The frame of the request.
-    pub(crate) response_to: HeaderField,
-    /// Time from request to response.
-    pub(crate) time: HeaderField,
-    /// The same in milliseconds, for columns.
-    pub(crate) time_ms: HeaderField,
-    /// `kraft.queue_time`.
-    pub(crate) queue_time: HeaderField,
-    /// `kraft.service_time`.
-    pub(crate) service_time: HeaderField,
-    /// An error code, in whatever field it is.
-    pub(crate) error: HeaderField,
-    /// How far a reader is behind in a partition.
-    pub(crate) lag: HeaderField,
-    /// The name of a topic, a partition and a group. In many messages, other fields contain them.
-    pub(crate) topic_name: HeaderField,
-    /// See `topic_name`.
-    pub(crate) partition_id: HeaderField,
-    /// See `topic_name`.
-    pub(crate) group_id: HeaderField,
-    /// The client id.
-    pub(crate) client_id: HeaderField,
-    /// The previous attempt to register.
-    pub(crate) retry_of: HeaderField,
-    /// The last accepted registration with the same broker id.
-    pub(crate) previous_registration: HeaderField,
-    /// The frame that proves a finding.
-    pub(crate) evidence: HeaderField,
-    /// How often the same was found.
-    pub(crate) occurrences: HeaderField,
-    /// The last frame in which the same was found.
-    pub(crate) last_occurrence: HeaderField,
-    /// The subtree of the protocol.
-    pub(crate) ett: c_int,
-    /// The expert items by the names of their rules.
-    experts: HashMap<&'static str, ExpertItem>,
+/// The id of the field whose name ends a command-line argument.
+fn field_in_argument(argument: &str) -> Option<c_int> {
+    let start = argument.find("kraft.").or_else(|| argument.find("kafka."))?;
+    let name = CString::new(&argument[start..]).ok()?;
+    // SAFETY: all dissectors are registered before a packet is dissected. Registered fields are never freed.
+    let info = unsafe { sys::proto_registrar_get_byname(name.as_ptr()).as_ref() }?;
+    Some(info.id)
 }
 
 /// A registered expert item. epan and the user's preferences may change its settings.
@@ -179,6 +173,14 @@ pub(crate) struct Registry {
 pub(crate) struct ExpertItem(*mut sys::ei_register_info);
 
 impl ExpertItem {
+    /// The handle of an expert item.
+    ///
+    /// # Safety
+    /// The item must have been registered, and must never be freed.
+    pub(super) unsafe fn new(registered: *mut sys::ei_register_info) -> ExpertItem {
+        ExpertItem(registered)
+    }
+
     /// The identifier that epan's functions need.
     pub(crate) fn field(self) -> *mut sys::expert_field {
         // SAFETY: registered items are never freed, and epan only writes to them during registration.
@@ -198,20 +200,135 @@ impl ExpertItem {
     }
 }
 
-/// The indexes in [`FIELDS`] of a field and of all fields that can occur inside it.
-fn inside(id: FieldId, field: &FieldSpec) -> Range<usize> {
-    field_index(id)..field_index(id) + usize::from(field.span)
+/// Points to where epan stores whether a field is referenced, or to a constant. The memory is never freed.
+pub(super) type ReferenceFlag = *const sys::hf_ref_type;
+
+/// Everything that the plugin has registered.
+pub(crate) struct Registry {
+    /// The fields of the schema, in the order of [`schema::FILTERS`].
+    pub(super) filters: &'static [sys::hf_register_info],
+    /// The subtrees of those fields, in the same order.
+    pub(super) subtrees: &'static [c_int],
+    /// The fields that need decoded records.
+    pub(super) record_fields: Vec<HeaderField>,
+    /// The reference flag of each field in [`schema::FIELDS`]. Fields that can contain another message always count as
+    /// referenced.
+    pub(super) field_flags: Vec<ReferenceFlag>,
+    /// The reference flags of the fields that can occur anywhere, such as `kraft.null`.
+    pub(super) ubiquitous_flags: Vec<ReferenceFlag>,
+    /// The expert items by their names.
+    pub(super) experts: HashMap<&'static str, ExpertItem>,
+    /// The subtree of the protocol.
+    pub(crate) ett: c_int,
+
+    /// Marks a null value.
+    pub(crate) null: HeaderField,
+    /// Replaces the value of a secret.
+    pub(crate) secret: HeaderField,
+    /// Kafka's text form of a UUID.
+    pub(crate) uuid: HeaderField,
+    /// The frame of the response.
+    pub(crate) response_in: HeaderField,
+    /// The frame of the request.
+    pub(crate) response_to: HeaderField,
+    /// The time from request to response.
+    pub(crate) time: HeaderField,
+    /// The time from request to response in milliseconds, for columns.
+    pub(crate) time_ms: HeaderField,
+    /// The time that the request waited behind earlier ones on its connection.
+    pub(crate) queue_time: HeaderField,
+    /// The time that the server took to process the request.
+    pub(crate) service_time: HeaderField,
+    /// An error code, in whatever field it is.
+    pub(crate) error: HeaderField,
+    /// How far a consumer or follower is behind in a partition.
+    pub(crate) lag: HeaderField,
+    /// A topic name, in whatever field it is.
+    pub(crate) topic_name: HeaderField,
+    /// A partition index, in whatever field it is.
+    pub(crate) partition_id: HeaderField,
+    /// A group id, in whatever field it is.
+    pub(crate) group_id: HeaderField,
+    /// The client id.
+    pub(crate) client_id: HeaderField,
+    /// The frame of the previous attempt to register.
+    pub(crate) retry_of: HeaderField,
+    /// The frame of the last accepted registration with the same broker id.
+    pub(crate) previous_registration: HeaderField,
+    /// The frame that proves a finding.
+    pub(crate) evidence: HeaderField,
+    /// How often a finding occurred.
+    pub(crate) occurrences: HeaderField,
+    /// The last frame in which a finding occurred.
+    pub(crate) last_occurrence: HeaderField,
 }
 
-/// Whether epan has marked one of these places. Nearly always, none is. So it is faster to read all than to stop early.
+impl Registry {
+    /// The registered field for a field of the schema; `None` for a message itself.
+    #[inline]
+    pub(crate) fn hf(&self, field: &FieldSpec) -> Option<HeaderField> {
+        let registered = self.filters.get(usize::from(field.filter?))?;
+        Some(HeaderField::new(registered))
+    }
+
+    /// The registered field for a field id; `None` for a message itself.
+    #[inline]
+    pub(crate) fn hf_by_id(&self, id: FieldId) -> Option<HeaderField> {
+        self.hf(schema::field(id)?)
+    }
+
+    /// The subtree (`ett`) below a field.
+    #[inline]
+    pub(crate) fn subtree(&self, field: &FieldSpec) -> c_int {
+        let subtree = field.filter.and_then(|index| self.subtrees.get(usize::from(index)));
+        subtree.copied().unwrap_or(self.ett)
+    }
+
+    /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
+    pub(crate) fn is_subtree_referenced(&self, id: FieldId, field: &FieldSpec) -> bool {
+        is_any_referenced(self.field_flags.get(subtree_range(id, field)).unwrap_or_default())
+    }
+
+    /// Whether a filter, column or output option needs this field itself.
+    #[inline]
+    pub(crate) fn is_value_referenced(&self, id: FieldId) -> bool {
+        let index = field_index(id);
+        is_any_referenced(self.field_flags.get(index..=index).unwrap_or_default())
+    }
+
+    /// Whether a filter, column or output option needs a field that can occur anywhere, such as `kraft.null`.
+    pub(crate) fn is_ubiquitous_field_referenced(&self) -> bool {
+        is_any_referenced(&self.ubiquitous_flags)
+    }
+
+    /// Whether a filter, column or output option needs a field that can occur in records.
+    pub(crate) fn is_record_field_referenced(&self) -> bool {
+        self.record_fields.iter().any(|hf| hf.is_referenced()) || self.is_ubiquitous_field_referenced()
+    }
+
+    /// The registered expert item of a rule or fault; `None` if it was not registered.
+    pub(crate) fn expert(&self, info: &ExpertInfo) -> Option<ExpertItem> {
+        self.experts.get(info.name).copied()
+    }
+}
+
+/// The indexes in [`schema::FIELDS`] of a field and of all fields that can occur inside it.
+pub(super) fn subtree_range(id: FieldId, field: &FieldSpec) -> Range<usize> {
+    let first = field_index(id);
+    first..first + usize::from(field.span)
+}
+
+/// Whether epan has set one of these flags. Nearly always, none is set, so it is faster to read all than to stop early.
 #[inline]
-fn are_asked_for(places: &[*const sys::hf_ref_type]) -> bool {
-    // SAFETY: registered fields and the constants are never freed.
-    let marks = places.iter().fold(0, |marks, place| marks | unsafe { **place });
-    marks != sys::HF_REF_TYPE_NONE
+fn is_any_referenced(flags: &[ReferenceFlag]) -> bool {
+    const { assert!(sys::HF_REF_TYPE_NONE == 0) };
+    let mut combined = sys::HF_REF_TYPE_NONE;
+    for flag in flags {
+        // SAFETY: registered fields and the constants are never freed.
+        combined |= unsafe { **flag };
+    }
+    combined != sys::HF_REF_TYPE_NONE
 }
-
-const _: () = assert!(sys::HF_REF_TYPE_NONE == 0);
 
 struct RegistryCell(OnceLock<Registry>);
 
@@ -220,351 +337,329 @@ unsafe impl Sync for RegistryCell {}
 
 static REGISTRY: RegistryCell = RegistryCell(OnceLock::new());
 
-/// All registered items; `None` before registration.
+/// Everything that the plugin has registered; `None` before registration.
 pub(crate) fn registry() -> Option<&'static Registry> {
     REGISTRY.0.get()
 }
 
-impl Registry {
-    /// The registered field; `None` for a message itself.
-    #[inline]
-    pub(crate) fn hf(&self, field: &FieldSpec) -> Option<HeaderField> {
-        Some(HeaderField(
-            &raw const self.filters.get(usize::from(field.filter?))?.hfinfo,
-        ))
-    }
-
-    /// The subtree below a field.
-    #[inline]
-    pub(crate) fn subtree(&self, field: &FieldSpec) -> c_int {
-        field
-            .filter
-            .and_then(|place| self.subtrees.get(usize::from(place)))
-            .copied()
-            .unwrap_or(self.ett)
-    }
-
-    /// Whether a filter, column or output option needs this field, or a field that can occur inside it.
-    pub(crate) fn is_subtree_referenced(&self, id: FieldId, field: &FieldSpec) -> bool {
-        are_asked_for(self.asked.get(inside(id, field)).unwrap_or_default())
-    }
-
-    /// The same for a value, which has nothing inside it.
-    #[inline]
-    pub(crate) fn is_value_referenced(&self, id: FieldId) -> bool {
-        are_asked_for(self.asked.get(field_index(id)..=field_index(id)).unwrap_or_default())
-    }
-
-    /// The same for fields that can occur anywhere, such as `kraft.null`.
-    pub(crate) fn is_ubiquitous_field_referenced(&self) -> bool {
-        are_asked_for(&self.anywhere)
-    }
-
-    /// Whether a filter, column or output option needs a field that can occur in records.
-    pub(crate) fn is_record_field_referenced(&self) -> bool {
-        self.of_records.iter().any(|hf| hf.is_referenced()) || self.is_ubiquitous_field_referenced()
-    }
-
-    /// The expert item of a rule.
-    pub(crate) fn expert(&self, rule: &ExpertInfo) -> Option<ExpertItem> {
-        self.experts.get(rule.name).copied()
-    }
+/// Stores the result of registration. Only the first call has an effect.
+pub(super) fn set_registry(registry: Registry) {
+    REGISTRY.0.get_or_init(|| registry);
 }
 
-/// Registers the protocol. This is the first of two calls from Wireshark.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_register_protocol() {
-    // SAFETY: epan calls this during registration, and everything that is passed to it is never freed.
-    unsafe {
-        let protocol =
-            sys::proto_register_protocol(c"Apache Kafka (KRaft)".as_ptr(), c"KRaft".as_ptr(), c"kraft".as_ptr());
-        sys::proto_kraft = protocol;
-        let registered = FieldList::default().register(protocol);
-        REGISTRY.0.get_or_init(|| registered);
-        sys::kraft_register_gate();
-        sys::kraft_register_topics();
-        sys::kraft_register_preferences(sys::prefs_register_protocol(protocol, None));
-        sys::kraft_register_tap();
-        sys::kraft_register_window();
-    }
-    super::tables::register();
+/// A field that is not in the schema.
+struct ExtraField {
+    title: &'static str,
+    filter: &'static str,
+    kind: ExtraFieldType,
+    description: &'static str,
 }
 
-/// Registers when the protocol is used. This is the second call from Wireshark.
-#[unsafe(no_mangle)]
-extern "C" fn kraft_register_handoff() {
-    // SAFETY: epan calls this during registration, after the protocol is registered.
-    unsafe {
-        sys::kraft_register_dissectors();
-        sys::kraft_register_statistics();
-        find_fields();
-    }
+#[derive(Clone, Copy)]
+enum ExtraFieldType {
+    /// One of the types that the schema uses, without names for its values.
+    Plain(FilterType),
+    /// A link to a frame.
+    Frame(sys::ft_framenum_type_t),
+    Duration,
+    ErrorCode,
 }
 
-/// Collects the fields to register. epan keeps pointers to them, so they are leaked on purpose.
-#[derive(Default)]
-struct FieldList {
-    fields: Vec<sys::hf_register_info>,
-}
+/// The fields that are registered after those of the schema, in this order.
+const EXTRA_FIELDS: [ExtraField; 16] = [
+    ExtraField {
+        title: "Null",
+        filter: generated::NULL,
+        kind: ExtraFieldType::Plain(FilterType::None),
+        description: "A value that is null",
+    },
+    ExtraField {
+        title: "Secret",
+        filter: generated::SECRET,
+        kind: ExtraFieldType::Plain(FilterType::None),
+        description: "A value that is never shown, such as a password",
+    },
+    ExtraField {
+        title: "UUID",
+        filter: generated::UUID,
+        kind: ExtraFieldType::Plain(FilterType::String),
+        description: "The UUID as Kafka writes it in logs and meta.properties (URL-safe base64)",
+    },
+    ExtraField {
+        title: "Response in",
+        filter: generated::RESPONSE_IN,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_RESPONSE),
+        description: "Frame of the response",
+    },
+    ExtraField {
+        title: "Response to",
+        filter: generated::RESPONSE_TO,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_REQUEST),
+        description: "Frame of the request",
+    },
+    ExtraField {
+        title: "Retry of",
+        filter: generated::RETRY_OF,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Frame of the previous attempt to register",
+    },
+    ExtraField {
+        title: "Previous registration",
+        filter: generated::PREVIOUS_REGISTRATION,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Frame of the last accepted registration with the same broker id",
+    },
+    ExtraField {
+        title: "Evidence",
+        filter: generated::EVIDENCE,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Frame that proves the finding",
+    },
+    ExtraField {
+        title: "Occurrences",
+        filter: generated::OCCURRENCES,
+        kind: ExtraFieldType::Plain(FilterType::Uint32),
+        description: "How often the cause of the finding occurred, if it is reported only once",
+    },
+    ExtraField {
+        title: "Last occurrence",
+        filter: generated::LAST_OCCURRENCE,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Last frame in which the cause of the finding occurred",
+    },
+    ExtraField {
+        title: "Time",
+        filter: generated::TIME,
+        kind: ExtraFieldType::Duration,
+        description: "Time between the request and its response",
+    },
+    ExtraField {
+        title: "Queue time",
+        filter: generated::QUEUE_TIME,
+        kind: ExtraFieldType::Duration,
+        description: "Time that the request waited behind earlier requests on its connection",
+    },
+    ExtraField {
+        title: "Service time",
+        filter: generated::SERVICE_TIME,
+        kind: ExtraFieldType::Duration,
+        description: "Time that the server took to process the request, excluding queue time and network latency",
+    },
+    ExtraField {
+        title: "Time (ms)",
+        filter: generated::TIME_MS,
+        kind: ExtraFieldType::Plain(FilterType::Int32),
+        description: "Time between the request and its response, in milliseconds, for columns",
+    },
+    ExtraField {
+        title: "Error",
+        filter: generated::ERROR,
+        kind: ExtraFieldType::ErrorCode,
+        description: "An error code other than 0, in whatever field the message has it",
+    },
+    ExtraField {
+        title: "Lag",
+        filter: generated::LAG,
+        kind: ExtraFieldType::Plain(FilterType::Int64),
+        description: "Consumer or replica lag: the high watermark minus the fetch offset",
+    },
+];
 
-impl FieldList {
-    /// # Safety
-    /// Call this only during epan's registration.
-    unsafe fn register(mut self, protocol: c_int) -> Registry {
-        self.filters();
-        let null = self.field("Null", generated::NULL, sys::FT_NONE, "A value that is null");
-        let secret = self.field(
-            "Secret",
-            generated::SECRET,
-            sys::FT_NONE,
-            "A value that is never shown, such as a password",
-        );
-        let uuid = self.field(
-            "UUID",
-            generated::UUID,
-            sys::FT_STRING,
-            "The UUID as Kafka writes it in logs and meta.properties (URL-safe base64)",
-        );
-        let response_in = self.frame_number(
-            "Response in",
-            generated::RESPONSE_IN,
-            sys::FT_FRAMENUM_RESPONSE,
-            "Frame of the response",
-        );
-        let response_to = self.frame_number(
-            "Response to",
-            generated::RESPONSE_TO,
-            sys::FT_FRAMENUM_REQUEST,
-            "Frame of the request",
-        );
-        let retry_of = self.frame_number(
-            "Retry of",
-            generated::RETRY_OF,
-            sys::FT_FRAMENUM_NONE,
-            "Frame of the previous attempt to register",
-        );
-        let previous_registration = self.frame_number(
-            "Previous registration",
-            generated::PREVIOUS_REGISTRATION,
-            sys::FT_FRAMENUM_NONE,
-            "Frame of the last accepted registration with the same broker id",
-        );
-        let evidence = self.frame_number(
-            "Evidence",
-            generated::EVIDENCE,
-            sys::FT_FRAMENUM_NONE,
-            "Frame that proves the finding",
-        );
-        let occurrences = self.add(
-            "Occurrences",
-            generated::OCCURRENCES,
-            sys::FT_UINT32,
-            sys::BASE_DEC,
-            ptr::null(),
-            "How often the cause of the finding occurred, if it is reported only once",
-        );
-        let last_occurrence = self.frame_number(
-            "Last occurrence",
-            generated::LAST_OCCURRENCE,
-            sys::FT_FRAMENUM_NONE,
-            "Last frame in which the cause of the finding occurred",
-        );
-        let time = self.field(
-            "Time",
-            generated::TIME,
-            sys::FT_RELATIVE_TIME,
-            "Time between the request and its response",
-        );
-        let queue_time = self.field(
-            "Queue time",
-            generated::QUEUE_TIME,
-            sys::FT_RELATIVE_TIME,
-            "Time that the request waited behind earlier requests on its connection",
-        );
-        let service_time = self.field(
-            "Service time",
-            generated::SERVICE_TIME,
-            sys::FT_RELATIVE_TIME,
-            "Time that the server took to process the request, excluding queue time and network latency",
-        );
-        let time_ms = self.add(
-            "Time (ms)",
-            generated::TIME_MS,
-            sys::FT_INT32,
-            sys::BASE_DEC,
-            ptr::null(),
-            "Time between the request and its response, in milliseconds, for columns",
-        );
-        let codes = self.fields[FILTERS
-            .iter()
-            .position(|filter| filter.names == ValueNames::ErrorCodes)
-            .unwrap_or(0)];
-        let error = self.add(
-            "Error",
-            generated::ERROR,
-            sys::FT_INT16,
-            sys::BASE_DEC,
-            codes.hfinfo.strings,
-            "An error code other than 0, in whatever field the message has it",
-        );
-        let lag = self.add(
-            "Lag",
-            generated::LAG,
-            sys::FT_INT64,
-            sys::BASE_DEC,
-            ptr::null(),
-            "Consumer or replica lag: the high watermark minus the fetch offset",
-        );
-        let fields = self.fields.leak();
-        let ids = vec![-1; fields.len()].leak();
-        fields.iter_mut().zip(ids).for_each(|(field, id)| field.p_id = id);
-        let subtrees = vec![-1; FILTERS.len() + 1].leak();
-        let places: Vec<*mut c_int> = subtrees.iter_mut().map(ptr::from_mut).collect();
-        // SAFETY: the arrays and everything in them are leaked. Only the list of pointers to ids is not, and epan does not keep
-        // it.
-        unsafe {
-            sys::proto_register_field_array(protocol, fields.as_mut_ptr(), fields.len() as c_int);
-            sys::proto_register_subtree_array(places.as_ptr(), places.len() as c_int);
-        }
-        // SAFETY: as the caller promises.
-        let experts = unsafe { register_experts(protocol) };
-        let hf = |place: usize| HeaderField(&raw const fields[place].hfinfo);
-        let of_schema = |name| {
-            hf(FILTER_NAMES
-                .iter()
-                .position(|known| Some(*known) == name)
-                .expect("a filter of the schema"))
+/// The reference flag of a field that always counts as referenced.
+static ALWAYS_REFERENCED: sys::hf_ref_type = sys::HF_REF_TYPE_DIRECT;
+/// The reference flag of a field without a filter.
+static NEVER_REFERENCED: sys::hf_ref_type = sys::HF_REF_TYPE_NONE;
+
+/// Registers all fields and returns them: first those of [`FILTERS`], at the same indexes, and then [`EXTRA_FIELDS`].
+///
+/// # Safety
+/// Call this only during epan's registration.
+pub(super) unsafe fn register_fields(protocol: c_int) -> &'static [sys::hf_register_info] {
+    let mut fields = Vec::with_capacity(FILTERS.len() + EXTRA_FIELDS.len());
+    let mut value_strings = ValueStringCache::default();
+    for filter in &FILTERS {
+        // epan would show all values without a name as unknown. For such fields, the plugin writes the names itself.
+        let names = if matches!(filter.names, ValueNames::Special(_)) {
+            ValueNames::None
+        } else {
+            filter.names
         };
-        let asked = |field: &&FieldSpec| match field.filter {
-            _ if holds_message(field) => &raw const ALWAYS,
-            Some(place) => &raw const fields[usize::from(place)].hfinfo.ref_type,
-            None => &raw const NEVER,
-        };
-        let mut asked: Vec<_> = FIELDS.iter().map(asked).collect();
-        // The key of a record can be a control record, and the value a metadata record.
-        for id in [RECORD_KEY, RECORD_VALUE] {
-            asked[field_index(id)] = &raw const ALWAYS;
-        }
-        let generated = [null, secret, uuid, evidence, occurrences, last_occurrence, lag]
-            .map(|place| &raw const fields[place].hfinfo.ref_type);
-        let anywhere = [GENERATED.field_id(0), TAGS.field_id(0), header::UNDECODED].into_iter();
-        let anywhere = anywhere.flat_map(|id| &asked[inside(id, FIELDS[field_index(id)])]);
-        let anywhere: BTreeSet<_> = generated.into_iter().chain(anywhere.copied()).collect();
-        Registry {
-            anywhere: anywhere.into_iter().collect(),
-            asked,
-            filters: &fields[..FILTERS.len()],
-            of_records: of_records().map(hf).collect(),
-            subtrees: &subtrees[..FILTERS.len()],
-            null: hf(null),
-            secret: hf(secret),
-            uuid: hf(uuid),
-            response_in: hf(response_in),
-            response_to: hf(response_to),
-            time: hf(time),
-            time_ms: hf(time_ms),
-            queue_time: hf(queue_time),
-            service_time: hf(service_time),
-            error: hf(error),
-            lag: hf(lag),
-            topic_name: of_schema(FieldSubject::Topic.filter_name()),
-            partition_id: of_schema(FieldSubject::Partition.filter_name()),
-            group_id: of_schema(FieldSubject::Group.filter_name()),
-            client_id: of_schema(FIELDS[field_index(header::CLIENT_ID)].filter_name()),
-            retry_of: hf(retry_of),
-            previous_registration: hf(previous_registration),
-            evidence: hf(evidence),
-            occurrences: hf(occurrences),
-            last_occurrence: hf(last_occurrence),
-            ett: subtrees[FILTERS.len()],
-            experts,
-        }
-    }
-
-    /// Adds all filters of the schema. They come first, so that their indexes are the same as in [`FILTERS`].
-    fn filters(&mut self) {
-        let mut tables: Vec<(ValueNames, *const c_void)> = vec![(ValueNames::None, ptr::null())];
-        for filter in &FILTERS {
-            // epan would show all values without a name as unknown. For such fields, the plugin writes the names itself.
-            let names = if matches!(filter.names, ValueNames::Special(_)) {
-                ValueNames::None
-            } else {
-                filter.names
-            };
-            let known = tables
-                .iter()
-                .find(|(known, _)| *known == names)
-                .map(|(_, strings)| *strings);
-            let strings = known.unwrap_or_else(|| {
-                let made = value_strings(names);
-                tables.push((names, made));
-                made
-            });
-            let (kind, display) = field_type(filter.filter_type);
-            let [name, abbrev, blurb] = [filter.title, filter.name, filter.description].map(CStr::as_ptr);
-            self.fields.push(info(name, abbrev, blurb, kind, display, strings));
-        }
-    }
-
-    fn field(&mut self, name: &str, filter: &str, kind: sys::ftenum, about: &str) -> usize {
-        self.add(name, filter, kind, sys::BASE_NONE, ptr::null(), about)
-    }
-
-    fn frame_number(&mut self, name: &str, filter: &str, kind: sys::ft_framenum_type_t, about: &str) -> usize {
-        // Like FRAMENUM_TYPE() in epan's proto.h: the number is passed as a pointer.
-        let kind = ptr::without_provenance(kind as usize);
-        self.add(name, filter, sys::FT_FRAMENUM, sys::BASE_NONE, kind, about)
-    }
-
-    fn add(
-        &mut self,
-        name: &str,
-        filter: &str,
-        kind: sys::ftenum,
-        display: sys::field_display_e,
-        strings: *const c_void,
-        about: &str,
-    ) -> usize {
-        self.fields.push(info(
-            c_text(name),
-            c_text(filter),
-            c_text(about),
+        let (kind, display) = epan_type(filter.filter_type);
+        let strings = value_strings.get(names);
+        fields.push(field_info(
+            filter.title.as_ptr(),
+            filter.name.as_ptr(),
+            filter.description.as_ptr(),
             kind,
             display,
             strings,
         ));
-        self.fields.len() - 1
+    }
+    for extra in &EXTRA_FIELDS {
+        fields.push(extra_field_info(extra, &mut value_strings));
+    }
+
+    let fields = fields.leak();
+    let ids = vec![-1; fields.len()].leak();
+    for (field, id) in fields.iter_mut().zip(ids) {
+        field.p_id = id;
+    }
+    // SAFETY: as the caller promises. The array and everything in it are leaked.
+    unsafe { sys::proto_register_field_array(protocol, fields.as_mut_ptr(), fields.len() as c_int) };
+    fields
+}
+
+/// Registers a subtree for each of [`FILTERS`], and a last one for the protocol. Returns their ids.
+///
+/// # Safety
+/// Call this only during epan's registration.
+pub(super) unsafe fn register_subtrees() -> &'static [c_int] {
+    let subtrees = vec![-1; FILTERS.len() + 1].leak();
+    let pointers: Vec<*mut c_int> = subtrees.iter_mut().map(ptr::from_mut).collect();
+    // SAFETY: as the caller promises. The ids are leaked. The list of pointers to them is not, and epan does not keep
+    // it.
+    unsafe { sys::proto_register_subtree_array(pointers.as_ptr(), pointers.len() as c_int) };
+    subtrees
+}
+
+/// Builds the registry from the results of [`register_fields`], [`register_subtrees`] and the registration of expert
+/// items.
+pub(super) fn build_registry(
+    fields: &'static [sys::hf_register_info],
+    subtrees: &'static [c_int],
+    experts: HashMap<&'static str, ExpertItem>,
+) -> Registry {
+    let extra = |filter| HeaderField::new(&fields[extra_field_index(filter)]);
+    let from_schema = |filter: Option<&str>| {
+        let index = FILTER_NAMES.iter().position(|name| Some(*name) == filter);
+        HeaderField::new(&fields[index.expect("a filter of the schema")])
+    };
+    let field_flags = field_flags(fields);
+
+    Registry {
+        filters: &fields[..FILTERS.len()],
+        subtrees: &subtrees[..FILTERS.len()],
+        record_fields: record_filters().map(|index| HeaderField::new(&fields[index])).collect(),
+        ubiquitous_flags: ubiquitous_flags(fields, &field_flags),
+        field_flags,
+        experts,
+        ett: subtrees[FILTERS.len()],
+        null: extra(generated::NULL),
+        secret: extra(generated::SECRET),
+        uuid: extra(generated::UUID),
+        response_in: extra(generated::RESPONSE_IN),
+        response_to: extra(generated::RESPONSE_TO),
+        time: extra(generated::TIME),
+        time_ms: extra(generated::TIME_MS),
+        queue_time: extra(generated::QUEUE_TIME),
+        service_time: extra(generated::SERVICE_TIME),
+        error: extra(generated::ERROR),
+        lag: extra(generated::LAG),
+        topic_name: from_schema(FieldSubject::Topic.filter_name()),
+        partition_id: from_schema(FieldSubject::Partition.filter_name()),
+        group_id: from_schema(FieldSubject::Group.filter_name()),
+        client_id: from_schema(FIELDS[field_index(header::CLIENT_ID)].filter_name()),
+        retry_of: extra(generated::RETRY_OF),
+        previous_registration: extra(generated::PREVIOUS_REGISTRATION),
+        evidence: extra(generated::EVIDENCE),
+        occurrences: extra(generated::OCCURRENCES),
+        last_occurrence: extra(generated::LAST_OCCURRENCE),
     }
 }
 
-/// epan's value for a field that is needed, and for one that is not.
-static ALWAYS: sys::hf_ref_type = sys::HF_REF_TYPE_DIRECT;
-/// See [`ALWAYS`].
-static NEVER: sys::hf_ref_type = sys::HF_REF_TYPE_NONE;
-
-/// Whether a field can contain another message.
-fn holds_message(field: &FieldSpec) -> bool {
-    let is_plain = matches!(
-        field.content,
-        FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId
-    );
-    !is_plain || matches!(field.kind, FieldType::Records)
+/// The index of one of [`EXTRA_FIELDS`] among all registered fields.
+fn extra_field_index(filter: &str) -> usize {
+    let index = EXTRA_FIELDS.iter().position(|extra| extra.filter == filter);
+    FILTERS.len() + index.expect("one of the extra fields")
 }
 
-/// The indexes of the filters that occur in records, and of those for all their bytes: only decoding tells whether these are secret.
-fn of_records() -> impl Iterator<Item = usize> {
-    let structures = MESSAGES
+/// The reference flag of each field in [`FIELDS`].
+fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
+    let flag_of = |field: &FieldSpec| match field.filter {
+        _ if may_contain_message(field) => &raw const ALWAYS_REFERENCED,
+        Some(index) => &raw const fields[usize::from(index)].hfinfo.ref_type,
+        None => &raw const NEVER_REFERENCED,
+    };
+    let mut flags: Vec<ReferenceFlag> = FIELDS.iter().map(|field| flag_of(field)).collect();
+
+    // The key of a record can be a control record, and the value a metadata record.
+    for id in [RECORD_KEY, RECORD_VALUE] {
+        flags[field_index(id)] = &raw const ALWAYS_REFERENCED;
+    }
+    flags
+}
+
+/// The reference flags of the fields that can occur anywhere in a message, without duplicates.
+fn ubiquitous_flags(fields: &'static [sys::hf_register_info], field_flags: &[ReferenceFlag]) -> Vec<ReferenceFlag> {
+    let extra_filters = [
+        generated::NULL,
+        generated::SECRET,
+        generated::UUID,
+        generated::EVIDENCE,
+        generated::OCCURRENCES,
+        generated::LAST_OCCURRENCE,
+        generated::LAG,
+    ];
+    let mut flags = BTreeSet::new();
+    for filter in extra_filters {
+        flags.insert(&raw const fields[extra_field_index(filter)].hfinfo.ref_type);
+    }
+    for id in [GENERATED.field_id(0), TAGS.field_id(0), header::UNDECODED] {
+        flags.extend(&field_flags[subtree_range(id, FIELDS[field_index(id)])]);
+    }
+    flags.into_iter().collect()
+}
+
+/// Whether the bytes of a field can contain another message.
+fn may_contain_message(field: &FieldSpec) -> bool {
+    match field.content {
+        FieldContent::Request | FieldContent::Response | FieldContent::Versioned(_) | FieldContent::OfConsumer(_) => {
+            true
+        }
+        FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
+            matches!(field.kind, FieldType::Records)
+        }
+    }
+}
+
+/// The indexes of the filters that need decoded records. These are the filters inside records, and those for the bytes
+/// of a whole `records` field, because only decoding tells whether these are secret.
+fn record_filters() -> impl Iterator<Item = usize> {
+    let inside_records = MESSAGES
         .iter()
-        .filter(|message| header::is_record_structure(message.id) || METADATA_RECORDS.contains(&Some(message)));
-    let bytes = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
-    structures
-        .flat_map(|message| message.fields())
-        .chain(bytes)
+        .filter(|message| header::is_record_structure(message.id) || METADATA_RECORDS.contains(&Some(message)))
+        .flat_map(|message| message.fields());
+    let whole_fields = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
+    inside_records
+        .chain(whole_fields)
         .filter_map(|field| field.filter.map(usize::from))
 }
 
+fn extra_field_info(extra: &ExtraField, value_strings: &mut ValueStringCache) -> sys::hf_register_info {
+    let (kind, display) = match extra.kind {
+        ExtraFieldType::Plain(filter_type) => epan_type(filter_type),
+        ExtraFieldType::Frame(_) => (sys::FT_FRAMENUM, sys::BASE_NONE),
+        ExtraFieldType::Duration => (sys::FT_RELATIVE_TIME, sys::BASE_NONE),
+        ExtraFieldType::ErrorCode => epan_type(FilterType::Int16),
+    };
+    let strings = match extra.kind {
+        // Like FRAMENUM_TYPE() in epan's proto.h: the number is passed as a pointer.
+        ExtraFieldType::Frame(link_type) => ptr::without_provenance(link_type as usize),
+        ExtraFieldType::ErrorCode => value_strings.get(ValueNames::ErrorCodes),
+        ExtraFieldType::Plain(_) | ExtraFieldType::Duration => ptr::null(),
+    };
+    field_info(
+        leak_c_string(extra.title),
+        leak_c_string(extra.filter),
+        leak_c_string(extra.description),
+        kind,
+        display,
+        strings,
+    )
+}
+
 /// The registration data of a field. The texts must never be freed.
-fn info(
+fn field_info(
     name: *const c_char,
     abbrev: *const c_char,
     blurb: *const c_char,
@@ -573,7 +668,7 @@ fn info(
     strings: *const c_void,
 ) -> sys::hf_register_info {
     sys::hf_register_info {
-        // Set in `Registration::register`.
+        // Set in `register_fields`.
         p_id: ptr::null_mut(),
         hfinfo: sys::header_field_info {
             name,
@@ -593,16 +688,14 @@ fn info(
     }
 }
 
-fn c_text(text: &str) -> *const c_char {
-    c_string(text).into_raw()
+/// Copies a text to a C string that is never freed.
+pub(super) fn leak_c_string(text: &str) -> *const c_char {
+    CString::new(text).unwrap_or_default().into_raw()
 }
 
-fn c_string(text: &str) -> CString {
-    CString::new(text).unwrap_or_default()
-}
-
-fn field_type(class: FilterType) -> (sys::ftenum, sys::field_display_e) {
-    match class {
+/// epan's field type and display base for a filter type.
+fn epan_type(filter_type: FilterType) -> (sys::ftenum, sys::field_display_e) {
+    match filter_type {
         FilterType::None => (sys::FT_NONE, sys::BASE_NONE),
         FilterType::Bool => (sys::FT_BOOLEAN, sys::BASE_NONE),
         FilterType::Int8 => (sys::FT_INT8, sys::BASE_DEC),
@@ -619,15 +712,39 @@ fn field_type(class: FilterType) -> (sys::ftenum, sys::field_display_e) {
     }
 }
 
+/// The `value_string` arrays that have been built, so that fields with the same names share one.
+#[derive(Default)]
+struct ValueStringCache(Vec<(ValueNames, *const c_void)>);
+
+impl ValueStringCache {
+    fn get(&mut self, names: ValueNames) -> *const c_void {
+        if names == ValueNames::None {
+            return ptr::null();
+        }
+        if let Some((_, strings)) = self.0.iter().find(|(cached, _)| *cached == names) {
+            return *strings;
+        }
+        let strings = leak_value_strings(names);
+        self.0.push((names, strings));
+        strings
+    }
+}
+
 /// The names of values in epan's format: an array that ends with an empty entry. Null if there are no names.
-fn value_strings(names: ValueNames) -> *const c_void {
+fn leak_value_strings(names: ValueNames) -> *const c_void {
     let names: Vec<(i64, &str)> = names.all().collect();
     if names.is_empty() {
         return ptr::null();
     }
+
     // All names share one allocation, because there are hundreds.
-    let mut text = Vec::with_capacity(names.iter().map(|(_, name)| name.len() + 1).sum());
-    names.iter().for_each(|(_, name)| text.extend(name.bytes().chain([0])));
+    let total_len = names.iter().map(|(_, name)| name.len() + 1).sum();
+    let mut text = Vec::with_capacity(total_len);
+    for (_, name) in &names {
+        text.extend_from_slice(name.as_bytes());
+        text.push(0);
+    }
+
     let mut rest: &'static [u8] = text.leak();
     let mut strings = Vec::with_capacity(names.len() + 1);
     for (value, name) in names {
@@ -644,42 +761,37 @@ fn value_strings(names: ValueNames) -> *const c_void {
     strings.leak().as_ptr().cast()
 }
 
-/// For a panic in this plugin.
-pub(crate) static INTERNAL_ERROR: ExpertInfo = ExpertInfo::new(
-    "internal_error",
-    Severity::Error,
-    ExpertGroup::Undecoded,
-    "A bug in this dissector: please report it with the capture",
-);
-
-/// Registers all expert items, and returns them by the names of their rules.
+/// Registers all expert items, and returns them by their names.
 ///
 /// # Safety
 /// Call this only during epan's registration.
-unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, ExpertItem> {
-    let mut rules: Vec<&'static ExpertInfo> = fault::FAULT_EXPERT_INFOS.iter().chain([&INTERNAL_ERROR]).collect();
-    for rule in rules::rules().map(|rule| &rule.info) {
+pub(super) unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, ExpertItem> {
+    let mut infos: Vec<&'static ExpertInfo> = FAULT_EXPERT_INFOS.iter().collect();
+    infos.push(&INTERNAL_ERROR);
+    for rule in rules::rules() {
         // Some messages share rules.
-        if rules.iter().all(|known| known.name != rule.name) {
-            rules.push(rule);
+        if infos.iter().all(|info| info.name != rule.info.name) {
+            infos.push(&rule.info);
         }
     }
-    let infos = rules.iter().copied().map(expert_info).collect::<Vec<_>>().leak();
-    let first = infos.as_mut_ptr();
-    let count = infos.len();
-    // SAFETY: the array and everything in it are leaked, and the indexes are valid.
+
+    let items: Vec<sys::ei_register_info> = infos.iter().map(|info| expert_register_info(info)).collect();
+    let first = items.leak().as_mut_ptr();
+    // SAFETY: as the caller promises. The array and everything in it are leaked, and the indexes are valid.
     unsafe {
-        sys::expert_register_field_array(sys::expert_register_protocol(protocol), first, count as c_int);
-        rules
+        let module = sys::expert_register_protocol(protocol);
+        sys::expert_register_field_array(module, first, infos.len() as c_int);
+        infos
             .iter()
             .enumerate()
-            .map(|(i, rule)| (rule.name, ExpertItem(first.add(i))))
+            .map(|(index, info)| (info.name, ExpertItem::new(first.add(index))))
             .collect()
     }
 }
 
-fn expert_info(rule: &'static ExpertInfo) -> sys::ei_register_info {
-    let group = match rule.group {
+/// The registration data of an expert item. Its texts are leaked.
+fn expert_register_info(info: &ExpertInfo) -> sys::ei_register_info {
+    let group = match info.group {
         ExpertGroup::Malformed => sys::PI_MALFORMED,
         ExpertGroup::Protocol => sys::PI_PROTOCOL,
         ExpertGroup::Undecoded => sys::PI_UNDECODED,
@@ -687,7 +799,7 @@ fn expert_info(rule: &'static ExpertInfo) -> sys::ei_register_info {
         ExpertGroup::Response => sys::PI_RESPONSE_CODE,
         ExpertGroup::Sequence => sys::PI_SEQUENCE,
     };
-    let severity = match rule.severity {
+    let severity = match info.severity {
         Severity::Chat => sys::PI_CHAT,
         Severity::Note => sys::PI_NOTE,
         Severity::Warn => sys::PI_WARN,
@@ -696,10 +808,10 @@ fn expert_info(rule: &'static ExpertInfo) -> sys::ei_register_info {
     sys::ei_register_info {
         ids: Box::leak(Box::new(sys::expert_field { ei: -1, hf: -1 })),
         eiinfo: sys::expert_field_info {
-            name: c_text(&[generated::EXPERT, rule.name].concat()),
+            name: leak_c_string(&[generated::EXPERT, info.name].concat()),
             group: group as c_int,
             severity: severity as c_int,
-            summary: c_text(rule.summary),
+            summary: leak_c_string(info.summary),
             // The other values belong to epan (EXPFILL in expert.h).
             id: 0,
             protocol: ptr::null(),

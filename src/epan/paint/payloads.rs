@@ -1,8 +1,9 @@
-//! The data of clients: keys, values, and values of headers. Below them are their schema id, their text, and what another dissector shows.
+//! Shows the payloads of records: keys, values, and values of headers. Below each are its schema id, its text, and the
+//! items of a subdissector.
 
 use std::ffi::{CStr, c_int};
 
-use super::{Painter, generated, set_label, set_text};
+use super::{Painter, set_generated, set_label, set_text};
 use crate::bytes::tape::{ByteRange, FieldId, payload};
 use crate::bytes::text;
 use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
@@ -13,7 +14,7 @@ use crate::schema::messages::GENERATED;
 use crate::schema::{self, FieldSpec};
 use crate::summary::records::{as_printable_text, printable_prefix};
 
-/// What a payload is to its record.
+/// The part of a record that a payload is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum PayloadRole {
     Key,
@@ -22,7 +23,7 @@ pub(super) enum PayloadRole {
 }
 
 impl PayloadRole {
-    /// The role of a field, if it is a payload.
+    /// The role of a field, or `None` if it is not a payload.
     pub(super) fn of(id: FieldId) -> Option<PayloadRole> {
         match id {
             RECORD_KEY | SET_KEY => Some(PayloadRole::Key),
@@ -32,157 +33,158 @@ impl PayloadRole {
         }
     }
 
-    fn text(self, registered: &Registry) -> Option<HeaderField> {
-        registered.hf(schema::field(match self {
+    /// The field that has the payload as text.
+    fn text_field(self, registry: &Registry) -> Option<HeaderField> {
+        let id = match self {
             PayloadRole::Key => const { GENERATED.id_of("KeyText") },
             PayloadRole::Value => const { GENERATED.id_of("ValueText") },
             PayloadRole::Header => const { GENERATED.id_of("HeaderText") },
-        })?)
+        };
+        registry.hf_by_id(id)
     }
 
-    fn schema_id(self, registered: &Registry) -> Option<HeaderField> {
-        registered.hf(schema::field(match self {
+    /// The field that has the schema id of the payload. Headers have none.
+    fn schema_id_field(self, registry: &Registry) -> Option<HeaderField> {
+        let id = match self {
             PayloadRole::Key => const { GENERATED.id_of("KeySchemaId") },
             PayloadRole::Value => const { GENERATED.id_of("ValueSchemaId") },
             PayloadRole::Header => return None,
-        })?)
+        };
+        registry.hf_by_id(id)
     }
 }
 
-/// Whether a schema id is needed. It depends on the name of the topic.
-pub(super) fn needs_schema_ids(registered: &Registry) -> bool {
-    [PayloadRole::Key, PayloadRole::Value]
-        .iter()
-        .any(|role| role.schema_id(registered).is_some_and(HeaderField::is_referenced))
+/// Whether a schema id is referenced. If so, topic names must be tracked, because internal topics have no schema ids.
+pub(super) fn needs_schema_ids(registry: &Registry) -> bool {
+    let is_referenced = |role: PayloadRole| role.schema_id_field(registry).is_some_and(HeaderField::is_referenced);
+    is_referenced(PayloadRole::Key) || is_referenced(PayloadRole::Value)
 }
 
 impl Painter<'_> {
-    /// Adds what is needed of a payload that is not secret.
-    ///
-    /// # Safety
-    /// As for [`paint`](super::paint). This also applies to all following functions.
+    /// Adds the items that are needed of a payload that is not secret.
     #[inline(never)]
-    pub(super) unsafe fn payload(&mut self, role: PayloadRole, id: FieldId, place: ByteRange, prefix: u8) {
-        let registered = self.registered;
-        let Some((field, hf)) = schema::field(id).and_then(|field| Some((field, registered.hf(field)?))) else {
-            return;
-        };
-        let bytes = payload(self.pdu, place.at, place.len, prefix);
-        let start = place.at + u32::from(prefix);
+    pub(super) unsafe fn add_payload(&mut self, role: PayloadRole, id: FieldId, range: ByteRange, prefix: u8) {
+        let registry = self.registry;
+        let Some(field) = schema::field(id) else { return };
+        let Some(hf) = registry.hf(field) else { return };
+        let bytes = payload(self.bytes, range.at, range.len, prefix);
+        let start = range.at + u32::from(prefix);
         let mut tree = self.tree();
+
         // SAFETY: as the caller promises.
         unsafe {
-            if self.shows(hf) {
-                let added = self.bytes(hf.id(), place.at, place.len, prefix);
-                if self.visible {
-                    self.show_text(field, added, schema_registry::json_payload(bytes));
+            if self.needs(hf) {
+                let item = self.add_bytes(hf.id(), range, prefix);
+                if self.is_visible {
+                    self.set_text_label(field, item, schema_registry::json_payload(bytes));
                 }
-                tree = sys::proto_item_add_subtree(added, registered.subtree(field));
-                self.items += 1;
-                self.last = (Some(id), added);
-                self.findings_at(place, added);
+                tree = sys::proto_item_add_subtree(item, registry.subtree(field));
+                self.item_count += 1;
+                self.finish_item(id, range, item);
             }
-            if let Some(hf) = role.schema_id(registered).filter(|hf| self.shows(*hf)) {
-                self.schema_id(hf, tree, start, bytes);
+            if let Some(hf) = role.schema_id_field(registry).filter(|hf| self.needs(*hf)) {
+                self.add_schema_id(hf, tree, start, bytes);
             }
-            // Not in every visible tree, because the line above has the text already.
-            if let Some(hf) = role.text(registered).filter(|hf| hf.is_requested()) {
-                self.whole_text(hf, tree, start, bytes);
+            // A visible tree alone does not need this field, because the label of the payload has the text already.
+            if let Some(hf) = role.text_field(registry).filter(|hf| hf.is_requested()) {
+                self.add_payload_text(hf, tree, start, bytes);
             }
             if self.packet.has_subdissectors != 0 && role != PayloadRole::Header {
-                self.offer(role, tree, start, bytes);
+                self.queue_subdissector(role, tree, start, bytes);
             }
         }
     }
 
-    /// Shows a payload as text, if it is one. For filters and exports, it is still bytes.
-    unsafe fn show_text(&mut self, field: &FieldSpec, item: *mut sys::proto_item, bytes: &[u8]) {
-        let Some(shown) = printable_prefix(bytes) else { return };
+    /// Labels a payload with its text, if it is printable. For filters and exports, it is still bytes.
+    unsafe fn set_text_label(&mut self, field: &FieldSpec, item: *mut sys::proto_item, bytes: &[u8]) {
+        let Some(printable) = printable_prefix(bytes) else {
+            return;
+        };
         self.text.clear();
         self.text.extend([field.title(), ": "]);
-        text::write_text(shown.as_bytes(), self.text);
-        if shown.len() < bytes.len() {
+        text::write_text(printable.as_bytes(), self.text);
+        if printable.len() < bytes.len() {
             self.text.push_str("...");
         }
-        self.end_text();
+        self.terminate_text();
         // SAFETY: as the caller promises.
         unsafe { set_label(item, self.text) };
     }
 
     /// Adds the schema id of the bytes at `start`, if they have one.
-    unsafe fn schema_id(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+    unsafe fn add_schema_id(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
         let Some(id) = schema_registry::schema_id(bytes) else {
             return;
         };
-        if self.write_topic() && schema_registry::is_internal_topic(self.text.as_bytes()) {
+        let is_topic_known = self.load_topic_name();
+        if is_topic_known && schema_registry::is_internal_topic(self.text.as_bytes()) {
             return;
         }
-        self.items += 1;
+        self.item_count += 1;
         // SAFETY: as the caller promises.
-        unsafe { generated(sys::proto_tree_add_uint(tree, hf.id(), self.tvb, start as c_int, 0, id)) };
+        unsafe { set_generated(sys::proto_tree_add_uint(tree, hf.id(), self.tvb, start as c_int, 0, id)) };
     }
 
-    /// Adds the bytes at `start` as text for filters and exports, if they are one.
-    unsafe fn whole_text(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        let Some(whole) = as_printable_text(schema_registry::json_payload(bytes)) else {
+    /// Adds the bytes at `start` as a hidden string for filters and exports, if they are printable.
+    unsafe fn add_payload_text(&mut self, hf: HeaderField, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+        let Some(printable) = as_printable_text(schema_registry::json_payload(bytes)) else {
             return;
         };
         self.text.clear();
-        self.text.extend([whole, "\0"]);
-        self.items += 1;
+        self.text.extend([printable, "\0"]);
+        self.item_count += 1;
         // SAFETY: as the caller promises; epan copies the text.
         unsafe {
-            let text = self.text.as_ptr().cast();
-            sys::kraft_set_hidden(sys::proto_tree_add_string(
-                tree,
-                hf.id(),
-                self.tvb,
-                start as c_int,
-                0,
-                text,
-            ));
+            let item =
+                sys::proto_tree_add_string(tree, hf.id(), self.tvb, start as c_int, 0, self.text.as_ptr().cast());
+            sys::kraft_set_hidden(item);
         }
     }
 
-    /// Passes the key or value at `start` to another dissector, if one is selected for the topic.
-    unsafe fn offer(&mut self, role: PayloadRole, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
-        if !self.write_topic() {
+    /// Queues the key or value at `start` for the subdissector that is selected for the topic, if there is one. The
+    /// shim calls it after Rust has returned.
+    unsafe fn queue_subdissector(&mut self, role: PayloadRole, tree: *mut sys::proto_tree, start: u32, bytes: &[u8]) {
+        let is_topic_known = self.load_topic_name();
+        if !is_topic_known {
             return;
         }
-        self.end_text();
-        // SAFETY: as the caller promises. The topic is only used for a lookup. The name of a dissector is null, or ends with NUL.
-        unsafe {
-            let format = sys::kraft_find_subdissector(
-                self.packet,
-                self.text.as_ptr().cast(),
-                (role == PayloadRole::Key).into(),
-            );
-            if format.is_null() {
-                return;
-            }
-            let name = sys::dissector_handle_get_dissector_name(format);
-            let data = match (!name.is_null()).then(|| CStr::from_ptr(name).to_bytes()) {
-                Some(b"json") => schema_registry::json_payload(bytes),
-                Some(b"protobuf") => schema_registry::protobuf_payload(bytes),
-                // Other formats can start with 0, and a dissector in Lua may want the schema id.
-                _ => bytes,
-            };
-            if !data.is_empty() {
-                let start = start + (bytes.len() - data.len()) as u32;
-                sys::kraft_queue_subdissector(self.packet, format, self.tvb, start, data.len() as u32, tree);
-            }
+        self.terminate_text();
+
+        let is_key = role == PayloadRole::Key;
+        // SAFETY: as the caller promises. The topic is only used for a lookup.
+        let handle = unsafe { sys::kraft_find_subdissector(self.packet, self.text.as_ptr().cast(), is_key.into()) };
+        if handle.is_null() {
+            return;
         }
+
+        // SAFETY: the handle comes from epan. The name of a dissector is null, or ends with NUL.
+        let name = unsafe {
+            let name = sys::dissector_handle_get_dissector_name(handle);
+            if name.is_null() { c"" } else { CStr::from_ptr(name) }
+        };
+        let data = match name.to_bytes() {
+            b"json" => schema_registry::json_payload(bytes),
+            b"protobuf" => schema_registry::protobuf_payload(bytes),
+            // Other formats can start with 0, and a dissector in Lua may want the schema id.
+            _ => bytes,
+        };
+        if data.is_empty() {
+            return;
+        }
+
+        let data_start = start + (bytes.len() - data.len()) as u32;
+        // SAFETY: as the caller promises.
+        unsafe { sys::kraft_queue_subdissector(self.packet, handle, self.tvb, data_start, data.len() as u32, tree) };
     }
 
-    /// Replaces the current text with the name of the topic. Returns false if that is unknown.
-    fn write_topic(&mut self) -> bool {
-        let Some(topic) = self.name() else { return false };
-        match topic.text() {
-            Some(name) => {
-                set_text(name, self.text);
-                true
-            }
-            None => topic.uuid().is_some_and(|id| self.with_topic_name(id, set_text)),
+    /// Replaces the current text with the name of the surrounding topic. Returns false if that is unknown.
+    fn load_topic_name(&mut self) -> bool {
+        let Some(topic) = self.struct_name() else { return false };
+        if let Some(name) = topic.text() {
+            set_text(name, self.text);
+            return true;
         }
+        let Some(topic_id) = topic.uuid() else { return false };
+        self.write_topic_name(topic_id, set_text)
     }
 }

@@ -1,225 +1,292 @@
-//! What a message is about, under names that are the same in all messages: `kraft.error`, `kraft.topic.name` and others. The same for
-//! the names of Wireshark's own Kafka dissector.
+//! Repeats values under filter names that are the same in all messages: the common names `kraft.error`,
+//! `kraft.topic.name` and others, and the names of Wireshark's built-in Kafka dissector.
 
 use std::ffi::c_int;
 use std::ptr;
 
-use super::{Painter, generated, set_text};
+use super::{Painter, set_generated, set_text};
 use crate::analysis::Summary;
-use crate::bytes::tape::{FieldId, FieldValue, TapeEvent, payload};
-use crate::epan::builtin::{BuiltinField, BuiltinFields, builtin_fields};
+use crate::bytes::tape::{ByteRange, FieldId, FieldValue, payload};
+use crate::epan::builtin::{BuiltinField, BuiltinFields, TypedField, builtin_fields};
 use crate::epan::register::HeaderField;
 use crate::epan::sys;
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::subject::{ErrorCodeSet, FieldSubject, subject_of, values_outside_records};
 use crate::schema::{self, Direction, FieldSpec, header};
 
-/// What the tree has so far.
+/// The subjects that have occurred in a message so far.
 #[derive(Default)]
-struct SubjectsInTree {
+struct SeenSubjects {
     errors: ErrorCodeSet,
-    /// Whether there is a line with a topic, a partition, a group.
-    lines: [bool; 3],
+    has_topic: bool,
+    has_partition: bool,
+    has_group: bool,
 }
 
-impl<'p> Painter<'p> {
-    /// Adds generated items for what the message is about. Those with a name that is asked for are all added. Of the others, a visible
-    /// tree gets one line each: a message may contain thousands of partitions.
-    ///
-    /// # Safety
-    /// As for [`paint`](super::paint).
-    pub(super) unsafe fn subjects(&mut self, summary: &Summary, events: &'p [TapeEvent]) {
-        let registered = self.registered;
-        let names = [
-            registered.error,
-            registered.topic_name,
-            registered.partition_id,
-            registered.group_id,
+impl SeenSubjects {
+    /// Records a value. Returns whether it is the first topic, partition or group, or an error with a new code.
+    fn insert(&mut self, subject: FieldSubject, value: FieldValue) -> bool {
+        let has_occurred = match (subject, value) {
+            (FieldSubject::Topic, _) => &mut self.has_topic,
+            (FieldSubject::Partition, _) => &mut self.has_partition,
+            (FieldSubject::Group, _) => &mut self.has_group,
+            (FieldSubject::Error, FieldValue::Int(code)) => return self.errors.insert(code),
+            (FieldSubject::Error | FieldSubject::Offset, _) => return false,
+        };
+        let is_first = !*has_occurred;
+        *has_occurred = true;
+        is_first
+    }
+}
+
+impl Painter<'_> {
+    /// Adds generated items for the errors, topics, partitions and groups of the message. A requested field gets all
+    /// its values. Otherwise, a visible tree gets one line each, because a message may contain thousands of partitions.
+    pub(super) unsafe fn add_subjects(&mut self, summary: &Summary) {
+        let registry = self.registry;
+        let common_fields = [
+            registry.error,
+            registry.topic_name,
+            registry.partition_id,
+            registry.group_id,
         ];
-        let kafka = builtin_fields().filter(|kafka| self.packet.needs_builtin_fields != 0 || kafka.is_printed());
-        if kafka.is_none() && !self.visible && !names.iter().any(|name| name.is_referenced()) {
+        let builtin = builtin_fields().filter(|builtin| self.packet.needs_builtin_fields != 0 || builtin.is_printed());
+        if builtin.is_none() && !self.is_visible && !common_fields.iter().any(|hf| hf.is_referenced()) {
             return;
         }
-        let mut had = SubjectsInTree::default();
-        for (id, at, len, value) in values_outside_records(events) {
-            // SAFETY: as the caller promises.
-            unsafe {
-                if let Some((field, subject)) = schema::field(id).and_then(|field| Some((field, subject_of(field)?))) {
-                    self.subject(subject, field, (at, len, value), &mut had, kafka);
-                } else if let Some(kafka) = kafka {
-                    self.header(kafka, id, (at, len, value));
+
+        let mut seen_subjects = SeenSubjects::default();
+        for (id, at, len, value) in values_outside_records(self.tape.events()) {
+            let range = ByteRange { at, len };
+            let Some(field) = schema::field(id) else { continue };
+            let Some(subject) = subject_of(field) else {
+                if let Some(builtin) = builtin {
+                    // SAFETY: as the caller promises.
+                    unsafe { self.add_builtin_header_fields(builtin, id, range, value) };
                 }
+                continue;
+            };
+            if value == FieldValue::Null {
+                continue;
+            }
+
+            let is_first = seen_subjects.insert(subject, value);
+            let common = self.needed_common_field(subject, field, value, is_first);
+            let alias = builtin.and_then(|builtin| builtin.if_requested(builtin_field_of(subject)));
+            if common.is_some() || alias.is_some() {
+                // SAFETY: as the caller promises.
+                unsafe { self.add_subject(subject, range, value, common, alias) };
             }
         }
-        if let Some(kafka) = kafka {
+
+        if let Some(builtin) = builtin {
             // SAFETY: as the caller promises.
-            unsafe { self.message(kafka, summary) };
+            unsafe { self.add_builtin_message_fields(builtin, summary) };
         }
     }
 
-    /// Adds a value under the names for its subject.
-    unsafe fn subject(
-        &mut self,
+    /// The common field under which a value must be repeated, if any. `is_first` comes from [`SeenSubjects::insert`].
+    fn needed_common_field(
+        &self,
         subject: FieldSubject,
         field: &FieldSpec,
-        (at, len, value): (u32, u32, FieldValue),
-        had: &mut SubjectsInTree,
-        kafka: Option<&BuiltinFields>,
+        value: FieldValue,
+        is_first: bool,
+    ) -> Option<HeaderField> {
+        let hf = match subject {
+            FieldSubject::Error => self.registry.error,
+            FieldSubject::Topic => self.registry.topic_name,
+            FieldSubject::Partition => self.registry.partition_id,
+            FieldSubject::Group => self.registry.group_id,
+            FieldSubject::Offset => return None,
+        };
+        // The value is already in the tree under this name. A topic id has the name below its item.
+        if self.registry.hf(field) == Some(hf) || value == FieldValue::Uuid {
+            return None;
+        }
+
+        let is_needed = if is_first {
+            self.is_visible || hf.is_requested()
+        } else {
+            // Each error code is added only once, and success not at all.
+            subject != FieldSubject::Error && hf.is_requested()
+        };
+        if is_needed { Some(hf) } else { None }
+    }
+
+    /// Repeats a value as a generated item of the `common` field, and as a hidden item of the built-in `alias`.
+    unsafe fn add_subject(
+        &mut self,
+        subject: FieldSubject,
+        range: ByteRange,
+        value: FieldValue,
+        common: Option<HeaderField>,
+        alias: Option<TypedField>,
     ) {
-        if value == FieldValue::Null {
-            return;
-        }
-        let registered = self.registered;
-        let (name, old, line) = match subject {
-            FieldSubject::Error => (Some(registered.error), BuiltinField::Error, None),
-            FieldSubject::Topic => (Some(registered.topic_name), BuiltinField::Topic, Some(0)),
-            FieldSubject::Partition => (Some(registered.partition_id), BuiltinField::PartitionId, Some(1)),
-            FieldSubject::Group => (Some(registered.group_id), BuiltinField::ConsumerGroup, Some(2)),
-            FieldSubject::Offset => (None, BuiltinField::Offset, None),
-        };
-        let old = kafka.and_then(|kafka| kafka.if_requested(old));
-        let has_name = registered.hf(field) == name || value == FieldValue::Uuid;
-        let is_first = match (line, value) {
-            (None, FieldValue::Int(code)) => subject == FieldSubject::Error && had.errors.insert(code),
-            (Some(line), _) => !std::mem::replace(&mut had.lines[line], true),
-            _ => false,
-        };
-        let is_asked = name.is_some_and(HeaderField::is_requested) && (line.is_some() || is_first);
-        let is_shown = is_asked || self.visible && is_first;
-        let name = name.filter(|_| is_shown && !has_name);
-        if name.is_none() && old.is_none() {
-            return;
-        }
         // SAFETY: as the caller promises.
         unsafe {
-            match value {
-                FieldValue::Int(n) => {
-                    if let Some(name) = name {
-                        generated(self.number_of(name, n as c_int));
-                    }
-                    self.hide_number(old, n);
+            if let FieldValue::Int(number) = value {
+                if let Some(hf) = common {
+                    set_generated(self.add_root_int(hf, number as c_int));
                 }
-                FieldValue::Text { .. } | FieldValue::Uuid => {
-                    if !self.read_text(at, len, value) {
-                        return;
-                    }
-                    if let Some(name) = name {
-                        let item = self.text_of(name);
-                        if self.visible {
-                            // The title of the field for topics is only "Name".
-                            self.label_string(
-                                item,
-                                if subject == FieldSubject::Topic {
-                                    "Topic"
-                                } else {
-                                    "Group ID"
-                                },
-                            );
-                        }
-                        generated(item);
-                    }
-                    self.hide_text(old);
-                }
-                _ => {}
+                self.add_builtin_number(alias, number);
+                return;
             }
+
+            let has_text = self.load_text(range, value);
+            if !has_text {
+                return;
+            }
+            if let Some(hf) = common {
+                let item = self.add_root_string(hf);
+                if self.is_visible {
+                    // The title of the field for topics is only "Name".
+                    let title = if subject == FieldSubject::Topic {
+                        "Topic"
+                    } else {
+                        "Group ID"
+                    };
+                    self.set_string_label(item, title);
+                }
+                set_generated(item);
+            }
+            self.add_builtin_string(alias);
         }
     }
 
-    /// Reads a text, or the name of a topic id. Returns false if the name is unknown.
-    fn read_text(&mut self, at: u32, len: u32, value: FieldValue) -> bool {
-        let bytes = payload(self.pdu, at, len, value.prefix());
-        match (value, bytes.first_chunk::<16>()) {
-            (FieldValue::Uuid, Some(id)) if self.with_topic_name(*id, set_text) => {}
-            (FieldValue::Uuid, _) => return false,
-            _ => set_text(bytes, self.text),
+    /// Replaces the current text with a string, or with the name of a topic id, and terminates it. Returns false for
+    /// other values, and if the name is unknown.
+    fn load_text(&mut self, range: ByteRange, value: FieldValue) -> bool {
+        let bytes = payload(self.bytes, range.at, range.len, value.prefix());
+        match value {
+            FieldValue::Text { .. } => set_text(bytes, self.text),
+            FieldValue::Uuid => {
+                let Some(&topic_id) = bytes.first_chunk() else {
+                    return false;
+                };
+                let is_known = self.write_topic_name(topic_id, set_text);
+                if !is_known {
+                    return false;
+                }
+            }
+            _ => return false,
         }
-        self.end_text();
+        self.terminate_text();
         true
     }
 
-    /// Adds a value of the headers under its old name.
-    unsafe fn header(&mut self, kafka: &BuiltinFields, id: FieldId, (at, len, value): (u32, u32, FieldValue)) {
-        const ASKED: FieldId = REQUEST_HEADER.id_of("CorrelationId");
-        const ANSWERED: FieldId = RESPONSE_HEADER.id_of("CorrelationId");
+    /// Repeats a value of the size prefix or the header under the names that the built-in dissector has for it.
+    unsafe fn add_builtin_header_fields(
+        &mut self,
+        builtin: &BuiltinFields,
+        id: FieldId,
+        range: ByteRange,
+        value: FieldValue,
+    ) {
+        const REQUEST_CORRELATION_ID: FieldId = REQUEST_HEADER.id_of("CorrelationId");
+        const RESPONSE_CORRELATION_ID: FieldId = RESPONSE_HEADER.id_of("CorrelationId");
         let names: &[BuiltinField] = match id {
             header::SIZE => &[BuiltinField::Length],
             header::API_KEY => &[BuiltinField::ApiKey, BuiltinField::RequestKey],
             header::API_VERSION => &[BuiltinField::ApiVersion, BuiltinField::RequestVersion],
-            ASKED | ANSWERED => &[BuiltinField::CorrelationId],
+            REQUEST_CORRELATION_ID | RESPONSE_CORRELATION_ID => &[BuiltinField::CorrelationId],
             header::CLIENT_ID => &[BuiltinField::ClientId],
             _ => return,
         };
+
         for name in names {
-            let field = kafka.if_requested(*name);
+            let alias = builtin.if_requested(*name);
+            if alias.is_none() {
+                continue;
+            }
+            if let FieldValue::Int(number) = value {
+                // SAFETY: as the caller promises.
+                unsafe { self.add_builtin_number(alias, number) };
+                continue;
+            }
+            let has_text = self.load_text(range, value);
+            if has_text {
+                // SAFETY: as the caller promises.
+                unsafe { self.add_builtin_string(alias) };
+            }
+        }
+    }
+
+    /// Adds the protocol `kafka`, and the built-in fields that a response gets from its request.
+    unsafe fn add_builtin_message_fields(&mut self, builtin: &BuiltinFields, summary: &Summary) {
+        if builtin.protocol.is_referenced() {
+            let hf = builtin.protocol.id();
+            let length = self.packet.captured_length as c_int;
             // SAFETY: as the caller promises.
             unsafe {
-                match value {
-                    FieldValue::Int(n) => self.hide_number(field, n),
-                    FieldValue::Text { .. } if field.is_some() && self.read_text(at, len, value) => {
-                        self.hide_text(field)
-                    }
-                    _ => {}
-                }
-            }
-        }
-    }
-
-    /// Adds what a response does not contain itself, and the protocol.
-    unsafe fn message(&mut self, kafka: &BuiltinFields, summary: &Summary) {
-        // SAFETY: as the caller promises.
-        unsafe {
-            if kafka.protocol.is_referenced() {
-                let length = self.packet.captured_length as c_int;
-                let item =
-                    sys::proto_tree_add_item(self.root, kafka.protocol.id(), self.packet.tvb, 0, length, sys::ENC_NA);
+                let item = sys::proto_tree_add_item(self.root, hf, self.packet.tvb, 0, length, sys::ENC_NA);
                 sys::kraft_set_hidden(item);
             }
-            let (Direction::Response, Some((key, version))) = (summary.direction, summary.api) else {
-                return;
-            };
-            let frame = summary.partner.map(|request| request.frame);
-            for (name, value) in [
-                (BuiltinField::ApiKey, Some(key.into())),
-                (BuiltinField::ResponseKey, Some(key.into())),
-                (BuiltinField::ResponseVersion, Some(version.into())),
-                (BuiltinField::RequestFrame, frame.map(i64::from)),
-            ] {
-                if let Some(value) = value {
-                    self.hide_number(kafka.if_requested(name), value);
-                }
+        }
+
+        if summary.direction != Direction::Response {
+            return;
+        }
+        let Some((key, version)) = summary.api else { return };
+        // SAFETY: as the caller promises.
+        unsafe {
+            self.add_builtin_number(builtin.if_requested(BuiltinField::ApiKey), key.into());
+            self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseKey), key.into());
+            self.add_builtin_number(builtin.if_requested(BuiltinField::ResponseVersion), version.into());
+            if let Some(request) = summary.partner {
+                self.add_builtin_number(builtin.if_requested(BuiltinField::RequestFrame), request.frame.into());
             }
         }
     }
 
-    unsafe fn number_of(&self, name: HeaderField, n: c_int) -> *mut sys::proto_item {
+    /// Adds an integer directly below the protocol.
+    unsafe fn add_root_int(&self, hf: HeaderField, number: c_int) -> *mut sys::proto_item {
         // SAFETY: as the caller promises.
-        unsafe { sys::proto_tree_add_int(self.root, name.id(), self.packet.tvb, 0, 0, n) }
+        unsafe { sys::proto_tree_add_int(self.root, hf.id(), self.packet.tvb, 0, 0, number) }
     }
 
-    unsafe fn text_of(&self, name: HeaderField) -> *mut sys::proto_item {
+    /// Adds the current text directly below the protocol.
+    unsafe fn add_root_string(&self, hf: HeaderField) -> *mut sys::proto_item {
         // SAFETY: as the caller promises; epan copies the text, which ends with NUL.
-        unsafe { sys::proto_tree_add_string(self.root, name.id(), self.packet.tvb, 0, 0, self.text.as_ptr().cast()) }
+        unsafe { sys::proto_tree_add_string(self.root, hf.id(), self.packet.tvb, 0, 0, self.text.as_ptr().cast()) }
     }
 
-    unsafe fn hide_number(&self, field: Option<(HeaderField, sys::ftenum)>, n: i64) {
-        let Some((hf, kind)) = field else { return };
-        let tree = self.root;
+    /// Adds a number as a hidden item of a built-in field, if there is one.
+    unsafe fn add_builtin_number(&self, field: Option<TypedField>, number: i64) {
+        let Some(TypedField { hf, kind }) = field else { return };
         let tvb = self.packet.tvb;
         // SAFETY: as the caller promises. The function fits the type of the field.
         unsafe {
-            sys::kraft_set_hidden(match kind {
-                sys::FT_INT16 | sys::FT_INT32 => self.number_of(hf, n as c_int),
-                sys::FT_INT64 => sys::proto_tree_add_int64(tree, hf.id(), tvb, 0, 0, n),
-                sys::FT_FRAMENUM => sys::proto_tree_add_uint(tree, hf.id(), tvb, 0, 0, n as u32),
+            let item = match kind {
+                sys::FT_INT16 | sys::FT_INT32 => self.add_root_int(hf, number as c_int),
+                sys::FT_INT64 => sys::proto_tree_add_int64(self.root, hf.id(), tvb, 0, 0, number),
+                sys::FT_FRAMENUM => sys::proto_tree_add_uint(self.root, hf.id(), tvb, 0, 0, number as u32),
                 _ => ptr::null_mut(),
-            });
+            };
+            sys::kraft_set_hidden(item);
         }
     }
 
-    unsafe fn hide_text(&self, field: Option<(HeaderField, sys::ftenum)>) {
-        if let Some((hf, sys::FT_STRING)) = field {
+    /// Adds the current text as a hidden item of a built-in field, if there is one.
+    unsafe fn add_builtin_string(&self, field: Option<TypedField>) {
+        if let Some(TypedField {
+            hf,
+            kind: sys::FT_STRING,
+        }) = field
+        {
             // SAFETY: as the caller promises.
-            unsafe { sys::kraft_set_hidden(self.text_of(hf)) };
+            unsafe { sys::kraft_set_hidden(self.add_root_string(hf)) };
         }
+    }
+}
+
+/// The field that the built-in dissector has for a subject.
+fn builtin_field_of(subject: FieldSubject) -> BuiltinField {
+    match subject {
+        FieldSubject::Error => BuiltinField::Error,
+        FieldSubject::Topic => BuiltinField::Topic,
+        FieldSubject::Partition => BuiltinField::PartitionId,
+        FieldSubject::Group => BuiltinField::ConsumerGroup,
+        FieldSubject::Offset => BuiltinField::Offset,
     }
 }
