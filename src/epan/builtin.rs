@@ -6,7 +6,7 @@
 use std::ffi::CStr;
 use std::sync::OnceLock;
 
-use super::register::HeaderField;
+use super::registry::HeaderField;
 use super::sys;
 
 /// A field of Wireshark's built-in Kafka dissector.

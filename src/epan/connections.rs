@@ -4,7 +4,9 @@
 use std::ffi::c_int;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::{byte_slice, connection_id, nonzero, plugin, sender_side, sys};
+use super::convert::{byte_slice, connection_id, nonzero, sender_side};
+use super::plugin::plugin;
+use super::sys;
 use crate::analysis::{IncomingSegment, SegmentProtocol, TlsSegment, may_start_kafka};
 use crate::bytes::pdu::ConnectionId;
 use crate::net::tcp::{SeqAnalysis, TcpFrame, TcpValues};

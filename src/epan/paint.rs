@@ -14,8 +14,9 @@ use std::mem::MaybeUninit;
 use std::ptr;
 
 use self::payloads::{PayloadRole, needs_schema_ids};
-use super::register::{ExpertItem, HeaderField, INTERNAL_ERROR, Registry, registry};
-use super::{nstime, sys};
+use super::convert::nstime;
+use super::registry::{ExpertItem, HeaderField, INTERNAL_ERROR, Registry, registry};
+use super::sys;
 use crate::analysis::{Analysis, Pdu, Summary};
 use crate::bytes::fault::Fault;
 use crate::bytes::pdu::PduId;

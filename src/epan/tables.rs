@@ -10,8 +10,9 @@ use std::ffi::{CString, c_char, c_int};
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::register::INTERNAL_ERROR;
-use super::{plugin, sys};
+use super::plugin::plugin;
+use super::registry::INTERNAL_ERROR;
+use super::sys;
 use crate::analysis::Analysis;
 use crate::bytes::name::RedactableText;
 use crate::report::Report;

@@ -8,7 +8,7 @@ use crate::bytes::tape::{ByteRange, FieldId, payload};
 use crate::bytes::text;
 use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};
 use crate::decode::schema_registry;
-use crate::epan::register::{HeaderField, Registry};
+use crate::epan::registry::{HeaderField, Registry};
 use crate::epan::sys;
 use crate::schema::messages::GENERATED;
 use crate::schema::{self, FieldSpec};

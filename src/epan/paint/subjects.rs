@@ -8,7 +8,7 @@ use super::{Painter, set_generated, set_text};
 use crate::analysis::Summary;
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, payload};
 use crate::epan::builtin::{BuiltinField, BuiltinFields, TypedField, builtin_fields};
-use crate::epan::register::HeaderField;
+use crate::epan::registry::HeaderField;
 use crate::epan::sys;
 use crate::schema::messages::{REQUEST_HEADER, RESPONSE_HEADER};
 use crate::schema::subject::{ErrorCodeSet, FieldSubject, subject_of, values_outside_records};

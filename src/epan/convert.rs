@@ -1,0 +1,242 @@
+//! Converts between the structs of the C shim (`shim.h`) and the types of the analysis.
+
+use std::ffi::c_int;
+use std::net::IpAddr;
+
+use super::registry::{Registry, registry};
+use super::sys;
+use crate::analysis::{Pass, Pdu};
+use crate::bytes::pdu::{ConnectionId, FrameRef, PduId};
+use crate::bytes::time::Timestamp;
+use crate::decode::message::RecordsWanted;
+use crate::net::framing::Segment;
+use crate::net::recognize::Side;
+use crate::net::route::Route;
+use crate::net::tcp::{SeqRange, SequenceNumbers, lost_segment_size};
+use crate::net::tcp_timing::{TcpHeader, WindowScale};
+
+impl sys::kraft_segment {
+    /// Converts the segment for the analysis.
+    ///
+    /// # Safety
+    /// `captured` must be valid for `captured_length` bytes, which must not change while the result is used.
+    pub(super) unsafe fn as_segment(&self) -> Segment<'_> {
+        Segment {
+            // SAFETY: as the caller promises.
+            captured: unsafe { byte_slice(self.captured, self.captured_length) },
+            length: self.length,
+            sequence: if self.has_sequence != 0 {
+                Some(SeqRange {
+                    start: self.sequence,
+                    end: self.next_sequence,
+                })
+            } else {
+                None
+            },
+            max_size: self.max_size,
+        }
+    }
+}
+
+impl sys::kraft_pdu {
+    /// Whether this is the first pass, and otherwise the id that the first pass gave the PDU.
+    pub(super) fn pass(&self) -> Pass {
+        if self.first_pass != 0 {
+            return Pass::First;
+        }
+        let first_of_frame = self.first_id.checked_sub(1);
+        Pass::Again(first_of_frame.map(|first| PduId(first + self.ordinal)))
+    }
+
+    /// Returns a function that says which records are needed. Records are only decoded if somebody uses them.
+    fn records_wanted(&self) -> fn() -> RecordsWanted {
+        fn all_if_referenced_or(otherwise: RecordsWanted) -> RecordsWanted {
+            if registry().is_some_and(Registry::is_record_field_referenced) {
+                RecordsWanted::All
+            } else {
+                otherwise
+            }
+        }
+
+        if self.is_visible != 0 || self.has_subdissectors != 0 {
+            return || RecordsWanted::All;
+        }
+        let needs_fields = self.needs_fields != 0;
+        let needs_experts = self.needs_experts != 0;
+        if needs_fields && needs_experts {
+            || all_if_referenced_or(RecordsWanted::Faults)
+        } else if needs_fields {
+            || all_if_referenced_or(RecordsWanted::Metadata)
+        } else if needs_experts {
+            || RecordsWanted::Faults
+        } else {
+            || RecordsWanted::Metadata
+        }
+    }
+
+    pub(super) fn connection(&self) -> ConnectionId {
+        connection_id(self.connection)
+    }
+
+    pub(super) fn sender(&self) -> Side {
+        sender_side(self.sender_is_b)
+    }
+
+    /// Converts the PDU for the analysis.
+    ///
+    /// # Safety
+    /// `captured` must be valid for `captured_length` bytes, which must not change while the result is used.
+    pub(super) unsafe fn as_pdu(&self) -> Pdu<'_> {
+        let server = match self.server {
+            0 => Some(Side::A),
+            1 => Some(Side::B),
+            _ => None,
+        };
+        Pdu {
+            // SAFETY: as the caller promises.
+            captured: unsafe { byte_slice(self.captured, self.captured_length) },
+            length: self.length,
+            frame: FrameRef {
+                frame: self.frame,
+                time: Timestamp(self.time_ns),
+            },
+            connection: self.connection(),
+            sender: self.sender(),
+            server,
+            is_stray: self.stray != 0,
+            wanted_records: self.records_wanted(),
+        }
+    }
+
+    /// Whether fields or expert items are needed. If not, Wireshark only shows the highest severity, and that is
+    /// already at its maximum.
+    pub(super) fn needs_items(&self) -> bool {
+        self.needs_fields != 0 || self.needs_experts != 0 || self.severity < sys::PI_ERROR as c_int
+    }
+}
+
+impl sys::kraft_packet {
+    pub(super) fn frame_ref(&self) -> FrameRef {
+        FrameRef {
+            frame: self.frame,
+            time: Timestamp(self.time_ns),
+        }
+    }
+
+    /// The connection, or `None` if nothing has been dissected on it.
+    pub(super) fn connection(&self) -> Option<ConnectionId> {
+        self.connection.checked_sub(1).map(ConnectionId)
+    }
+
+    /// The addresses and ports of the packet.
+    ///
+    /// # Safety
+    /// The address pointers must be valid for the given lengths.
+    pub(super) unsafe fn route(&self) -> Route {
+        // SAFETY: as the caller promises.
+        let address = |side: usize| unsafe { byte_slice(self.addresses[side], self.address_lengths[side]) };
+        let hosts = match (ip_address(address(0)), ip_address(address(1))) {
+            (Some(a), Some(b)) => Some([a, b]),
+            _ => None,
+        };
+        Route {
+            hosts,
+            ports: self.ports,
+            sender: sender_side(self.sender_is_b),
+            server_port: nonzero(self.server_port),
+        }
+    }
+}
+
+impl sys::kraft_tcp_header {
+    pub(super) fn to_header(self) -> TcpHeader {
+        let scale = match u8::try_from(self.scale) {
+            Ok(shift) => WindowScale::Shift(shift),
+            Err(_) if self.scale == -1 => WindowScale::Unknown,
+            Err(_) => WindowScale::Off,
+        };
+        TcpHeader {
+            time: Timestamp(self.time_ns),
+            sender: sender_side(self.sender_is_b),
+            seq_range: if self.begin == self.end {
+                None
+            } else {
+                Some(SeqRange {
+                    start: self.begin,
+                    end: self.end,
+                })
+            },
+            ack: nonzero(self.last_ack),
+            window: self.window,
+            scale,
+        }
+    }
+}
+
+impl sys::kraft_tcp_flow {
+    /// Converts the sequence numbers of one direction. Wireshark's TCP analysis has 0 for a number that it does not
+    /// know.
+    ///
+    /// # Safety
+    /// `unacknowledged` must be null, or the start of a list that does not change during the call.
+    pub(super) unsafe fn sequence_numbers(&self) -> SequenceNumbers {
+        // SAFETY: as the caller promises.
+        let newest = unsafe { self.unacknowledged.as_ref() };
+        // SAFETY: as the caller promises.
+        let segments = std::iter::successors(newest, |segment| unsafe { segment.next.as_ref() });
+        let ranges = segments.map(|segment| SeqRange {
+            start: segment.seq,
+            end: segment.nextseq,
+        });
+        SequenceNumbers {
+            base: if self.has_base != 0 { Some(self.base) } else { None },
+            next: nonzero(self.next),
+            last_ack: nonzero(self.last_ack),
+            lost_segment_size: lost_segment_size(ranges),
+        }
+    }
+}
+
+/// Converts a connection number of the shim, which counts from 1.
+pub(super) fn connection_id(number: u32) -> ConnectionId {
+    ConnectionId(number - 1)
+}
+
+pub(super) fn sender_side(sender_is_b: c_int) -> Side {
+    if sender_is_b != 0 { Side::B } else { Side::A }
+}
+
+/// Converts a number for which C uses 0 to mean "none".
+pub(super) fn nonzero<T: Default + PartialEq>(number: T) -> Option<T> {
+    if number == T::default() { None } else { Some(number) }
+}
+
+/// Converts nanoseconds to epan's type for times and durations.
+pub(super) fn nstime(nanos: i64) -> sys::nstime_t {
+    const NANOS_PER_SECOND: i64 = 1_000_000_000;
+    sys::nstime_t {
+        secs: nanos.div_euclid(NANOS_PER_SECOND),
+        nsecs: nanos.rem_euclid(NANOS_PER_SECOND) as c_int,
+    }
+}
+
+/// Converts an address of 4 or 16 bytes.
+fn ip_address(bytes: &[u8]) -> Option<IpAddr> {
+    if let Ok(v4) = <[u8; 4]>::try_from(bytes) {
+        return Some(IpAddr::from(v4));
+    }
+    let v6 = <[u8; 16]>::try_from(bytes).ok()?;
+    Some(IpAddr::from(v6))
+}
+
+/// Converts bytes from C. A null pointer gives an empty slice.
+///
+/// # Safety
+/// `start` must be null or valid for `len` bytes, which must not change while the result is used.
+pub(super) unsafe fn byte_slice<'a>(start: *const u8, len: u32) -> &'a [u8] {
+    if start.is_null() {
+        return &[];
+    }
+    // SAFETY: as the caller promises.
+    unsafe { std::slice::from_raw_parts(start, len as usize) }
+}

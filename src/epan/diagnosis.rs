@@ -1,0 +1,114 @@
+//! The content of the Diagnosis window: its text, and the HTML page that it saves. Nothing here calls Wireshark.
+
+use std::borrow::Cow;
+use std::ffi::{CString, c_char};
+use std::fs::File;
+use std::io::{self, ErrorKind, Write};
+use std::ptr;
+
+use super::registry::INTERNAL_ERROR;
+use super::sys;
+use crate::report::Report;
+use crate::report::mask::NameMasker;
+use crate::report::text::Style;
+
+/// The content of the Diagnosis window.
+#[derive(Debug, Default)]
+pub(super) struct DiagnosisWindow {
+    /// The last report of all frames that were read, or `Err` if creating it panicked. It stays while Wireshark reads
+    /// the frames again for a filter.
+    pub(super) report: Option<Result<Report, ()>>,
+    /// The text that was last lent to C.
+    text: CString,
+    /// The display filter that was last lent to C.
+    filter: CString,
+}
+
+impl DiagnosisWindow {
+    fn current_report(&self, is_masked: bool) -> Option<Cow<'_, Report>> {
+        let Some(Ok(report)) = &self.report else { return None };
+        let mut report = Cow::Borrowed(report);
+        if is_masked {
+            NameMasker::default().mask_report(report.to_mut());
+        }
+        Some(report)
+    }
+
+    /// Renders the report with the entry at index `selected` on top. Returns `None` if there is no report.
+    pub(super) fn view(&mut self, selected: usize, is_masked: bool) -> Option<sys::kraft_view> {
+        let report = self.current_report(is_masked)?;
+        let mut text = Vec::new();
+        report
+            .write_text_with_selection(Style::PLAIN, Some(selected), &mut text)
+            .ok()?;
+        let entries = report.numbered_entries().count() as u32;
+        let entry = report
+            .numbered_entries()
+            .nth(selected)
+            .map(|(list, index)| &list.entries[index]);
+        let frame = entry.map_or(0, |entry| entry.first_frame);
+
+        // Control characters were replaced, so there is no zero byte.
+        let text = CString::new(text).ok()?;
+        let filter = CString::new(entry.map_or("", |entry| &entry.filter)).ok()?;
+        self.text = text;
+        self.filter = filter;
+
+        let filter = if self.filter.is_empty() {
+            ptr::null()
+        } else {
+            self.filter.as_ptr()
+        };
+        Some(sys::kraft_view {
+            text: self.text.as_ptr(),
+            entries,
+            filter,
+            frame,
+        })
+    }
+
+    /// The view to show if [`view`](Self::view) has none: no text before the first report, and else an error message.
+    pub(super) fn fallback_view(&mut self) -> sys::kraft_view {
+        let text = if self.report.is_some() {
+            self.lend_text(None)
+        } else {
+            ptr::null()
+        };
+        sys::kraft_view {
+            text,
+            entries: 0,
+            filter: ptr::null(),
+            frame: 0,
+        }
+    }
+
+    /// Lends a text to C until the next call. `None` means that the plugin has failed, and lends a text that says so.
+    pub(super) fn lend_text(&mut self, text: Option<String>) -> *const c_char {
+        self.text = match text.map(CString::new) {
+            Some(Ok(text)) => text,
+            _ => CString::new(INTERNAL_ERROR.summary).unwrap_or_default(),
+        };
+        self.text.as_ptr()
+    }
+
+    /// Saves the report as HTML in a new file, and returns a status message for the user.
+    pub(super) fn save(&self, path: &str, is_masked: bool) -> String {
+        let Some(report) = self.current_report(is_masked) else {
+            return "There is no report to save.".to_owned();
+        };
+        match write_html_file(&report, path) {
+            Ok(()) if is_masked => format!("Saved {path}, with masked names."),
+            Ok(()) => format!("Saved {path}. It has the real names: to replace them, click Mask first."),
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                format!("Not saved: {path} exists. Choose another name.")
+            }
+            Err(error) => format!("Not saved: {path} cannot be written: {error}."),
+        }
+    }
+}
+
+fn write_html_file(report: &Report, path: &str) -> io::Result<()> {
+    let mut html = Vec::new();
+    report.write_html(&mut html)?;
+    File::create_new(path)?.write_all(&html)
+}

@@ -1,0 +1,61 @@
+//! The global state of the plugin, which lives between calls from epan.
+
+use std::cell::UnsafeCell;
+
+use super::diagnosis::DiagnosisWindow;
+use super::stats_tree::StatsTrees;
+use crate::analysis::{Analysis, Summary};
+use crate::bytes::tape::Tape;
+use crate::report::taps::Taps;
+
+/// The state of the open capture file, and the result of the last dissection.
+pub(super) struct Plugin {
+    pub(super) analysis: Analysis,
+    /// The events of the last PDU.
+    pub(super) tape: Tape,
+    /// The summary of the last PDU; `None` after a panic in the decoder.
+    pub(super) summary: Option<Summary>,
+    /// A buffer for texts, to avoid an allocation for each item.
+    pub(super) text: String,
+    /// The open statistics trees.
+    pub(super) trees: StatsTrees,
+    /// The open tables and reports.
+    pub(super) taps: Taps,
+    /// The content of the Diagnosis window.
+    pub(super) window: DiagnosisWindow,
+}
+
+struct PluginCell(UnsafeCell<Option<Plugin>>);
+
+// SAFETY: epan opens, dissects and closes files in a single thread, and the plugin starts no others.
+unsafe impl Sync for PluginCell {}
+
+static PLUGIN: PluginCell = PluginCell(UnsafeCell::new(None));
+
+/// Returns the state of the plugin, creating it if necessary.
+///
+/// # Safety
+/// No other reference to the state may exist. Each entry point calls this function once, and entry points are never
+/// nested: the epan functions that they call do not dissect.
+pub(super) unsafe fn plugin() -> &'static mut Plugin {
+    // SAFETY: as the caller promises.
+    let state = unsafe { &mut *PLUGIN.0.get() };
+    state.get_or_insert_with(|| Plugin {
+        analysis: Analysis::new(),
+        tape: Tape::new(),
+        summary: None,
+        text: String::new(),
+        trees: StatsTrees::default(),
+        taps: Taps::default(),
+        window: DiagnosisWindow::default(),
+    })
+}
+
+/// Frees the state of the plugin.
+///
+/// # Safety
+/// No reference to the state may exist.
+pub(super) unsafe fn drop_plugin() {
+    // SAFETY: as the caller promises.
+    unsafe { *PLUGIN.0.get() = None };
+}

@@ -1,0 +1,90 @@
+//! Registers an expert item for each fault and each rule.
+
+use std::ffi::c_int;
+use std::ptr;
+
+use foldhash::HashMap;
+
+use super::fields::leak_c_string;
+use crate::bytes::expert::{ExpertGroup, ExpertInfo, Severity};
+use crate::bytes::fault::FAULT_EXPERT_INFOS;
+use crate::epan::registry::{ExpertItem, INTERNAL_ERROR};
+use crate::epan::sys;
+use crate::rules;
+use crate::schema::generated;
+
+/// Registers all expert items, and returns them by their names.
+///
+/// # Safety
+/// Call this only during epan's registration.
+pub(super) unsafe fn register_experts(protocol: c_int) -> HashMap<&'static str, ExpertItem> {
+    let mut infos: Vec<&'static ExpertInfo> = FAULT_EXPERT_INFOS.iter().collect();
+    infos.push(&INTERNAL_ERROR);
+    for rule in rules::rules() {
+        // Some messages share rules.
+        if infos.iter().all(|info| info.name != rule.info.name) {
+            infos.push(&rule.info);
+        }
+    }
+
+    let items: Vec<sys::ei_register_info> = infos.iter().map(|info| expert_register_info(info)).collect();
+    let first = items.leak().as_mut_ptr();
+    // SAFETY: as the caller promises. The array and everything in it are leaked, and the indexes are valid.
+    unsafe {
+        let module = sys::expert_register_protocol(protocol);
+        sys::expert_register_field_array(module, first, infos.len() as c_int);
+        infos
+            .iter()
+            .enumerate()
+            .map(|(index, info)| (info.name, ExpertItem::new(first.add(index))))
+            .collect()
+    }
+}
+
+/// The registration data of an expert item. Its texts are leaked.
+fn expert_register_info(info: &ExpertInfo) -> sys::ei_register_info {
+    let group = match info.group {
+        ExpertGroup::Malformed => sys::PI_MALFORMED,
+        ExpertGroup::Protocol => sys::PI_PROTOCOL,
+        ExpertGroup::Undecoded => sys::PI_UNDECODED,
+        ExpertGroup::Request => sys::PI_REQUEST_CODE,
+        ExpertGroup::Response => sys::PI_RESPONSE_CODE,
+        ExpertGroup::Sequence => sys::PI_SEQUENCE,
+    };
+    let severity = match info.severity {
+        Severity::Chat => sys::PI_CHAT,
+        Severity::Note => sys::PI_NOTE,
+        Severity::Warn => sys::PI_WARN,
+        Severity::Error => sys::PI_ERROR,
+    };
+    sys::ei_register_info {
+        ids: Box::leak(Box::new(sys::expert_field { ei: -1, hf: -1 })),
+        eiinfo: sys::expert_field_info {
+            name: leak_c_string(&[generated::EXPERT, info.name].concat()),
+            group: group as c_int,
+            severity: severity as c_int,
+            summary: leak_c_string(info.summary),
+            // The other values belong to epan (EXPFILL in expert.h).
+            id: 0,
+            protocol: ptr::null(),
+            orig_severity: 0,
+            hf_info: sys::hf_register_info {
+                p_id: ptr::null_mut(),
+                hfinfo: sys::header_field_info {
+                    name: ptr::null(),
+                    abbrev: ptr::null(),
+                    type_: sys::FT_NONE,
+                    display: sys::BASE_NONE as c_int,
+                    strings: ptr::null(),
+                    bitmask: 0,
+                    blurb: ptr::null(),
+                    id: 0,
+                    parent: 0,
+                    ref_type: sys::HF_REF_TYPE_NONE,
+                    same_name_prev_id: 0,
+                    same_name_next: ptr::null_mut(),
+                },
+            },
+        },
+    }
+}

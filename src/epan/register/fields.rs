@@ -1,0 +1,432 @@
+//! Registers the fields and subtrees. epan keeps pointers to their descriptions, so these are leaked on purpose.
+
+use std::collections::BTreeSet;
+use std::ffi::{CString, c_char, c_int, c_void};
+use std::ptr;
+
+use foldhash::HashMap;
+
+use crate::decode::records::{RECORD_KEY, RECORD_VALUE};
+use crate::epan::registry::{ExpertItem, HeaderField, ReferenceFlag, Registry, subtree_range};
+use crate::epan::sys;
+use crate::schema::messages::{GENERATED, TAGS};
+use crate::schema::subject::FieldSubject;
+use crate::schema::values::ValueNames;
+use crate::schema::{
+    FIELDS, FILTER_NAMES, FILTERS, FieldContent, FieldSpec, FieldType, FilterType, MESSAGES, METADATA_RECORDS,
+    field_index, generated, header,
+};
+
+/// A field that is not in the schema.
+struct ExtraField {
+    title: &'static str,
+    filter: &'static str,
+    kind: ExtraFieldType,
+    description: &'static str,
+}
+
+#[derive(Clone, Copy)]
+enum ExtraFieldType {
+    /// One of the types that the schema uses, without names for its values.
+    Plain(FilterType),
+    /// A link to a frame.
+    Frame(sys::ft_framenum_type_t),
+    Duration,
+    ErrorCode,
+}
+
+/// The fields that are registered after those of the schema, in this order.
+const EXTRA_FIELDS: [ExtraField; 16] = [
+    ExtraField {
+        title: "Null",
+        filter: generated::NULL,
+        kind: ExtraFieldType::Plain(FilterType::None),
+        description: "A value that is null",
+    },
+    ExtraField {
+        title: "Secret",
+        filter: generated::SECRET,
+        kind: ExtraFieldType::Plain(FilterType::None),
+        description: "A value that is never shown, such as a password",
+    },
+    ExtraField {
+        title: "UUID",
+        filter: generated::UUID,
+        kind: ExtraFieldType::Plain(FilterType::String),
+        description: "The UUID as Kafka writes it in logs and meta.properties (URL-safe base64)",
+    },
+    ExtraField {
+        title: "Response in",
+        filter: generated::RESPONSE_IN,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_RESPONSE),
+        description: "Frame of the response",
+    },
+    ExtraField {
+        title: "Response to",
+        filter: generated::RESPONSE_TO,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_REQUEST),
+        description: "Frame of the request",
+    },
+    ExtraField {
+        title: "Retry of",
+        filter: generated::RETRY_OF,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Frame of the previous attempt to register",
+    },
+    ExtraField {
+        title: "Previous registration",
+        filter: generated::PREVIOUS_REGISTRATION,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Frame of the last accepted registration with the same broker id",
+    },
+    ExtraField {
+        title: "Evidence",
+        filter: generated::EVIDENCE,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Frame that proves the finding",
+    },
+    ExtraField {
+        title: "Occurrences",
+        filter: generated::OCCURRENCES,
+        kind: ExtraFieldType::Plain(FilterType::Uint32),
+        description: "How often the cause of the finding occurred, if it is reported only once",
+    },
+    ExtraField {
+        title: "Last occurrence",
+        filter: generated::LAST_OCCURRENCE,
+        kind: ExtraFieldType::Frame(sys::FT_FRAMENUM_NONE),
+        description: "Last frame in which the cause of the finding occurred",
+    },
+    ExtraField {
+        title: "Time",
+        filter: generated::TIME,
+        kind: ExtraFieldType::Duration,
+        description: "Time between the request and its response",
+    },
+    ExtraField {
+        title: "Queue time",
+        filter: generated::QUEUE_TIME,
+        kind: ExtraFieldType::Duration,
+        description: "Time that the request waited behind earlier requests on its connection",
+    },
+    ExtraField {
+        title: "Service time",
+        filter: generated::SERVICE_TIME,
+        kind: ExtraFieldType::Duration,
+        description: "Time that the server took to process the request, excluding queue time and network latency",
+    },
+    ExtraField {
+        title: "Time (ms)",
+        filter: generated::TIME_MS,
+        kind: ExtraFieldType::Plain(FilterType::Int32),
+        description: "Time between the request and its response, in milliseconds, for columns",
+    },
+    ExtraField {
+        title: "Error",
+        filter: generated::ERROR,
+        kind: ExtraFieldType::ErrorCode,
+        description: "An error code other than 0, in whatever field the message has it",
+    },
+    ExtraField {
+        title: "Lag",
+        filter: generated::LAG,
+        kind: ExtraFieldType::Plain(FilterType::Int64),
+        description: "Consumer or replica lag: the high watermark minus the fetch offset",
+    },
+];
+
+/// The reference flag of a field that always counts as referenced.
+static ALWAYS_REFERENCED: sys::hf_ref_type = sys::HF_REF_TYPE_DIRECT;
+/// The reference flag of a field without a filter.
+static NEVER_REFERENCED: sys::hf_ref_type = sys::HF_REF_TYPE_NONE;
+
+/// Registers all fields and returns them: first those of [`FILTERS`], at the same indexes, and then [`EXTRA_FIELDS`].
+///
+/// # Safety
+/// Call this only during epan's registration.
+pub(super) unsafe fn register_fields(protocol: c_int) -> &'static [sys::hf_register_info] {
+    let mut fields = Vec::with_capacity(FILTERS.len() + EXTRA_FIELDS.len());
+    let mut value_strings = ValueStringCache::default();
+    for filter in &FILTERS {
+        // epan would show all values without a name as unknown. For such fields, the plugin writes the names itself.
+        let names = if matches!(filter.names, ValueNames::Special(_)) {
+            ValueNames::None
+        } else {
+            filter.names
+        };
+        let (kind, display) = epan_type(filter.filter_type);
+        let strings = value_strings.get(names);
+        fields.push(field_info(
+            filter.title.as_ptr(),
+            filter.name.as_ptr(),
+            filter.description.as_ptr(),
+            kind,
+            display,
+            strings,
+        ));
+    }
+    for extra in &EXTRA_FIELDS {
+        fields.push(extra_field_info(extra, &mut value_strings));
+    }
+
+    let fields = fields.leak();
+    let ids = vec![-1; fields.len()].leak();
+    for (field, id) in fields.iter_mut().zip(ids) {
+        field.p_id = id;
+    }
+    // SAFETY: as the caller promises. The array and everything in it are leaked.
+    unsafe { sys::proto_register_field_array(protocol, fields.as_mut_ptr(), fields.len() as c_int) };
+    fields
+}
+
+/// Registers a subtree for each of [`FILTERS`], and a last one for the protocol. Returns their ids.
+///
+/// # Safety
+/// Call this only during epan's registration.
+pub(super) unsafe fn register_subtrees() -> &'static [c_int] {
+    let subtrees = vec![-1; FILTERS.len() + 1].leak();
+    let pointers: Vec<*mut c_int> = subtrees.iter_mut().map(ptr::from_mut).collect();
+    // SAFETY: as the caller promises. The ids are leaked. The list of pointers to them is not, and epan does not keep
+    // it.
+    unsafe { sys::proto_register_subtree_array(pointers.as_ptr(), pointers.len() as c_int) };
+    subtrees
+}
+
+/// Builds the registry from the results of [`register_fields`], [`register_subtrees`] and the registration of expert
+/// items.
+pub(super) fn build_registry(
+    fields: &'static [sys::hf_register_info],
+    subtrees: &'static [c_int],
+    experts: HashMap<&'static str, ExpertItem>,
+) -> Registry {
+    let extra = |filter| HeaderField::new(&fields[extra_field_index(filter)]);
+    let from_schema = |filter: Option<&str>| {
+        let index = FILTER_NAMES.iter().position(|name| Some(*name) == filter);
+        HeaderField::new(&fields[index.expect("a filter of the schema")])
+    };
+    let field_flags = field_flags(fields);
+
+    Registry {
+        filters: &fields[..FILTERS.len()],
+        subtrees: &subtrees[..FILTERS.len()],
+        record_fields: record_filters().map(|index| HeaderField::new(&fields[index])).collect(),
+        ubiquitous_flags: ubiquitous_flags(fields, &field_flags),
+        field_flags,
+        experts,
+        ett: subtrees[FILTERS.len()],
+        null: extra(generated::NULL),
+        secret: extra(generated::SECRET),
+        uuid: extra(generated::UUID),
+        response_in: extra(generated::RESPONSE_IN),
+        response_to: extra(generated::RESPONSE_TO),
+        time: extra(generated::TIME),
+        time_ms: extra(generated::TIME_MS),
+        queue_time: extra(generated::QUEUE_TIME),
+        service_time: extra(generated::SERVICE_TIME),
+        error: extra(generated::ERROR),
+        lag: extra(generated::LAG),
+        topic_name: from_schema(FieldSubject::Topic.filter_name()),
+        partition_id: from_schema(FieldSubject::Partition.filter_name()),
+        group_id: from_schema(FieldSubject::Group.filter_name()),
+        client_id: from_schema(FIELDS[field_index(header::CLIENT_ID)].filter_name()),
+        retry_of: extra(generated::RETRY_OF),
+        previous_registration: extra(generated::PREVIOUS_REGISTRATION),
+        evidence: extra(generated::EVIDENCE),
+        occurrences: extra(generated::OCCURRENCES),
+        last_occurrence: extra(generated::LAST_OCCURRENCE),
+    }
+}
+
+/// The index of one of [`EXTRA_FIELDS`] among all registered fields.
+fn extra_field_index(filter: &str) -> usize {
+    let index = EXTRA_FIELDS.iter().position(|extra| extra.filter == filter);
+    FILTERS.len() + index.expect("one of the extra fields")
+}
+
+/// The reference flag of each field in [`FIELDS`].
+fn field_flags(fields: &'static [sys::hf_register_info]) -> Vec<ReferenceFlag> {
+    let flag_of = |field: &FieldSpec| match field.filter {
+        _ if may_contain_message(field) => &raw const ALWAYS_REFERENCED,
+        Some(index) => &raw const fields[usize::from(index)].hfinfo.ref_type,
+        None => &raw const NEVER_REFERENCED,
+    };
+    let mut flags: Vec<ReferenceFlag> = FIELDS.iter().map(|field| flag_of(field)).collect();
+
+    // The key of a record can be a control record, and the value a metadata record.
+    for id in [RECORD_KEY, RECORD_VALUE] {
+        flags[field_index(id)] = &raw const ALWAYS_REFERENCED;
+    }
+    flags
+}
+
+/// The reference flags of the fields that can occur anywhere in a message, without duplicates.
+fn ubiquitous_flags(fields: &'static [sys::hf_register_info], field_flags: &[ReferenceFlag]) -> Vec<ReferenceFlag> {
+    let extra_filters = [
+        generated::NULL,
+        generated::SECRET,
+        generated::UUID,
+        generated::EVIDENCE,
+        generated::OCCURRENCES,
+        generated::LAST_OCCURRENCE,
+        generated::LAG,
+    ];
+    let mut flags = BTreeSet::new();
+    for filter in extra_filters {
+        flags.insert(&raw const fields[extra_field_index(filter)].hfinfo.ref_type);
+    }
+    for id in [GENERATED.field_id(0), TAGS.field_id(0), header::UNDECODED] {
+        flags.extend(&field_flags[subtree_range(id, FIELDS[field_index(id)])]);
+    }
+    flags.into_iter().collect()
+}
+
+/// Whether the bytes of a field can contain another message.
+fn may_contain_message(field: &FieldSpec) -> bool {
+    match field.content {
+        FieldContent::Request | FieldContent::Response | FieldContent::Versioned(_) | FieldContent::OfConsumer(_) => {
+            true
+        }
+        FieldContent::Nothing | FieldContent::ProtocolType | FieldContent::TopicName | FieldContent::TopicId => {
+            matches!(field.kind, FieldType::Records)
+        }
+    }
+}
+
+/// The indexes of the filters that need decoded records. These are the filters inside records, and those for the bytes
+/// of a whole `records` field, because only decoding tells whether these are secret.
+fn record_filters() -> impl Iterator<Item = usize> {
+    let inside_records = MESSAGES
+        .iter()
+        .filter(|message| header::is_record_structure(message.id) || METADATA_RECORDS.contains(&Some(message)))
+        .flat_map(|message| message.fields());
+    let whole_fields = FIELDS.iter().filter(|field| matches!(field.kind, FieldType::Records));
+    inside_records
+        .chain(whole_fields)
+        .filter_map(|field| field.filter.map(usize::from))
+}
+
+fn extra_field_info(extra: &ExtraField, value_strings: &mut ValueStringCache) -> sys::hf_register_info {
+    let (kind, display) = match extra.kind {
+        ExtraFieldType::Plain(filter_type) => epan_type(filter_type),
+        ExtraFieldType::Frame(_) => (sys::FT_FRAMENUM, sys::BASE_NONE),
+        ExtraFieldType::Duration => (sys::FT_RELATIVE_TIME, sys::BASE_NONE),
+        ExtraFieldType::ErrorCode => epan_type(FilterType::Int16),
+    };
+    let strings = match extra.kind {
+        // Like FRAMENUM_TYPE() in epan's proto.h: the number is passed as a pointer.
+        ExtraFieldType::Frame(link_type) => ptr::without_provenance(link_type as usize),
+        ExtraFieldType::ErrorCode => value_strings.get(ValueNames::ErrorCodes),
+        ExtraFieldType::Plain(_) | ExtraFieldType::Duration => ptr::null(),
+    };
+    field_info(
+        leak_c_string(extra.title),
+        leak_c_string(extra.filter),
+        leak_c_string(extra.description),
+        kind,
+        display,
+        strings,
+    )
+}
+
+/// The registration data of a field. The texts must never be freed.
+fn field_info(
+    name: *const c_char,
+    abbrev: *const c_char,
+    blurb: *const c_char,
+    kind: sys::ftenum,
+    display: sys::field_display_e,
+    strings: *const c_void,
+) -> sys::hf_register_info {
+    sys::hf_register_info {
+        // Set in `register_fields`.
+        p_id: ptr::null_mut(),
+        hfinfo: sys::header_field_info {
+            name,
+            abbrev,
+            type_: kind,
+            display: display as c_int,
+            strings,
+            bitmask: 0,
+            blurb,
+            // The other values belong to epan (HFILL in proto.h).
+            id: -1,
+            parent: 0,
+            ref_type: sys::HF_REF_TYPE_NONE,
+            same_name_prev_id: -1,
+            same_name_next: ptr::null_mut(),
+        },
+    }
+}
+
+/// Copies a text to a C string that is never freed.
+pub(super) fn leak_c_string(text: &str) -> *const c_char {
+    CString::new(text).unwrap_or_default().into_raw()
+}
+
+/// epan's field type and display base for a filter type.
+fn epan_type(filter_type: FilterType) -> (sys::ftenum, sys::field_display_e) {
+    match filter_type {
+        FilterType::None => (sys::FT_NONE, sys::BASE_NONE),
+        FilterType::Bool => (sys::FT_BOOLEAN, sys::BASE_NONE),
+        FilterType::Int8 => (sys::FT_INT8, sys::BASE_DEC),
+        FilterType::Int16 => (sys::FT_INT16, sys::BASE_DEC),
+        FilterType::Uint16 => (sys::FT_UINT16, sys::BASE_DEC),
+        FilterType::Int32 => (sys::FT_INT32, sys::BASE_DEC),
+        FilterType::Uint32 => (sys::FT_UINT32, sys::BASE_DEC),
+        FilterType::Crc => (sys::FT_UINT32, sys::BASE_HEX),
+        FilterType::Int64 => (sys::FT_INT64, sys::BASE_DEC),
+        FilterType::Float64 => (sys::FT_DOUBLE, sys::BASE_NONE),
+        FilterType::Uuid => (sys::FT_GUID, sys::BASE_NONE),
+        FilterType::String => (sys::FT_STRING, sys::BASE_NONE),
+        FilterType::Bytes => (sys::FT_BYTES, sys::BASE_NONE),
+    }
+}
+
+/// The `value_string` arrays that have been built, so that fields with the same names share one.
+#[derive(Default)]
+struct ValueStringCache(Vec<(ValueNames, *const c_void)>);
+
+impl ValueStringCache {
+    fn get(&mut self, names: ValueNames) -> *const c_void {
+        if names == ValueNames::None {
+            return ptr::null();
+        }
+        if let Some((_, strings)) = self.0.iter().find(|(cached, _)| *cached == names) {
+            return *strings;
+        }
+        let strings = leak_value_strings(names);
+        self.0.push((names, strings));
+        strings
+    }
+}
+
+/// The names of values in epan's format: an array that ends with an empty entry. Null if there are no names.
+fn leak_value_strings(names: ValueNames) -> *const c_void {
+    let names: Vec<(i64, &str)> = names.all().collect();
+    if names.is_empty() {
+        return ptr::null();
+    }
+
+    // All names share one allocation, because there are hundreds.
+    let total_len = names.iter().map(|(_, name)| name.len() + 1).sum();
+    let mut text = Vec::with_capacity(total_len);
+    for (_, name) in &names {
+        text.extend_from_slice(name.as_bytes());
+        text.push(0);
+    }
+
+    let mut rest: &'static [u8] = text.leak();
+    let mut strings = Vec::with_capacity(names.len() + 1);
+    for (value, name) in names {
+        strings.push(sys::value_string {
+            value: value as u32,
+            strptr: rest.as_ptr().cast(),
+        });
+        rest = &rest[name.len() + 1..];
+    }
+    strings.push(sys::value_string {
+        value: 0,
+        strptr: ptr::null(),
+    });
+    strings.leak().as_ptr().cast()
+}
