@@ -3,7 +3,8 @@
 
 use std::ffi::{CStr, c_int};
 
-use super::{Painter, set_generated, set_label, set_text};
+use super::item::{set_generated, set_label, set_text};
+use super::painter::Painter;
 use crate::bytes::tape::{ByteRange, FieldId, payload};
 use crate::bytes::text;
 use crate::decode::records::{RECORD_HEADER_VALUE, RECORD_KEY, RECORD_VALUE, SET_KEY, SET_VALUE};

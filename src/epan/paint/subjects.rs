@@ -4,7 +4,8 @@
 use std::ffi::c_int;
 use std::ptr;
 
-use super::{Painter, set_generated, set_text};
+use super::item::{set_generated, set_text};
+use super::painter::Painter;
 use crate::analysis::Summary;
 use crate::bytes::tape::{ByteRange, FieldId, FieldValue, payload};
 use crate::epan::builtin::{BuiltinField, BuiltinFields, TypedField, builtin_fields};

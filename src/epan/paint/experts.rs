@@ -1,0 +1,205 @@
+//! Shows findings and faults as expert items.
+
+use std::ffi::c_int;
+use std::fmt::Write;
+use std::ptr;
+
+use super::item::{PROTOCOL_LABEL, set_generated};
+use super::painter::Painter;
+use crate::analysis::Analysis;
+use crate::bytes::fault::Fault;
+use crate::bytes::tape::{ByteRange, FieldId, TapeEvent};
+use crate::epan::registry::{ExpertItem, Registry, registry};
+use crate::epan::sys;
+use crate::findings::problem::Finding;
+use crate::findings::rule::Evidence;
+use crate::schema::{self, FieldSpec};
+
+/// The number of tree items that a fault takes: one at its bytes, the expert item, its text, its severity and its
+/// group.
+const ITEMS_PER_FAULT: u32 = 5;
+
+/// Shows the findings of a frame about its connection. Each gets a protocol item with an expert item, and a short text
+/// in the Info column.
+///
+/// # Safety
+/// As for [`paint`](super::paint).
+pub(crate) unsafe fn paint_connection(packet: &sys::kraft_pdu, analysis: &Analysis, text: &mut String) {
+    let Some(registry) = registry() else { return };
+    for finding in analysis.journal.findings_in(packet.frame) {
+        // SAFETY: as the caller promises.
+        unsafe { paint_connection_finding(packet, registry, analysis, finding, text) };
+    }
+}
+
+unsafe fn paint_connection_finding(
+    packet: &sys::kraft_pdu,
+    registry: &Registry,
+    analysis: &Analysis,
+    finding: &Finding,
+    text: &mut String,
+) {
+    let Some(expert) = registry.expert(finding.rule) else {
+        return;
+    };
+
+    // The buffer gets three texts: the label, the addition to the Info column, and the message of the expert item.
+    text.clear();
+    text.extend([PROTOCOL_LABEL, finding.rule.summary, "\0"]);
+    let column_at = text.len();
+    text.extend([" [", finding.rule.summary, "]\0"]);
+    let message_at = text.len();
+    analysis.write_finding(finding, text);
+    text.push('\0');
+
+    let occurrences = analysis.occurrences(finding);
+    let numbers = [
+        (registry.evidence, analysis.evidence_frame(finding)),
+        (registry.occurrences, occurrences.map(|occurrences| occurrences.count)),
+        (
+            registry.last_occurrence,
+            occurrences.map(|occurrences| occurrences.last.frame),
+        ),
+    ];
+
+    let format = c"%s".as_ptr();
+    let tvb = packet.tvb;
+    // SAFETY: as the caller promises. Each of the three texts ends with NUL, and epan copies them.
+    unsafe {
+        let item = sys::proto_tree_add_protocol_format(packet.tree, sys::proto_kraft, tvb, 0, 0, format, text.as_ptr());
+        sys::expert_add_info_format(packet.pinfo, item, expert.field(), format, text[message_at..].as_ptr());
+        for (hf, number) in numbers {
+            let Some(number) = number else { continue };
+            let subtree = sys::proto_item_add_subtree(item, registry.ett);
+            set_generated(sys::proto_tree_add_uint(subtree, hf.id(), tvb, 0, 0, number));
+        }
+        sys::col_append_str(
+            packet.columns,
+            sys::COL_INFO as c_int,
+            text[column_at..].as_ptr().cast(),
+        );
+    }
+}
+
+impl Painter<'_> {
+    /// Attaches the findings about `range` to a new item, and remembers the item for faults that follow.
+    #[inline]
+    pub(super) unsafe fn finish_item(&mut self, id: FieldId, range: ByteRange, item: *mut sys::proto_item) {
+        self.last_field = Some(id);
+        self.last_item = item;
+        if !self.is_visible {
+            return;
+        }
+        for finding in self.findings {
+            if finding.place == range {
+                // SAFETY: as the caller promises.
+                unsafe { self.add_finding(finding, item) };
+            }
+        }
+    }
+
+    /// Adds the findings about the whole PDU. If the tree is not visible, adds all findings.
+    pub(super) unsafe fn add_findings_of_pdu(&mut self) {
+        for finding in self.findings {
+            if !self.is_visible || finding.place == ByteRange::WHOLE_PDU {
+                // SAFETY: as the caller promises. A tree and an item have the same type.
+                unsafe { self.add_finding(finding, self.root) };
+            }
+        }
+    }
+
+    /// Adds a finding with links to its evidence and to its last occurrence.
+    unsafe fn add_finding(&mut self, finding: &Finding, item: *mut sys::proto_item) {
+        let Some(expert) = self.registry.expert(finding.rule) else {
+            return;
+        };
+        if !self.needs_expert_text(expert) {
+            self.skip_expert(expert);
+            return;
+        }
+
+        let evidence_frame = self.analysis.evidence_frame(finding);
+        let occurrences = self.analysis.occurrences(finding);
+        self.text.clear();
+        self.analysis.write_finding(finding, self.text);
+        self.terminate_text();
+
+        // SAFETY: as the caller promises; epan copies the text.
+        unsafe {
+            sys::expert_add_info_format(self.pinfo, item, expert.field(), c"%s".as_ptr(), self.text.as_ptr());
+            if item.is_null() {
+                return;
+            }
+            // `add_registration_links` shows the other kinds of evidence.
+            if let (Evidence::Cause, Some(frame)) = (finding.rule.evidence, evidence_frame) {
+                self.add_generated_uint(item, self.registry.evidence, frame);
+            }
+            if let Some(occurrences) = occurrences {
+                self.add_generated_uint(item, self.registry.occurrences, occurrences.count);
+                self.add_generated_uint(item, self.registry.last_occurrence, occurrences.last.frame);
+            }
+        }
+    }
+
+    /// Adds the faults of the tape without the tree around them.
+    pub(super) unsafe fn add_all_faults(&mut self) {
+        for event in self.tape.faults() {
+            if let TapeEvent::Fault { field, at, len, fault } = *event {
+                // SAFETY: as the caller promises.
+                unsafe { self.add_fault(field, ByteRange { at, len }, fault) };
+            }
+        }
+    }
+
+    /// Adds a fault to the item of its field, or to its bytes if there is no such item.
+    pub(super) unsafe fn add_fault(&mut self, field: FieldId, range: ByteRange, fault: Fault) {
+        let Some(expert) = self.registry.expert(fault.expert_info()) else {
+            return;
+        };
+        if !self.needs_expert_text(expert) {
+            self.skip_expert(expert);
+            return;
+        }
+
+        self.item_count += ITEMS_PER_FAULT;
+        let title = schema::field(field).map_or("", FieldSpec::title);
+        self.text.clear();
+        let _ = write!(self.text, "{title}: {fault}");
+        self.terminate_text();
+
+        let expert = expert.field();
+        let format = c"%s".as_ptr();
+        let text = self.text.as_ptr();
+        if self.last_field == Some(field) && !self.last_item.is_null() {
+            // SAFETY: as the caller promises; epan copies the text.
+            unsafe { sys::expert_add_info_format(self.pinfo, self.last_item, expert, format, text) };
+            return;
+        }
+
+        let tree = self.tree();
+        let start = range.at as c_int;
+        let captured = (self.bytes.len() as u32).saturating_sub(range.at).min(range.len) as c_int;
+        // SAFETY: as the caller promises; epan copies the text.
+        unsafe { sys::proto_tree_add_expert_format(tree, self.pinfo, expert, self.tvb, start, captured, format, text) };
+    }
+
+    fn needs_expert_text(&self, expert: ExpertItem) -> bool {
+        self.needs_experts || self.needs(expert.hf())
+    }
+
+    /// Skips an expert item whose text is not needed, but remembers it if it is the most severe so far.
+    fn skip_expert(&mut self, expert: ExpertItem) {
+        if expert.severity() > self.highest_severity {
+            self.highest_severity = expert.severity();
+            self.worst_skipped_expert = Some(expert);
+        }
+    }
+
+    /// Adds the most severe skipped expert item without a text, because Wireshark always shows the highest severity.
+    pub(super) unsafe fn add_worst_skipped_expert(&self) {
+        if let Some(expert) = self.worst_skipped_expert {
+            // SAFETY: as the caller promises.
+            unsafe { sys::expert_add_info(self.pinfo, ptr::null_mut(), expert.field()) };
+        }
+    }
+}

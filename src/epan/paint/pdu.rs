@@ -1,0 +1,184 @@
+//! Paints a whole PDU: the columns, the protocol item, and then everything below it that is needed.
+
+use std::ffi::c_int;
+use std::mem::MaybeUninit;
+use std::ptr;
+
+use super::item::{PROTOCOL_LABEL, len_without_nul, set_label};
+use super::painter::{MAX_DEPTH, Painter, TreeLevel};
+use super::payloads::needs_schema_ids;
+use crate::analysis::{Analysis, Pdu, Summary};
+use crate::bytes::tape::Tape;
+use crate::epan::registry::{INTERNAL_ERROR, Registry, registry};
+use crate::epan::sys;
+
+/// Shows a PDU: columns, tree and expert items. `summary` is `None` if the decoder has panicked.
+///
+/// # Safety
+/// The pointers in `packet` must come from epan and belong to the current packet. Call this only inside the exception
+/// guard of `shim.c`.
+pub(crate) unsafe fn paint(
+    packet: &sys::kraft_pdu,
+    pdu: &Pdu,
+    summary: Option<&Summary>,
+    tape: &Tape,
+    analysis: &Analysis,
+    text: &mut String,
+) {
+    let Some(registry) = registry() else { return };
+    let Some(summary) = summary else {
+        // SAFETY: as the caller promises.
+        unsafe { paint_failure(packet) };
+        return;
+    };
+
+    text.clear();
+    if packet.needs_label != 0 || !packet.columns.is_null() {
+        text.push_str(PROTOCOL_LABEL);
+        summary.write_line(pdu.captured, tape, analysis, text);
+        text.push('\0');
+    }
+    // SAFETY: as the caller promises. `text` ends with NUL if it is needed.
+    let root = unsafe { paint_summary(packet, registry, text) };
+    if !packet.needs_items() {
+        return;
+    }
+
+    // These arrays are only initialized if they are needed, because most PDUs get no tree.
+    let mut levels;
+    let mut struct_names;
+    let mut painter = Painter {
+        packet,
+        pinfo: packet.pinfo,
+        registry,
+        tape,
+        analysis,
+        findings: summary.id.map_or(&[][..], |id| analysis.journal.findings_of(id)),
+        pdu_id: summary.id,
+        sasl_token: summary.sasl_token_field(),
+        is_visible: packet.is_visible != 0,
+        needs_experts: packet.needs_experts != 0,
+        worst_skipped_expert: None,
+        highest_severity: packet.severity,
+        root,
+        levels: &mut [],
+        struct_names: &mut [],
+        depth: 0,
+        tvb: packet.tvb,
+        bytes: pdu.captured,
+        text,
+        last_field: None,
+        last_item: ptr::null_mut(),
+        pending_delta: None,
+        item_count: 0,
+    };
+    if packet.needs_fields != 0 {
+        levels = [MaybeUninit::uninit(); MAX_DEPTH];
+        painter.levels = &mut levels;
+        painter.replace_level(TreeLevel {
+            tree: root,
+            tvb: packet.tvb,
+            bytes: pdu.captured,
+        });
+        if packet.is_visible != 0 || packet.has_subdissectors != 0 || needs_schema_ids(registry) {
+            struct_names = [None; MAX_DEPTH];
+            painter.struct_names = &mut struct_names;
+        }
+    }
+    // SAFETY: as the caller promises.
+    unsafe { add_items(&mut painter, summary) };
+}
+
+/// Adds everything below the protocol item. If no field is needed, adds only expert items.
+unsafe fn add_items(painter: &mut Painter, summary: &Summary) {
+    // SAFETY: as the caller promises.
+    unsafe {
+        if painter.packet.needs_fields != 0 {
+            painter.add_message_tree();
+            painter.add_subjects(summary);
+            painter.add_conversation(summary);
+            painter.add_registration_links();
+        } else {
+            painter.add_all_faults();
+        }
+        painter.add_findings_of_pdu();
+        painter.add_worst_skipped_expert();
+    }
+}
+
+/// Shows a PDU on which the plugin has failed: as a Kafka message, so that filters find it, with an expert item.
+///
+/// # Safety
+/// As for [`paint`].
+pub(crate) unsafe fn paint_failure(packet: &sys::kraft_pdu) {
+    const LABEL: &str = "Apache Kafka (KRaft), message on which the plugin failed\0";
+    let Some(registry) = registry() else { return };
+    let Some(expert) = registry.expert(&INTERNAL_ERROR) else {
+        return;
+    };
+
+    // SAFETY: as the caller promises.
+    unsafe {
+        let tree = paint_summary(packet, registry, LABEL);
+        sys::proto_tree_add_expert_format(
+            tree,
+            packet.pinfo,
+            expert.field(),
+            packet.tvb,
+            0,
+            packet.captured_length as c_int,
+            c"%s".as_ptr(),
+            c"This dissector failed on this message, which is a bug. Please report it with the capture.".as_ptr(),
+        );
+    }
+}
+
+/// Sets the columns and adds the protocol item, as far as they are needed. Returns the tree for the fields of the PDU.
+/// If `label` is needed, it must start with [`PROTOCOL_LABEL`] and end with NUL.
+#[inline]
+unsafe fn paint_summary(packet: &sys::kraft_pdu, registry: &Registry, label: &str) -> *mut sys::proto_tree {
+    if !packet.columns.is_null() {
+        // SAFETY: as the caller promises.
+        unsafe { set_columns(packet.columns, packet.ordinal, &label[PROTOCOL_LABEL.len()..]) };
+    }
+    // The protocol item is expensive. Without it, needed fields are added to the packet's tree.
+    if packet.needs_protocol_item == 0 {
+        return packet.tree;
+    }
+    // SAFETY: as the caller promises.
+    unsafe { add_protocol_item(packet, registry, label) }
+}
+
+/// Sets the columns Protocol and Info. If a frame contains several PDUs, their texts are separated by `; `.
+unsafe fn set_columns(columns: *mut sys::column_info, ordinal: u32, info: &str) {
+    // SAFETY: as the caller promises; `info` ends with NUL.
+    unsafe {
+        sys::col_set_str(columns, sys::COL_PROTOCOL as c_int, c"KRaft".as_ptr());
+        if ordinal == 0 {
+            sys::kraft_set_info(columns, info.as_ptr().cast(), len_without_nul(info));
+        } else {
+            sys::col_append_str(columns, sys::COL_INFO as c_int, c"; ".as_ptr());
+            sys::col_append_str(columns, sys::COL_INFO as c_int, info.as_ptr().cast());
+        }
+    }
+}
+
+/// Adds the item of the whole PDU, with the same text as the Info column. Returns its subtree.
+unsafe fn add_protocol_item(packet: &sys::kraft_pdu, registry: &Registry, label: &str) -> *mut sys::proto_tree {
+    let length = packet.captured_length as c_int;
+    // SAFETY: as the caller promises. `label` ends with NUL if it is needed.
+    unsafe {
+        let protocol = sys::proto_kraft;
+        let item = if packet.needs_label != 0 && packet.is_visible == 0 {
+            // Here, the text is not a label but the value of a field.
+            let format = c"%s".as_ptr();
+            sys::proto_tree_add_protocol_format(packet.tree, protocol, packet.tvb, 0, length, format, label.as_ptr())
+        } else {
+            sys::proto_tree_add_item(packet.tree, protocol, packet.tvb, 0, length, sys::ENC_NA)
+        };
+        if packet.is_visible != 0 {
+            set_label(item, label);
+        }
+        sys::proto_item_add_subtree(item, registry.ett)
+    }
+}
