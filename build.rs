@@ -49,11 +49,12 @@ or run ./install.sh. (The decoder alone does not need them: cargo build --no-def
 or run ./install.sh. (The decoder alone does not need it: cargo build --no-default-features.)";
 
     /// The C files of the interface to epan.
-    const C_SOURCES: [&str; 8] = [
+    const C_SOURCES: [&str; 9] = [
         "src/epan/c/shim.c",
         "src/epan/c/connections.c",
         "src/epan/c/dns.c",
         "src/epan/c/ports.c",
+        "src/epan/c/protocol.c",
         "src/epan/c/tables.c",
         "src/epan/c/tls.c",
         "src/epan/c/topics.c",
@@ -79,7 +80,7 @@ or run ./install.sh. (The decoder alone does not need it: cargo build --no-defau
         |epan_dissect|_srt_stat_table";
 
     pub fn build() {
-        for file in ["wrapper.h", "src/epan/c/shim.h", "src/epan/c/parts.h"]
+        for file in ["wrapper.h", "src/epan/c/ffi.h", "src/epan/c/parts.h"]
             .iter()
             .chain(&C_SOURCES)
         {

@@ -6,4 +6,4 @@
 #include <epan/prefs.h>
 #include <epan/proto.h>
 #include <epan/tap.h>
-#include "src/epan/c/shim.h"
+#include "src/epan/c/ffi.h"

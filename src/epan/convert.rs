@@ -1,4 +1,4 @@
-//! Converts between the structs of the C shim (`shim.h`) and the types of the analysis.
+//! Converts between the structs of the C shim (`ffi.h`) and the types of the analysis.
 
 use std::ffi::c_int;
 use std::net::IpAddr;

@@ -17,15 +17,14 @@
 static range_t *controller_ports;
 
 /* Called once per file. Preferences are loaded before, and Wireshark reloads the file when they change. */
-static void
-on_file_open(void)
+void
+kraft_read_controller_ports(void)
 {
     controller_ports = range_copy(wmem_file_scope(), prefs_get_range_value("kraft", "tcp.port"));
     if (controller_ports)
         kraft_file_opened(controller_ports->ranges, controller_ports->nranges);
     else
         kraft_file_opened(NULL, 0);
-    kraft_claim_tls_ports();
 }
 
 /* Whether the preference contains a port. Wireshark itself keeps calling the dissector for ports that were removed. */
@@ -363,25 +362,14 @@ report_tcp_state(packet_info *pinfo)
     kraft_on_tcp_frame(&packet, &state);
 }
 
-static int
-postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
+/* Reports a frame of any protocol at its end, in the first pass. */
+void
+kraft_report_frame(packet_info *pinfo)
 {
-    gboolean has_findings;
-
-    if (!PINFO_FD_VISITED(pinfo)) {
-        kraft_on_frame(pinfo->num, nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
-        if (pinfo->ptype == PT_TCP)
-            report_tcp_state(pinfo);
-        is_header_reported = FALSE;
-    }
-    has_findings = kraft_has_findings(pinfo->num);
-    if (has_findings)
-        kraft_tap_frame(pinfo);
-    /* The frame may have a response that a table waits for, although it does not pass the filter. */
-    kraft_refresh_windows(pinfo->num);
-    if (has_findings)
-        kraft_show_connection(tvb, pinfo, tree);
-    return 0;
+    kraft_on_frame(pinfo->num, nanoseconds(&pinfo->abs_ts), nanoseconds(&pinfo->rel_ts));
+    if (pinfo->ptype == PT_TCP)
+        report_tcp_state(pinfo);
+    is_header_reported = FALSE;
 }
 
 /* Wireshark's dissector for the MSS option, which every SYN contains. It still shows the option. */
@@ -401,15 +389,14 @@ dissect_mss(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data)
  * option.
  */
 void
-kraft_register_postdissector(int protocol)
+kraft_register_postdissector(dissector_t postdissector, int protocol)
 {
     const guint32 maximum_segment_size = 2; /* RFC 9293, 3.2 */
     dissector_table_t options = find_dissector_table("tcp.option");
 
-    postdissector_handle = create_dissector_handle(postdissect_frame, protocol);
+    postdissector_handle = create_dissector_handle(postdissector, protocol);
     mss_handle = options ? dissector_get_uint_handle(options, maximum_segment_size) : NULL;
     if (mss_handle)
         dissector_add_uint("tcp.option", maximum_segment_size,
             create_dissector_handle(dissect_mss, dissector_handle_get_protocol_index(mss_handle)));
-    register_init_routine(on_file_open);
 }

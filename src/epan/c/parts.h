@@ -1,8 +1,8 @@
-/* The interface between the C files in this folder. The interface to Rust is in shim.h. */
+/* The interface between the C files in this folder. The interface to Rust is in ffi.h. */
 #ifndef KRAFT_PARTS_H
 #define KRAFT_PARTS_H
 
-#include "shim.h"
+#include "ffi.h"
 
 /*
  * Differences between Wireshark versions. Only use functions that exist in all versions. Otherwise, a plugin for
@@ -25,11 +25,12 @@ typedef struct kraft_frame_state {
 } kraft_frame_state;
 
 /* shim.c: dissects the messages in a segment, and shows the findings about the connection of a frame */
-void kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree);
+int kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data);
 kraft_segment kraft_segment_of(tvbuff_t *tvb, const struct tcpinfo *tcp);
 int kraft_dissect_segment(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, const struct tcpinfo *tcp);
 
 /* connections.c: finds the connection of a packet, and reports the state of Wireshark's TCP analysis */
+void kraft_read_controller_ports(void);
 gboolean kraft_is_controller_port(guint32 port);
 gboolean kraft_is_only_controller_port(guint32 port);
 gboolean kraft_source_is_b(packet_info *pinfo);
@@ -38,9 +39,10 @@ void kraft_fill_connection(kraft_pdu *pdu);
 kraft_packet kraft_packet_of(packet_info *pinfo, conversation_t *conversation);
 void kraft_enable_postdissector(void);
 void kraft_clear_connection_cache(void);
-void kraft_register_postdissector(int protocol);
+void kraft_report_frame(packet_info *pinfo);
+void kraft_register_postdissector(dissector_t postdissector, int protocol);
 
-/* ports.c: finds Kafka connections */
+/* protocol.c: registers gates */
 dissector_handle_t kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix);
 
 /* tls.c: finds out why TLS handshakes fail */

@@ -343,18 +343,6 @@ record_port_owner(const gchar *table _U_, ftenum_t selector _U_, gpointer key, g
         g_hash_table_insert(port_owners, key, owner);
 }
 
-/* Creates a gate as a part of its owner's protocol. It needs a unique name, because Decode As reports duplicates. */
-dissector_handle_t
-kraft_create_gate(dissector_t gate, dissector_handle_t owner, const char *suffix)
-{
-    int protocol = dissector_handle_get_protocol_index(owner);
-    char *name = g_strdup_printf("%s%s", dissector_handle_get_protocol_short_name(owner), suffix);
-    char *filter = g_strdup_printf("kraft.gate.%s", proto_get_protocol_filter_name(protocol));
-
-    return create_dissector_handle(gate,
-        proto_register_protocol_in_name_only(name, name, filter, protocol, FT_PROTOCOL));
-}
-
 /* Registers the gate for a port. Ports of the same owner share a gate. */
 static void
 install_gate(gpointer port, gpointer owner, gpointer gates)
@@ -382,6 +370,13 @@ register_gates(void)
     claim_broker_port();
 }
 
+static void
+read_port_preferences(void)
+{
+    kraft_read_controller_ports();
+    kraft_claim_tls_ports();
+}
+
 void
 kraft_register_dissectors(void)
 {
@@ -399,7 +394,8 @@ kraft_register_dissectors(void)
     register_gates();
     kraft_register_tls();
     kraft_register_dns();
-    kraft_register_postdissector(proto_gate);
+    kraft_register_postdissector(kraft_postdissect_frame, proto_gate);
+    register_init_routine(read_port_preferences);
     kraft_register_formats();
     register_init_routine(kraft_check_subdissectors);
 }

@@ -6,7 +6,6 @@
  * works in steps: it collects what Rust needs; Rust decodes without calling epan; Rust paints inside a guard; after
  * Rust has returned, the shim throws the exception that was caught, or requests missing bytes.
  */
-#include "shim.h"
 #include "parts.h"
 
 #include <string.h>
@@ -23,7 +22,6 @@
 /* The length of the size prefix in bytes. */
 #define SIZE_PREFIX 4
 
-int proto_kraft = -1;
 static int kraft_tap;
 
 /* Preferences. They are in C, because their type depends on the Wireshark version. */
@@ -266,8 +264,9 @@ dissect_loaded_pdu(kraft_pdu *pdu)
         tvb_ensure_bytes_exist(pdu->tvb, pdu->missing_at, pdu->missing_length);
 }
 
-void
-kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
+/* Shows the findings of a frame about its connection. */
+static void
+show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
 {
     kraft_pdu frame = { .tvb = tvb, .pinfo = pinfo, .tree = tree, .columns = pinfo->cinfo, .frame = pinfo->num };
     kraft_exception caught;
@@ -277,6 +276,24 @@ kraft_show_connection(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree)
     caught = paint_guarded(kraft_paint_connection, &frame);
     if (caught.thrown)
         except_throw(XCEPT_GROUP_WIRESHARK, caught.code, caught.message);
+}
+
+/* The postdissector. connections.c explains why there is one, and when it is enabled. */
+int
+kraft_postdissect_frame(tvbuff_t *tvb, packet_info *pinfo, proto_tree *tree, void *data _U_)
+{
+    gboolean has_findings;
+
+    if (!PINFO_FD_VISITED(pinfo))
+        kraft_report_frame(pinfo);
+    has_findings = kraft_has_findings(pinfo->num);
+    if (has_findings)
+        kraft_tap_frame(pinfo);
+    /* The frame may have a response that a table waits for, although it does not pass the filter. */
+    kraft_refresh_windows(pinfo->num);
+    if (has_findings)
+        show_connection(tvb, pinfo, tree);
+    return 0;
 }
 
 static int

@@ -1,6 +1,6 @@
 /* The interface between the C shim and Rust: one struct per PDU, and the functions that each side calls. */
-#ifndef KRAFT_SHIM_H
-#define KRAFT_SHIM_H
+#ifndef KRAFT_FFI_H
+#define KRAFT_FFI_H
 
 #include <wireshark.h>
 #include <ws_version.h>
