@@ -290,7 +290,7 @@ impl MessageSpec {
         FieldId { message: self.id, ord }
     }
 
-    /// The id of the field at `path`, see [`ord`](Message::ord).
+    /// The id of the field at `path`, see [`ord`](MessageSpec::ord).
     pub const fn id_of(&self, path: &str) -> FieldId {
         self.field_id(self.ord(path))
     }

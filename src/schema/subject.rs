@@ -63,7 +63,8 @@ impl ErrorCodeSet {
     }
 }
 
-/// Iterates over the values that can have a subject. Records are skipped, because they are only the payload.
+/// Iterates over the values that can have a subject, each as `(field, at, len, value)` like a [`TapeEvent::Leaf`].
+/// Records are skipped, because they are only the payload.
 #[inline]
 pub(crate) fn values_outside_records(
     mut events: &[TapeEvent],
