@@ -8,12 +8,13 @@ source scripts/common.sh
 readonly CAPTURE=captures/ok/trouble-duplicate-id.pcap
 readonly PROFILE=packaging/profile/KRaft
 readonly COMMAND=bin/kraftshark MANUAL=share/man/man1/kraftshark.1 # below the prefix
+readonly OLD_FILES=(bin/kraft-story share/man/man1/kraft-story.1)      # the command's name before version 0.2.0
 
 usage() {
     cat <<'END'
 Usage: ./install.sh [--test | --package | --uninstall | --help]
 
-  (no option)   build and install the plugin, its Wireshark profile and the command kraftshark, then explain an example
+  (no option)   build and install the plugin, its Wireshark profile and the command kraftshark, then diagnose an example
   --test        run all tests; nothing is installed
   --package     build a Debian package for this machine's version of Wireshark; the package is not installed
   --uninstall   remove the plugin, the profile and the command
@@ -43,12 +44,12 @@ Update it (sudo ./install.sh) or remove it (sudo ./install.sh --uninstall)."
 # tshark also runs if it cannot load the plugin, so check its list of plugins.
 check_loaded() {
     local loaded
-    loaded=$(tshark -G plugins 2>"$scratch/said" | awk -F' *\t' '$1 == "kraft.so" { print $NF }') || true
+    loaded=$(tshark -G plugins 2>"$scratch/stderr" | awk -F' *\t' '$1 == "kraft.so" { print $NF }') || true
     if [[ $loaded -ef $1 ]]; then return; fi
     [[ -z $loaded ]] || die "tshark loads another copy of the plugin, $loaded. Remove that copy, then try again."
     ((EUID == 0)) || (($(id -g) != 0)) ||
         die "Wireshark ignores personal plugins if it runs with the group of root. Run this with another group."
-    die "tshark does not load the new plugin, so it was not installed. $(grep -i kraft "$scratch/said" || echo 'tshark gives no reason.')
+    die "tshark does not load the new plugin, so it was not installed. $(grep -i kraft "$scratch/stderr" || echo 'tshark gives no reason.')
 If the message is about a version or a symbol, the installed headers ($(headers_version)) do not match $(type -P tshark). Install the matching headers, then try again."
 }
 
@@ -105,7 +106,7 @@ put_command() (
     step "Installing the command kraftshark"
     trap 'rm -f "$command.new"' EXIT
     install -D -m 755 "$built" "$command.new" || die "$command cannot be written. Check the permissions of its folder, then try again."
-    "$command.new" --version >"$scratch/said" 2>&1 || die "$(<"$scratch/said")
+    "$command.new" --version >"$scratch/stderr" 2>&1 || die "$(<"$scratch/stderr")
 The new kraftshark does not run in ${command%/*}, so it was not installed."
     mv -f "$command.new" "$command"
     say "$command"
@@ -113,7 +114,16 @@ The new kraftshark does not run in ${command%/*}, so it was not installed."
     say "$manual"
 )
 
-# Says so if typing kraftshark does not start the given file.
+# Removes the command that an earlier version has installed below a prefix, unless it belongs to a package.
+remove_old_command() {
+    local file
+    for file in "${OLD_FILES[@]/#/$1/}"; do
+        [[ -e $file && -z $(owner_of "$file") ]] || continue
+        if rm -f -- "$file"; then say "removed $file (the command is now kraftshark)"; fi
+    done
+}
+
+# Warns if typing kraftshark does not start the given file.
 warn_of_path() {
     local found folder=${1%/*}
     found=$(type -P kraftshark) || true
@@ -164,15 +174,18 @@ remove() {
         return
     fi
     say "removed $1"
-    [[ $1 != */"$COMMAND" && $1 != */"$MANUAL" ]] || return 0
+    # The folders of the command are shared with other programs.
+    [[ $folder != */bin && $folder != */man1 ]] || return 0
     [[ -n $(package_of "$folder") ]] || (cd "$top" && rmdir --parents ".${folder#"$top"}") 2>/dev/null || true
 }
 
-# The installed files of the command.
+# The installed files of the command, under its current and its old name.
 command_files() {
-    local file
-    for file in {"$(prefix Personal)","$(prefix Global)"}/{"$COMMAND","$MANUAL"}; do
-        [[ ! -e $file ]] || printf '%s\n' "$file"
+    local name file
+    for name in "$COMMAND" "$MANUAL" "${OLD_FILES[@]}"; do
+        for file in {"$(prefix Personal)","$(prefix Global)"}/"$name"; do
+            [[ ! -e $file ]] || printf '%s\n' "$file"
+        done
     done
 }
 
@@ -204,16 +217,16 @@ remove_profiles() {
 
 # --- The options -----------------------------------------------------------------------------------------------------
 
-# Shows what the story of a capture says first: what is wrong. The command and tshark must both be able to tell it.
+# Prints the report of an example capture, without its timeline. Checks that the command and tshark can both produce it.
 show_example() {
-    local command=$1 story
+    local command=$1 report
     step "Example: a broker does not start. Why?"
     say "\$ kraftshark $CAPTURE"
-    story=$("$command" "$CAPTURE") || die "kraftshark could not read $CAPTURE."
-    sed '/^Timeline/,$d' <<<"$story"
-    tshark -q -r "$CAPTURE" -z kraft,report >/dev/null 2>"$scratch/said" || die "$(<"$scratch/said")
+    report=$("$command" "$CAPTURE") || die "kraftshark could not read $CAPTURE."
+    sed '/^Timeline/,$d' <<<"$report"
+    tshark -q -r "$CAPTURE" -z kraft,report >/dev/null 2>"$scratch/stderr" || die "$(<"$scratch/stderr")
 tshark could not decode $CAPTURE."
-    say "The plugin tells this story, too: tshark -q -r $CAPTURE -z kraft,report"
+    say "The plugin prints the same report: tshark -q -r $CAPTURE -z kraft,report"
 }
 
 # What people need next, but the build does not. tcpdump may be in a folder that only root has in PATH.
@@ -223,14 +236,14 @@ name_absent() {
         PATH=$PATH:/usr/sbin:/sbin type -P "$program" >/dev/null || absent+=("$program")
     done
     ((${#absent[@]} == 0)) ||
-        say "Not installed: ${absent[*]}. You need tcpdump to record, and wireshark to see a capture in a window."
+        say "Not installed: ${absent[*]}. You need tcpdump to capture, and wireshark for the GUI."
 }
 
 show_next_steps() {
     step "Done"
     cat <<'END'
-    Record your own:     sudo tcpdump -i any -s 0 -w kraft.pcap 'port 53 or (tcp and not port 22)'
-    What is wrong?       kraftshark kraft.pcap
+    Capture your own:    sudo tcpdump -i any -s 0 -w kraft.pcap 'port 53 or (tcp and not port 22)'
+    Diagnose it:         kraftshark kraft.pcap
     For a ticket:        kraftshark --html --mask kraft.pcap > kraft.html
     In Wireshark:        Kafka > Diagnosis
     More:                README.md, man kraftshark
@@ -244,7 +257,7 @@ install_all() {
     local plugin prefix whose=Personal
     ((EUID != 0)) || whose=Global
     if ((EUID == 0)) && [[ -n ${SUDO_USER:-} ]]; then
-        say "With sudo, all is installed for all users. To install for $SUDO_USER only, run the script without sudo."
+        say "With sudo, everything is installed for all users. To install for $SUDO_USER only, run the script without sudo."
     fi
     provide "${TO_BUILD[@]}"
     check_global_copy
@@ -257,6 +270,7 @@ install_all() {
     warn_of_other_copies "$plugin"
     put_profile "$(profile_folder "$whose")"
     put_command target/release/kraftshark "$prefix"
+    remove_old_command "$prefix"
     show_example "$prefix/$COMMAND"
     show_next_steps
     warn_of_path "$prefix/$COMMAND"

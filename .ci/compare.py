@@ -8,7 +8,7 @@ compare.py check-reports FOLDER [COMMAND]   compares it with what this kraftshar
 Run it at the top of the checkout.
 
 tshark reads all captures, also cut ones, and prints all tables. In some runs, it allows so few items in the tree that it interrupts the
-plugin in the middle of a message. kraftshark prints JSON for each capture, and text for several captures as one story.
+plugin in the middle of a message. kraftshark prints JSON for each capture, and text for several captures as one report.
 """
 import gzip
 import itertools

@@ -65,7 +65,7 @@ class Installer:
         self.plugin = self.data / "plugins/4.4/epan" / self.name
         self.profile = self.data / "profiles/KRaft"
         self.user = self.home / "user"
-        self.story = self.user / self.story_path
+        self.kraftshark = self.user / self.kraftshark_path
         self.program = self.home / "Program Files" / self.tshark
         self.program.parent.mkdir()
         self.put_tshark(FAKE)
@@ -75,7 +75,7 @@ class Installer:
         self.program.chmod(0o755)
 
     def install(self, *arguments, fails=False, **environment):
-        """What the installer says."""
+        """Runs the installer, and returns its output."""
         paths = {"PATH": f"{self.program.parent}:{os.environ['PATH']}", "DATA": str(self.data), "VERSION": "4.4", **self.environment}
         result = subprocess.run([*self.command, *arguments], cwd=self.home / "wireshark-kraft", env={**os.environ, **paths, **environment},
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -96,28 +96,36 @@ class Installer:
         self.assertIn("not installed", self.install(self.uninstall))
 
     def test_installs_and_removes_the_command(self):
-        self.assertIn(f"Installed the command: {self.story}", self.install())
-        self.assertEqual(self.story.read_bytes(), (self.home / "wireshark-kraft" / self.story.name).read_bytes())
+        self.assertIn(f"Installed the command: {self.kraftshark}", self.install())
+        self.assertEqual(self.kraftshark.read_bytes(), (self.home / "wireshark-kraft" / self.kraftshark.name).read_bytes())
         self.install(self.uninstall)
         self.assertEqual([path for path in self.user.rglob("*") if path.is_file()], [])
 
+    def test_removes_the_command_with_the_old_name(self):
+        old = self.user / self.kraftshark_path.replace("kraftshark", "kraft-story")
+        for arguments in [], [self.uninstall]:
+            old.parent.mkdir(parents=True, exist_ok=True)
+            old.write_text("old")
+            self.assertIn(f"Removed {old}", self.install(*arguments))
+            self.assertFalse(old.exists())
+
     def test_installs_the_command_without_a_plugin_for_this_wireshark(self):
         self.install(fails=True, VERSION="4.2")
-        self.assertTrue(self.story.exists())
+        self.assertTrue(self.kraftshark.exists())
 
     def test_removes_the_plugin_after_an_upgrade_of_wireshark(self):
         self.install()
         self.install(self.uninstall, VERSION="4.6")
         self.assertEqual(self.files(), [])
 
-    def test_refuses_another_version(self):
+    def test_rejects_another_version(self):
         self.assertIn("This is Wireshark 4.2, but there is only a plugin for Wireshark 4.4", self.install(fails=True, VERSION="4.2"))
         self.assertEqual(self.files(), [])
 
     def test_removes_a_plugin_that_wireshark_does_not_load(self):
-        said = self.install(fails=True, BROKEN="yes")
-        self.assertIn("cannot load", said)
-        self.assertIn("Wireshark does not load the plugin", said)
+        output = self.install(fails=True, BROKEN="yes")
+        self.assertIn("cannot load", output)
+        self.assertIn("Wireshark does not load the plugin", output)
         self.assertEqual(self.files(), [])
 
     def test_keeps_a_profile_that_its_user_changed(self):
@@ -131,7 +139,7 @@ class Installer:
 class Windows(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.dll", "tshark.exe", "-Uninstall"
     command = "pwsh", "-NoProfile", "-File", "../with-registry.ps1"
-    story_path = "Programs/kraftshark/kraftshark.exe"
+    kraftshark_path = "Programs/kraftshark/kraftshark.exe"
 
     def setUp(self):
         super().setUp()
@@ -146,20 +154,25 @@ class Windows(Installer, unittest.TestCase):
     def test_says_that_there_is_no_wireshark(self):
         self.program.unlink()
         self.assertIn("Wireshark was not found", self.install(fails=True))
-        self.assertTrue(self.story.exists())
+        self.assertTrue(self.kraftshark.exists())
 
     def test_adds_the_command_to_the_path_once_and_changes_nothing_else(self):
         for before in "", r"%USERPROFILE%\bin", r"C:\a b;%TOOLS%;":
             self.path.write_text(before)
             self.install()
             self.assertNotIn("PATH", self.install())
-            self.assertEqual(self.path.read_text(), f"{before}{before and ';'}{self.story.parent}")
+            self.assertEqual(self.path.read_text(), f"{before}{before and ';'}{self.kraftshark.parent}")
             self.install(self.uninstall)
             self.assertEqual(self.path.read_text(), before)
 
+    def test_removes_the_folder_of_the_old_command_from_the_path(self):
+        self.path.write_text(f"C:\\tools;{self.user / 'Programs/kraft-story'}")
+        self.install()
+        self.assertEqual(self.path.read_text(), f"C:\\tools;{self.kraftshark.parent}")
+
     def test_installs_a_command_that_runs_alone(self):
         self.install()
-        command = ["wine", self.story, self.home / "wireshark-kraft/example.pcap"]
+        command = ["wine", self.kraftshark, self.home / "wireshark-kraft/example.pcap"]
         self.assertIn("Two brokers have node.id 1", subprocess.run(command, capture_output=True, text=True).stdout)
 
     def test_uses_the_named_wireshark(self):
@@ -180,14 +193,14 @@ class Windows(Installer, unittest.TestCase):
         self.data.mkdir(parents=True)
         self.assertIn("Installed for Wireshark 4.4", self.install(WIRESHARK_APPDATA=str(self.data)))
         command = [self.program, "-q", "-r", self.home / "wireshark-kraft/example.pcap", "-z", "kraft,report"]
-        story = subprocess.run(command, env={**os.environ, "WIRESHARK_APPDATA": str(self.data)}, capture_output=True, text=True).stdout
-        self.assertIn("Two brokers have node.id 1", story)
+        report = subprocess.run(command, env={**os.environ, "WIRESHARK_APPDATA": str(self.data)}, capture_output=True, text=True).stdout
+        self.assertIn("Two brokers have node.id 1", report)
 
 
 class MacOS(Installer, unittest.TestCase):
     name, tshark, uninstall = "kraft.so", "tshark", "--uninstall"
     command = "sh", "install.sh"
-    story_path = ".local/bin/kraftshark"
+    kraftshark_path = ".local/bin/kraftshark"
 
     def setUp(self):
         super().setUp()
@@ -198,21 +211,21 @@ class MacOS(Installer, unittest.TestCase):
         folder = self.home / "plugins/4.4"
         folder.mkdir(parents=True)
         (folder / self.name).write_text("a plugin")
-        story = self.home / "kraftshark"
-        story.write_text('#!/bin/sh\ntest -z "$OTHER_PROCESSOR"\n')
+        program = self.home / "kraftshark"
+        program.write_text('#!/bin/sh\ntest -z "$OTHER_PROCESSOR"\n')
         file = self.home / "macos.zip"
-        subprocess.run([ROOT / "packaging/pack", "macos", folder.parent, story, file], check=True)
+        subprocess.run([ROOT / "packaging/pack", "macos", folder.parent, program, file], check=True)
         return file
 
     def test_says_if_the_command_is_not_in_the_path(self):
         self.assertIn("not in PATH", self.install())
-        self.assertNotIn("not in PATH", self.install(PATH=f"{self.story.parent}:{self.program.parent}:{os.environ['PATH']}"))
+        self.assertNotIn("not in PATH", self.install(PATH=f"{self.kraftshark.parent}:{self.program.parent}:{os.environ['PATH']}"))
 
     def test_keeps_the_old_command_if_the_new_one_does_not_run(self):
         self.install()
-        self.story.write_text("old")
+        self.kraftshark.write_text("old")
         self.assertIn("does not run on this Mac", self.install(fails=True, OTHER_PROCESSOR="yes"))
-        self.assertEqual([path.read_text() for path in self.story.parent.iterdir()], ["old"])
+        self.assertEqual([path.read_text() for path in self.kraftshark.parent.iterdir()], ["old"])
 
 
 unittest.main(argv=sys.argv[:1])

@@ -20,8 +20,8 @@ PLUGIN = Path(sys.argv.pop(1) if len(sys.argv) > 1 else sys.exit(__doc__))
 NOBODY = 65534
 # As root, Wireshark ignores personal plugins.
 AS_USER = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"] if os.geteuid() == 0 else []
-TITLE = "What is wrong"
-BUTTONS = ["Next problem", "Show packets", "Mask", "Copy", "Save page"]
+TITLE = "Diagnosis"
+BUTTONS = ["Next problem", "Show packets", "Mask", "Copy", "Save HTML"]
 TWO_BROKERS = "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094."
 CAPTURES = {"duplicate": "ok/trouble-duplicate-id.pcap", "address": "ok/clients-wrong-address.pcap"}
 
@@ -76,10 +76,10 @@ class Window(unittest.TestCase):
 
     def open(self, title, *arguments):
         self.wireshark = self.start([*AS_USER, "wireshark", "-C", "KRaft", *arguments], env=self.env, cwd=self.home)
-        self.ask(title)
+        self.open_diagnosis(title)
 
-    def ask(self, title):
-        self.until("the answer", lambda: self.find(TITLE) or self.press(title, "alt+k", "w"))
+    def open_diagnosis(self, title):
+        self.until("the report", lambda: self.find(TITLE) or self.press(title, "alt+k", "d"))
 
     def copied(self, words):
         """What the button Copy gives, as soon as it has these words."""
@@ -107,13 +107,13 @@ class Window(unittest.TestCase):
             self.tool("xdotool", "mousemove", "--window", window, "300", str(int(height) - 55), "click", "1")
             self.press(TITLE, *["Tab"] * (1 + BUTTONS.index(button)), "space")
 
-    def test_the_buttons_lead_through_the_troubles_and_to_their_packets(self):
+    def test_the_buttons_lead_through_the_problems_and_to_their_packets(self):
         self.open("address.pcap", "-r", "address.pcap")
-        self.assertIn("\nNotes\n", self.copied("Trouble 1 of 1\n  localhost:9999 refuses connections from clients"))
+        self.assertIn("\nNotes\n", self.copied("Problem 1 of 1\n  localhost:9999 refuses connections from clients"))
         self.click("Next problem")
-        self.assertIn("\nTrouble\n", self.copied("Note 1 of 1\n  Brokers 1, 2 advertise the same address"))
+        self.assertIn("\nProblems\n", self.copied("Note 1 of 1\n  Brokers 1, 2 advertise the same address"))
         self.click("Next problem", "Show packets")
-        self.assertIn("Brokers 1, 2 advertise", self.copied("Trouble 1 of 1"), "a display filter hides nothing of the answer")
+        self.assertIn("Brokers 1, 2 advertise", self.copied("Problem 1 of 1"), "a display filter hides nothing of the report")
         self.press("address.pcap", "ctrl+slash", "ctrl+a", "ctrl+c")
         self.assertEqual(self.tool("xclip", "-out", "-selection", "clipboard"), "kraft.expert.advertised_address or frame.number == 17")
 
@@ -123,19 +123,19 @@ class Window(unittest.TestCase):
         self.click("Mask")
         self.assertNotIn("127.0.0.1", self.copied("host-1:19092"))
         for name in "kafka.html", "kafka-2.html":
-            self.click("Save page")
-            self.press("Save the answer", "Return")
+            self.click("Save HTML")
+            self.press("Save the report", "Return")
             page = self.until(name, lambda: (self.home / name).exists() and (self.home / name).read_text())
             self.assertIn("change one: host-1:19092 and host-1:19094", page)
             self.assertNotIn("127.0.0.1", page)
         # The name that the dialog offers is taken meanwhile.
-        self.click("Save page")
-        self.press("Save the answer", "shift")
+        self.click("Save HTML")
+        self.press("Save the report", "shift")
         taken = self.home / "kafka-3.html"
         taken.write_text("of somebody else")
         taken.chmod(0o666)
-        self.press("Save the answer", "Return")
-        self.until("the refusal", lambda: f"Not saved: {taken} exists" in self.shown())
+        self.press("Save the report", "Return")
+        self.until("the error", lambda: f"Not saved: {taken} exists" in self.shown())
         self.assertEqual(taken.read_text(), "of somebody else")
 
     def test_it_survives_a_reload_another_file_and_being_closed(self):
@@ -148,7 +148,7 @@ class Window(unittest.TestCase):
         self.assertNotIn(TWO_BROKERS, self.copied("localhost:9999 refuses connections from clients"))
         self.click("Show packets")
         self.press(TITLE, "Escape")
-        self.press("address.pcap", "ctrl+r", "alt+k", "w", "alt+k", "w")
+        self.press("address.pcap", "ctrl+r", "alt+k", "d", "alt+k", "d")
         self.copied("localhost:9999 refuses connections from clients")
         self.press("address.pcap", "ctrl+w")
         self.click("Next problem", "Show packets", "Mask", "Copy")
@@ -170,7 +170,7 @@ class Window(unittest.TestCase):
 
         self.wireshark = self.start([*AS_USER, "wireshark", "-r", "duplicate.pcap"], env=self.env, cwd=self.home)
         self.until("the filter", apply_filter)
-        self.ask("duplicate.pcap")
+        self.open_diagnosis("duplicate.pcap")
         self.copied(TWO_BROKERS)
         self.assertTrue(shows_the_request())
 
@@ -183,7 +183,7 @@ class Window(unittest.TestCase):
         os.write(pipe, capture[12_000:])
         self.copied(TWO_BROKERS)
         self.press(TITLE, "Escape")
-        self.ask("live")
+        self.open_diagnosis("live")
         self.copied(TWO_BROKERS)
 
 

@@ -27,14 +27,15 @@ install_command() {
     mv -f "$command.new" "$command"
     cat kraftshark.1 >"$manual"
     echo "Installed the command: $command"
+    remove_files "$old_command" "$old_manual"
     case :$users_path: in
     *:"${command%/*}":*) ;;
     *) echo "Its folder is not in PATH. Add this line to ~/.zprofile: export PATH=\$HOME/.local/bin:\$PATH" ;;
     esac
 }
 
-uninstall_command() {
-    for file in "$command" "$manual"; do
+remove_files() {
+    for file; do
         [ -e "$file" ] || continue
         rm "$file"
         echo "Removed $file"
@@ -93,6 +94,9 @@ uninstall_plugin() {
 
 command=$HOME/.local/bin/kraftshark
 manual=$HOME/.local/share/man/man1/kraftshark.1
+# The command's name before version 0.2.0.
+old_command=$HOME/.local/bin/kraft-story
+old_manual=$HOME/.local/share/man/man1/kraft-story.1
 # The command comes first, because it needs no Wireshark.
 case ${1:-} in
 '')
@@ -101,7 +105,7 @@ case ${1:-} in
     install_plugin
     ;;
 --uninstall)
-    uninstall_command
+    remove_files "$command" "$manual" "$old_command" "$old_manual"
     find_wireshark
     uninstall_plugin
     ;;

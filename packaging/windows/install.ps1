@@ -89,7 +89,13 @@ function Write-UserPath([string[]]$folders) {
     [Environment]::SetEnvironmentVariable('KRAFTSHARK_INSTALLER', $null, 'User')
 }
 
+function Get-CommandFolder([string]$name) {
+    [IO.Path]::GetFullPath((Join-Path $env:LOCALAPPDATA "Programs/$name"))
+}
+
 function Install-Command {
+    $commandFolder = Get-CommandFolder 'kraftshark'
+    $command = Join-Path $commandFolder 'kraftshark.exe'
     Assert-Unused $command 'kraftshark'
     Copy-Content (Join-Path $PSScriptRoot 'kraftshark.exe') $command
     Write-Host "Installed the command: $command"
@@ -100,17 +106,20 @@ function Install-Command {
     }
 }
 
-function Uninstall-Command {
-    if (Test-Path -LiteralPath $command) {
-        Assert-Unused $command 'kraftshark'
-        Remove-Item -LiteralPath $command
-        if (-not (Get-ChildItem -LiteralPath $commandFolder -Force)) { Remove-Item -LiteralPath $commandFolder }
-        Write-Host "Removed $command"
+# Removes a command, its folder, and the entry of that folder in PATH.
+function Uninstall-Command([string]$name) {
+    $folder = Get-CommandFolder $name
+    $file = Join-Path $folder "$name.exe"
+    if (Test-Path -LiteralPath $file) {
+        Assert-Unused $file $name
+        Remove-Item -LiteralPath $file
+        if (-not (Get-ChildItem -LiteralPath $folder -Force)) { Remove-Item -LiteralPath $folder }
+        Write-Host "Removed $file"
     }
     $folders = @(Read-UserPath)
-    if ($folders -contains $commandFolder) {
-        Write-UserPath @($folders | Where-Object { $_ -ne $commandFolder })
-        Write-Host "Removed $commandFolder from your PATH."
+    if ($folders -contains $folder) {
+        Write-UserPath @($folders | Where-Object { $_ -ne $folder })
+        Write-Host "Removed $folder from your PATH."
     }
 }
 
@@ -123,11 +132,11 @@ function Install-Plugin {
     Assert-Unused $plugin 'Wireshark'
     Copy-Content $ours $plugin
     # tshark also runs if it cannot load a plugin.
-    $said = Read-Tshark '-G plugins'
-    $loaded = $said | Where-Object { $_ -match '^kraft\.dll\s.*\t(.*\S)' } | ForEach-Object { $Matches[1] }
+    $output = Read-Tshark '-G plugins'
+    $loaded = $output | Where-Object { $_ -match '^kraft\.dll\s.*\t(.*\S)' } | ForEach-Object { $Matches[1] }
     if (-not $loaded) {
         Remove-Item -LiteralPath $plugin
-        Stop-Here "Wireshark does not load the plugin, so it was removed again.`n$($said -match 'kraft' -join "`n")"
+        Stop-Here "Wireshark does not load the plugin, so it was removed again.`n$($output -match 'kraft' -join "`n")"
     }
     if ($loaded -ne $plugin) { Write-Host "warning: Wireshark uses another copy of the plugin: $loaded. Remove that copy." -ForegroundColor Yellow }
     Write-Host "Installed for Wireshark ${version}: $plugin"
@@ -162,9 +171,9 @@ function Uninstall-Plugin {
 }
 
 # The command comes first, because it needs no Wireshark.
-$commandFolder = [IO.Path]::GetFullPath((Join-Path $env:LOCALAPPDATA 'Programs/kraftshark'))
-$command = Join-Path $commandFolder 'kraftshark.exe'
-if ($Uninstall) { Uninstall-Command } else { Install-Command }
+if ($Uninstall) { Uninstall-Command 'kraftshark' } else { Install-Command }
+# The command's name before version 0.2.0.
+Uninstall-Command 'kraft-story'
 
 $tshark = Find-Tshark
 $version = Read-Version

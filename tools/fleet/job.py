@@ -1,6 +1,6 @@
-"""Reads many captures with kraftshark on Spark, and writes their troubles as Parquet.
+"""Reads many captures with kraftshark on Spark, and writes their problems as Parquet.
 
-The table has a row for each trouble, and one for each file that has none or cannot be read. docs/many-captures.md explains it.
+The table has a row for each problem, and one for each file that has none or cannot be read. docs/many-captures.md explains it.
 """
 # PySpark is imported where it is used, so that --help works before it is installed.
 import argparse
@@ -18,18 +18,18 @@ from datetime import datetime
 
 COMMAND = "kraftshark"
 PASSED_ON = "--port", "--controller-port", "--session-timeout"
-REPORT_FORMAT = 1
+REPORT_FORMAT = 2
 CAPTURES_IN_A_PARQUET_FILE = 10_000
 SUMMARY_LINES = 5
 
-# The columns and their types. Those of a capture and of a trouble are keys of the report (docs/report.md).
-OF_FILE = {"file": "string not null", "host": "string not null", "error": "string", "verdict": "string",
-           "not_read": "array<struct<reason: string, text: string, remedy: string, count: long>>"}
-OF_CAPTURE = {"start": "timestamp", "end": "timestamp", "frames": "long", "messages": "long"}
-OF_TROUBLE = {"rule": "string", "severity": "string", "certainty": "string", "text": "string", "remedy": "string", "who": "array<string>",
-              "count": "long", "first_frame": "long", "last_frame": "long", "first_time": "timestamp", "last_time": "timestamp",
-              "filter": "string"}
-SCHEMA = ", ".join(f"`{name}` {kind}" for name, kind in (OF_FILE | OF_CAPTURE | OF_TROUBLE).items())
+# The columns and their types. Those of a capture and of a problem are keys of the report (docs/report.md).
+FILE_COLUMNS = {"file": "string not null", "host": "string not null", "error": "string", "verdict": "string",
+                "not_read": "array<struct<reason: string, text: string, remedy: string, count: long>>"}
+CAPTURE_COLUMNS = {"start": "timestamp", "end": "timestamp", "frames": "long", "messages": "long"}
+PROBLEM_COLUMNS = {"rule": "string", "severity": "string", "certainty": "string", "text": "string", "remedy": "string", "who": "array<string>",
+                   "count": "long", "first_frame": "long", "last_frame": "long", "first_time": "timestamp", "last_time": "timestamp",
+                   "filter": "string"}
+SCHEMA = ", ".join(f"`{name}` {kind}" for name, kind in (FILE_COLUMNS | CAPTURE_COLUMNS | PROBLEM_COLUMNS).items())
 
 
 class BadFile(Exception):
@@ -51,8 +51,8 @@ def rows_of(file, command, timeout):
         report = report_of(file, command, timeout)
     except BadFile as error:
         return [row | {"error": str(error)}]
-    row |= {"verdict": report["verdict"], "not_read": report["not_read"]} | cells(report["capture"], OF_CAPTURE)
-    return [row | cells(trouble, OF_TROUBLE) for trouble in report["troubles"]] or [row]
+    row |= {"verdict": report["verdict"], "not_read": report["not_read"]} | cells(report["capture"], CAPTURE_COLUMNS)
+    return [row | cells(problem, PROBLEM_COLUMNS) for problem in report["problems"]] or [row]
 
 
 def cells(entry, columns):
@@ -181,7 +181,7 @@ def table_of(spark, files, arguments):
 
 
 def summarize(table):
-    """Prints how many files have each verdict, the most common troubles, and the first errors."""
+    """Prints how many files have each verdict, the most common problems, and the first errors."""
     def files_by(column):
         counts = table.selectExpr("file", f"{column} AS name").dropna().distinct().groupBy("name").count().collect()
         return sorted(counts, key=lambda row: (-row["count"], row["name"]))
@@ -189,7 +189,7 @@ def summarize(table):
     verdicts = files_by("coalesce(verdict, 'error')")
     print(f"Files: {sum(count for _, count in verdicts)} ({', '.join(f'{name}: {count}' for name, count in verdicts)})")
     if rules := files_by("rule")[:SUMMARY_LINES]:
-        print("Most common troubles, by files:", *(f"{count:7}  {name}" for name, count in rules), sep="\n")
+        print("Most common problems, by files:", *(f"{count:7}  {name}" for name, count in rules), sep="\n")
     if errors := table.where("error IS NOT NULL").orderBy("file").select("file", "error").take(SUMMARY_LINES):
         print("First errors:", *(printable(f"  {error}" if file in error else f"  {file}: {error}") for file, error in errors), sep="\n")
 
@@ -200,7 +200,7 @@ def printable(text):
 
 
 def main():
-    """Runs the job. Bad files and troubles are results: the exit status is 0 with them, too."""
+    """Runs the job. Bad files and problems are results: the exit status is 0 with them, too."""
     arguments = parse_arguments()
     files = files_of(arguments.captures)
     if not files:

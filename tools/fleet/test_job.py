@@ -1,4 +1,4 @@
-"""Tests the Spark job as users start it, also with two worker processes: test_job.py KRAFT_STORY"""
+"""Tests the Spark job as users start it, also with two worker processes: test_job.py KRAFTSHARK"""
 import gzip
 import json
 import os
@@ -117,7 +117,7 @@ class WithSpark(InFolder):
         tasks = self.tasks_by_executor()
         self.assertEqual((len(tasks), tasks.total()), (2, len(good) + len(bad)), tasks)
         rows = self.read_back("table")
-        self.assertEqual({row["verdict"] for row in rows}, {"trouble", "healthy", "incomplete", None})
+        self.assertEqual({row["verdict"] for row in rows}, {"problems", "ok", "incomplete", None})
         for file, capture in good.items():
             name = os.fsencode(file).decode(errors="backslashreplace")
             self.assert_rows_tell([row for row in rows if row["file"] == name], report_of(capture))
@@ -160,11 +160,11 @@ class WithSpark(InFolder):
             return [datetime.fromisoformat(entry[name]) if kind == "timestamp" and entry[name] else entry[name]
                     for name, kind in columns.items()]
 
-        troubles = report["troubles"] or [dict.fromkeys(job.OF_TROUBLE)]
-        self.assertCountEqual([pick(row, job.OF_TROUBLE) for row in rows], [pick(trouble, job.OF_TROUBLE) for trouble in troubles])
+        problems = report["problems"] or [dict.fromkeys(job.PROBLEM_COLUMNS)]
+        self.assertCountEqual([pick(row, job.PROBLEM_COLUMNS) for row in rows], [pick(problem, job.PROBLEM_COLUMNS) for problem in problems])
         for row in rows:
             self.assertEqual((row["error"], row["verdict"], row["not_read"]), (None, report["verdict"], report["not_read"]))
-            self.assertEqual(pick(row, job.OF_CAPTURE), pick(report["capture"], job.OF_CAPTURE))
+            self.assertEqual(pick(row, job.CAPTURE_COLUMNS), pick(report["capture"], job.CAPTURE_COLUMNS))
 
 
 unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
