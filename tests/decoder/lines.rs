@@ -260,8 +260,8 @@ mod quorum {
             )
         };
         assert_eq!(response(true, -1), ", granted");
-        assert_eq!(response(false, 1), ", refused, leader 1 in epoch 7");
-        assert_eq!(response(false, -1), ", refused, no leader in epoch 7");
+        assert_eq!(response(false, 1), ", rejected, leader 1 in epoch 7");
+        assert_eq!(response(false, -1), ", rejected, no leader in epoch 7");
     }
 
     #[test]

@@ -24,7 +24,7 @@ type Row = BTreeMap<&'static str, String>;
 
 /// The rows of a table for which `passes` chooses the messages, by their frames.
 fn rows(talk: &Talk, name: &str, passes: impl Fn(u32) -> bool) -> Vec<Row> {
-    rows_of_section(talk, name, if name == "story" { 4 } else { 0 }, passes)
+    rows_of_section(talk, name, if name == "report" { 4 } else { 0 }, passes)
 }
 
 /// The report of all messages, without tables.
@@ -44,7 +44,7 @@ pub fn troubles(talk: &Talk) -> Vec<String> {
 
 /// What happened.
 pub fn story(talk: &Talk) -> Vec<String> {
-    cells(&rows(talk, "story", |_| true), &["Timeline"])
+    cells(&rows(talk, "report", |_| true), &["Description"])
 }
 
 /// A listener that has counted the messages that `passes` chooses.
@@ -118,7 +118,7 @@ fn two_processes_with_one_id_have_a_row_each() {
     let rows = rows(&talk, "brokers", |_| true);
     assert_eq!(
         cells(&rows, &["Broker", "State", "Attempts"]),
-        ["1 | fenced | 1", "1 | refused | 2"]
+        ["1 | fenced | 1", "1 | rejected | 2"]
     );
 }
 
@@ -131,7 +131,7 @@ fn a_refusal_takes_the_place_of_the_warning_that_foretold_it() {
             talk.ask(line, 4, &registration(1).with_log_dirs(vec![uuid::Uuid::nil()]));
             talk.answer(line, &refused(error));
         }
-        let all = cells(&rows(&talk, "story", |_| true), &["Count", "Timeline"]);
+        let all = cells(&rows(&talk, "report", |_| true), &["Count", "Description"]);
         all.into_iter()
             .filter(|sentence| sentence.contains("is reserved"))
             .collect::<Vec<_>>()
@@ -288,7 +288,7 @@ fn a_filter_does_not_change_the_state_of_a_broker() {
     for passes in [|_| true, |frame| frame == 1, |frame| frame == 2] {
         assert_eq!(
             cells(&rows(&talk, "brokers", passes), &["Broker", "State"]),
-            ["1 | refused"]
+            ["1 | rejected"]
         );
     }
 }
@@ -348,12 +348,12 @@ fn the_attempts_of_a_process_are_told_once_with_their_number() {
         talk.answer(line, &answer);
     }
     let told = cells(
-        &rows(&talk, "story", |_| true),
-        &["Frame", "Count", "Last frame", "Timeline"],
+        &rows(&talk, "report", |_| true),
+        &["Frame", "Count", "Last frame", "Description"],
     );
     // Not the findings.
     let is_change = |line: &&String| {
-        ["requested", "was refused", "was accepted"]
+        ["requested", "was rejected", "was accepted"]
             .iter()
             .any(|word| line.contains(word))
     };
@@ -470,7 +470,7 @@ fn topics_and_clients_have_what_was_written_and_read() {
         ["orders | shop | 4 | worker-2 | 2 | 0 | kraft.topic.name == \"orders\""]
     );
     let speeds = cells(&topics, &["Produced/s", "Consumed/s", "End-to-end latency"]);
-    assert_eq!(speeds, ["2.0 records, 0.1 kB |  | 2.250 s, at most 2.250 s"]);
+    assert_eq!(speeds, ["2.0 records, 0.1 kB |  | mean 2.250 s, max 2.250 s"]);
     let clients = rows(&talk, "clients", |_| true);
     let expected = ["shop | ::1 | 2 | 0", "worker-2 | ::2 | 1 | 1"];
     assert_eq!(cells(&clients, &["Client", "Address", "Requests", "Errors"]), expected);

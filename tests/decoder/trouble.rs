@@ -331,7 +331,7 @@ const REBUILT: &[(&str, &str, usize, &str)] = &[
         4,
         "did not process the heartbeat in time",
     ),
-    ("timed-out-on-the-controller.pcap", "refused", 0, ""),
+    ("timed-out-on-the-controller.pcap", "registration_rejected", 0, ""),
     ("timed-out-on-the-controller.pcap", "heartbeat_rejected", 0, ""),
     ("timed-out-on-the-controller.pcap", "still_fenced", 0, ""),
     (

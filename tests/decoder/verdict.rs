@@ -140,7 +140,7 @@ fn the_newest_troubles_are_kept_and_the_report_says_that_others_are_missing() {
     let limit = report
         .not_read
         .iter()
-        .find(|it| it.text.text.contains("more troubles"))
+        .find(|it| it.text.text.contains("more problems"))
         .expect("it is said");
     assert_eq!((limit.reason, limit.count), (NotReadReason::Limit, 10));
 }

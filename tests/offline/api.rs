@@ -22,7 +22,8 @@ fn the_library_has_these_public_names() {
     names.sort_unstable();
     assert_eq!(
         names.join(" "),
-        "Capture Cell Cells Certainty Entry Event Exhibit GroupLag Interval Lane LaneState Message Messages News NotRead Phase Prose Reader \
-         Reading Reason Report Severity Span Step Style Timeline Timestamp Value Verdict messages report report_from"
+        "CaptureSummary Cell Cells Certainty Entry Event EvidenceItem GroupLag IncrementalReader Interval Lane LaneSegment \
+         LaneState Message Messages NotRead NotReadReason ProblemUpdate ReadStep Reader RedactableText Report Severity \
+         Style TimeDelta Timeline Timestamp Value Verdict messages report report_from"
     );
 }

@@ -45,11 +45,11 @@ fn troubles_that_show_without_secrets_are_likely_and_name_the_server() {
     for (name, says) in [
         (
             "wrong-password",
-            "boot.kafka.lab.test:9096 likely rejects the SASL login",
+            "boot.kafka.lab.test:9096 likely rejects the SASL authentication",
         ),
         (
             "wrong-password-1.2",
-            "kafka.lab.test:9098 likely rejects the SASL login",
+            "kafka.lab.test:9098 likely rejects the SASL authentication",
         ),
         ("no-sasl", "kafka.lab.test:9096 likely requires SASL"),
         ("broker-hangs", "boot.kafka.lab.test:9092 likely hangs"),

@@ -30,15 +30,15 @@ fn page_with(name: &str) -> String {
 fn the_page_has_the_verdict_the_pictures_and_the_tables() {
     let page = page(&kraft::report("captures/cases/report-poison-pill.pcap").expect("it is bundled"));
     let parts = [
-        "<h1>1 trouble found",
+        "<h1>1 problem found",
         "Group pill is stuck at offset 3",
         "Fetch v18 response: 67 records of pill",
-        "<h2>Timeline",
+        "<h2>State over time",
         "<title>rebalancing",
-        "Records a second",
-        "Errors a second",
-        "Response time",
-        "Lag of groups",
+        "Records/s",
+        "Errors/s",
+        "Request latency",
+        "Consumer lag",
         "<polyline",
         "<h2>Latency breakdown",
         "<h2>Groups",

@@ -20,7 +20,7 @@ fn only_a_whole_report_of_this_format_is_read_back() {
             .expect_err("it is no report")
             .to_string()
     };
-    assert!(error(&json.replace("\"format\": 1", "\"format\": 2")).contains("has format 2"));
+    assert!(error(&json.replace("\"format\": 2", "\"format\": 1")).contains("has format 1"));
     assert!(error(&json.replace("\"verdict\"", "\"answer\"")).contains("verdict"));
     assert!(error(&json[..json.len() / 2]).contains("EOF"));
     assert!(Report::from_json(json.replacen('{', "{\"new_key\": 1,", 1).as_bytes()).is_ok());
@@ -40,7 +40,7 @@ fn the_parts_of_a_report_compare_with_plain_values() {
         "{trouble}"
     );
     assert!(
-        broker["state"] == "refused" && broker["attempts"] == 5 && broker["attempts"] != 4,
+        broker["state"] == "rejected" && broker["attempts"] == 5 && broker["attempts"] != 4,
         "{broker:?}"
     );
     assert_eq!(broker.get("no_such_column"), None);
@@ -56,7 +56,7 @@ fn two_brokers_with_one_id_have_a_row_each() {
     });
     assert_eq!(
         rows.collect::<Vec<_>>(),
-        ["127.0.0.1:19092 gone 1", "127.0.0.1:19094 refused 5"]
+        ["127.0.0.1:19092 gone 1", "127.0.0.1:19094 rejected 5"]
     );
 }
 
@@ -114,7 +114,7 @@ fn all_clients_of_a_host_are_named_if_their_connections_fail() {
         .iter()
         .map(|row| serde_json::json!(row))
         .collect();
-    let in_trouble = rows.iter().filter(|row| !row["why"].is_null());
+    let in_trouble = rows.iter().filter(|row| !row["problem"].is_null());
     assert!(
         in_trouble.map(|row| &row["client"]).eq(["orders-app", "rdk-plain"]),
         "{rows:?}"

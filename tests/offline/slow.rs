@@ -82,7 +82,7 @@ fn what_holds_nobody_up_is_a_note() {
 fn a_large_share_alone_is_no_finding() {
     let far = report("busy-far");
     let batching = report("busy-batching");
-    assert!(number(&far.tables["time"][0], "network_percent") > 60.0);
+    assert!(number(&far.tables["latency"][0], "network_percent") > 60.0);
     assert_eq!([far.verdict, batching.verdict], [Verdict::Ok; 2]);
     assert!(batching.notes.is_empty(), "{batching}");
 }
@@ -94,9 +94,9 @@ fn the_shares_add_up_also_in_a_capture_that_begins_in_the_middle() {
         for part in [&whole[..], &whole[whole.len() / 3..]] {
             let report = report_from(&pcap(part)[..]).expect("it is a capture");
             let lasts = part[part.len() - 1].0 - part[0].0;
-            for row in report.tables["time"]
+            for row in report.tables["latency"]
                 .iter()
-                .filter(|row| row["job"] == "writes" || row["job"] == "reads")
+                .filter(|row| row["role"] == "producer" || row["role"] == "consumer")
             {
                 let shares: f64 = row
                     .iter()
@@ -116,22 +116,22 @@ fn the_shares_add_up_also_in_a_capture_that_begins_in_the_middle() {
 fn the_service_is_that_of_the_request_log_and_the_calls_take_what_the_client_measures() {
     // The leader has logged a mean totalTimeMs of 136.7, and the client has a request-latency-avg of 664.9.
     let report = report("slow-follower-at-leader");
-    let row = &report.tables["time"][0];
-    let queue = number(row, "queue");
-    let service = number(row, "service");
+    let row = &report.tables["latency"][0];
+    let queue = number(row, "queue_time");
+    let service = number(row, "service_time");
     assert!(
         (service - 0.1367).abs() < 0.005 && (queue + service - 0.6649).abs() < 0.01,
         "{row:?}"
     );
-    let produce = report.tables["calls"]
+    let produce = report.tables["latency_by_api"]
         .iter()
         .find(|row| row["api"] == "Produce")
         .expect("it writes");
     assert!(
-        number(produce, "median") < number(produce, "99th_percentile"),
+        number(produce, "p50") < number(produce, "p99"),
         "{produce:?}"
     );
-    assert_eq!(report.tables["slowest_requests"][0]["time"], produce["maximum"]);
+    assert_eq!(report.tables["slowest_requests"][0]["latency"], produce["max"]);
 }
 
 #[test]
@@ -142,9 +142,9 @@ fn a_copy_of_each_packet_is_no_loss() {
         .collect();
     let report = report_from(&pcap(&twice)[..]).expect("it is a capture");
     assert!(
-        report.tables["time"].iter().all(|row| row["retransmit_percent"] == 0),
+        report.tables["latency"].iter().all(|row| row["retransmit_percent"] == 0),
         "{:?}",
-        report.tables["time"]
+        report.tables["latency"]
     );
 }
 

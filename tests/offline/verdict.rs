@@ -226,7 +226,7 @@ const REPORTED: [(&str, &str, &str); 22] = [
     (
         "unknown-magic-byte",
         "consumer_restart_loop",
-        "which legacy-import has written, lacks the Schema Registry prefix",
+        "which legacy-import produced, lacks the Schema Registry prefix",
     ),
     (
         "extra-consumer",

@@ -22,9 +22,9 @@ const PAGE: &str = include_str!("../../docs/report.md");
 
 /// The lists of entries, each with its section in the story's window.
 const LISTS: [(&str, &str); 3] = [
-    ("troubles", "Trouble"),
-    ("earlier", "Resolved"),
-    ("notes", "What else may matter"),
+    ("problems", "1. Problems"),
+    ("resolved", "2. Resolved"),
+    ("notes", "4. Notes"),
 ];
 
 #[test]
@@ -34,7 +34,7 @@ fn the_report_has_the_keys_that_its_page_lists() {
         assert_eq!(keys(report), listed("Keys"));
         assert_eq!(
             (&report["format"], &report["version"]),
-            (&json!(1), &json!(env!("CARGO_PKG_VERSION")))
+            (&json!(2), &json!(env!("CARGO_PKG_VERSION")))
         );
         assert_eq!(keys(&report["capture"]), listed("capture"));
         entries(report).for_each(|entry| assert_eq!(keys(entry), listed("Entries")));
@@ -69,11 +69,11 @@ fn the_report_has_the_keys_that_its_page_lists() {
 fn the_verdict_follows_from_the_lists() {
     let verdicts = in_parallel(&all_captures(), |capture| {
         let report = report(capture);
-        let expected = match ["troubles", "not_read"].map(|part| list(&report[part]).is_empty()) {
-            [false, _] => "trouble",
+        let expected = match ["problems", "not_read"].map(|part| list(&report[part]).is_empty()) {
+            [false, _] => "problems",
             [true, false] => "incomplete",
             [true, true] if report["capture"]["messages"] == 0 => "no_kafka",
-            [true, true] => "healthy",
+            [true, true] => "ok",
         };
         assert_eq!(report["verdict"], expected);
         for it in list(&report["not_read"]) {
@@ -84,7 +84,7 @@ fn the_verdict_follows_from_the_lists() {
         }
         expected
     });
-    assert!(["trouble", "healthy"].iter().all(|verdict| verdicts.contains(verdict)));
+    assert!(["problems", "ok"].iter().all(|verdict| verdicts.contains(verdict)));
     assert_eq!(
         report(Path::new("captures/cases/http-on-9093.pcap"))["verdict"],
         "no_kafka"
@@ -197,16 +197,16 @@ fn the_window_of_the_story_says_what_the_report_says() {
         }
         let events = list(&report["events"]).iter().map(|event| text(&event["text"]));
         assert!(
-            section(&story, "Timeline").map(|row| row[4].clone()).eq(events),
+            section(&story, "5. Timeline").map(|row| row[4].clone()).eq(events),
             "{}",
             name(capture)
         );
         assert_eq!(
-            section(&story, "What could not be read").count(),
+            section(&story, "3. Not read").count(),
             list(&report["not_read"]).len()
         );
-        let is_healthy = section(&story, "Trouble").any(|row| row[4].starts_with("No problems detected"));
-        assert_eq!(is_healthy, report["verdict"] == "healthy", "{}", name(capture));
+        let is_healthy = section(&story, "1. Problems").any(|row| row[4].starts_with("No problems detected"));
+        assert_eq!(is_healthy, report["verdict"] == "ok", "{}", name(capture));
     });
 }
 
@@ -228,7 +228,7 @@ fn a_filter_chooses_what_the_report_is_about() {
         "udp",
     ]
     .map(|filter| parsed(&["-r", &file, "-z", &format!("kraft,json,{filter}")])["verdict"].clone());
-    assert_eq!(verdicts, ["trouble", "healthy", "no_kafka"]);
+    assert_eq!(verdicts, ["problems", "ok", "no_kafka"]);
 }
 
 #[test]

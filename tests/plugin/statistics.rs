@@ -117,7 +117,7 @@ fn a_filter_does_not_hide_that_a_request_was_answered() {
         assert_eq!([row(&all, path), row(&asked, path)], [Some(0); 2], "{path}");
     }
     let requests = "Brokers/Broker 1/BrokerRegistration";
-    let refused = "Brokers/Broker 1/BrokerRegistration/Refused";
+    let refused = "Brokers/Broker 1/BrokerRegistration/Rejected";
     assert_eq!(
         [&all, &asked, &answered].map(|rows| row(rows, requests)),
         [Some(6), Some(6), Some(0)]
@@ -499,7 +499,7 @@ impl Counts {
                 let end = if error.starts_with("REQUEST_TIMED_OUT") {
                     "Timed out"
                 } else {
-                    "Refused"
+                    "Rejected"
                 };
                 self.raise(&["Brokers", broker, api, end, error], 2);
             }

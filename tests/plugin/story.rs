@@ -13,7 +13,7 @@ use crate::support::tshark::tshark;
 const FILTERED: [&str; 2] = ["trouble-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
 
 /// tshark prints the last one first.
-const TABLES: [&str; 4] = ["events", "story", "brokers", "quorum"];
+const TABLES: [&str; 4] = ["events", "report", "brokers", "quorum"];
 
 /// These runs are not shared with other tests, so only some captures have one.
 #[test]

@@ -50,7 +50,7 @@ fn only_a_healthy_story_begins_with_no_trouble_found() {
         };
         assert!(report.to_string().starts_with(beginning), "{report}");
         assert_eq!(
-            report.to_string().contains("\nTrouble\n"),
+            report.to_string().contains("\nProblems\n"),
             report.verdict == Verdict::Problems,
             "{report}"
         );
@@ -62,7 +62,7 @@ fn in_a_pipe_each_entry_is_told_once_and_in_one_line() {
     in_parallel(&all_captures(), |capture| {
         let report = read_back(capture);
         let text = report.to_string();
-        let history = text.split_once("\nWhat happened").map_or("", |(_, history)| history);
+        let history = text.split_once("\nTimeline").map_or("", |(_, history)| history);
         for entry in [&report.problems, &report.resolved, &report.notes]
             .into_iter()
             .flatten()
@@ -107,7 +107,7 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
                 .all(|line| line.chars().count() <= 80 || is_unbreakable(line)),
             "{text}"
         );
-        let has_more = ["\nTrouble that is over\n", "\nNotes\n", "\nWhat happened"]
+        let has_more = ["\nResolved\n", "\nNotes\n", "\nTimeline"]
             .iter()
             .any(|it| text.contains(it));
         assert!(text.lines().count() <= 22 || !has_more, "{text}");
@@ -115,10 +115,10 @@ fn on_a_screen_only_troubles_need_more_room_than_there_is() {
         let pipe = report.to_string();
         assert_eq!(words(&text_of(&report, Style { height: None, ..SCREEN })), words(&pipe));
         assert_eq!(
-            text.contains("\nLeft out: "),
-            pipe.contains("\nLeft out: ") || words(&text) != words(&pipe)
+            text.contains("\nNot shown: "),
+            pipe.contains("\nNot shown: ") || words(&text) != words(&pipe)
         );
-        text.contains("\nWhat happened last\n")
+        text.contains("\nTimeline (latest events)\n")
     });
     assert!(cut.into_iter().filter(|is_cut| *is_cut).count() > 20);
 }
@@ -135,13 +135,13 @@ fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
     );
     let foot = |entries, events| {
         format!(
-            "\nLeft out: {entries}. See --json, or tshark -z kraft,json\n\
+            "\nNot shown: {entries}. See --json, or tshark -z kraft,json\n\
              Not shown: {events}. See --table events, or tshark -z kraft,events\n"
         )
     };
-    assert!(pipe.ends_with(&foot("4950 troubles", "2950 events")), "{pipe}");
+    assert!(pipe.ends_with(&foot("4950 problems", "2950 events")), "{pipe}");
     assert!(
-        screen.ends_with(&foot("4990 troubles, 2 notes", "3000 events")),
+        screen.ends_with(&foot("4990 problems, 2 notes", "3000 events")),
         "{screen}"
     );
     assert_eq!(table_of(&report, "events").lines().count(), 3001);
@@ -336,7 +336,7 @@ fn a_table_says_what_was_not_read() {
 #[test]
 fn an_unknown_table_is_an_error_that_names_the_others() {
     let error = read_back(Path::new(OLD_BROKER)).write_table("nodes", Style::PLAIN, &mut io::sink());
-    let expected = "There is no table nodes, only brokers, quorum, clients, groups, topics, time, events";
+    let expected = "There is no table nodes, only brokers, quorum, clients, groups, topics, latency, events";
     assert_eq!(error.expect_err("there is none").to_string(), expected);
 }
 

@@ -191,7 +191,7 @@ impl Valgrind {
             .output();
         let listed = String::from_utf8_lossy(&listed.expect("it comes with valgrind").stdout).into_owned();
         // The next process must not be judged by these numbers.
-        fs::remove_file(self.file()).expect("valgrind has written its counts");
+        fs::remove_file(self.file()).expect("valgrind produced its counts");
         move |function| {
             // `1,234 (5.67%)  file.c:function [library]`
             let name = format!(":{function}");

@@ -89,7 +89,7 @@ fn build_release() -> PathBuf {
 /// All statistics of the plugin, as arguments of tshark. It prints the last one first, so the story and the events come last.
 pub fn statistics() -> Vec<String> {
     let tables = (0..REPORT_TAP).map(|number| Tap::new(number).names().0);
-    let names = ["events", "story", "tree", "srt"].into_iter().chain(tables);
+    let names = ["events", "report", "tree", "srt"].into_iter().chain(tables);
     names
         .flat_map(|name| ["-z".to_owned(), format!("kraft,{name}")])
         .collect()

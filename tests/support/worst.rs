@@ -23,7 +23,7 @@ const fn worst(what: &'static str, make: fn(&mut Talk)) -> Worst {
 pub const SIZE: usize = 1_000_000;
 
 /// A window takes its rows after the last frame.
-pub const FULL_LAST_FRAME: Worst = worst("9,600 troubles, then 2,000 messages in the last frame", |talk| {
+pub const FULL_LAST_FRAME: Worst = worst("9,600 problems, then 2,000 messages in the last frame", |talk| {
     for first in (0..9600).step_by(16) {
         let denied = |i: u32| [&[0, 29][..], &text(format!("{i:x}").as_bytes()), &[0, 1, 0, 0, 0, 0, 0]].concat();
         let topics: Vec<u8> = (first..first + 16).flat_map(denied).collect();

@@ -32,7 +32,7 @@ const CHANGES: &[Pair] = &[
         unsaid: |talk| upgrades(talk, 41),
         at: "Results[0].ErrorCode",
         by: None,
-        says: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. Error: \
+        says: "Client admin cannot change feature metadata.version: Broker 2 only supports versions 1-19. The error is \
                INVALID_UPDATE_VERSION (95). Upgrade or unregister the nodes that lack it",
     },
     Pair {
@@ -41,7 +41,7 @@ const CHANGES: &[Pair] = &[
         unsaid: |talk| unregisters(talk, 0),
         at: "ErrorCode",
         by: None,
-        says: "Client admin cannot unregister a broker: no broker with this id is registered. Error: \
+        says: "Client admin cannot unregister a broker: no broker with this id is registered. The error is \
                BROKER_ID_NOT_REGISTERED (102). Check the id (kafka-cluster.sh list-endpoints)",
     },
     Pair {
@@ -65,7 +65,7 @@ const CHANGES: &[Pair] = &[
         unsaid: |talk| forwards(talk, 29),
         at: "ResponseData..Topics[0].ErrorCode",
         by: None,
-        says: "User alice cannot create topic orders: Replication factor: 3 larger than available brokers: 1. Error: \
+        says: "User alice cannot create topic orders: Replication factor: 3 larger than available brokers: 1. The error is \
                INVALID_REPLICATION_FACTOR (38). Use from 1 to the number of running brokers",
     },
     Pair {

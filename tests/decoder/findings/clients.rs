@@ -111,8 +111,8 @@ const TOPICS: &[Pair] = &[
         unsaid: |talk| produces(talk, 19, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop cannot produce to partition orders-0: the broker is not its leader. Error: \
-               NOT_LEADER_OR_FOLLOWER (6), and it may pass. Does each address lead to its broker?",
+        says: "Client shop cannot produce to partition orders-0: the broker is not its leader. The error is \
+               NOT_LEADER_OR_FOLLOWER (retriable). Does each address lead to its broker?",
     },
     Pair {
         rule: "advertised_name",
@@ -215,7 +215,7 @@ const RECORDS: &[Pair] = &[
         unsaid: |talk| produces(talk, 5, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: Some(3),
-        says: "shop cannot produce to topic orders: it has too few in-sync replicas. Start the brokers that are down. If none is, min.insync.replicas may be above the replication factor. \
+        says: "shop cannot produce to topic orders: it has too few in-sync replicas (ISR). Start the brokers that are down. If none is, min.insync.replicas may be above the replication factor. \
                A lower one risks losing records",
     },
     Pair {
@@ -224,7 +224,7 @@ const RECORDS: &[Pair] = &[
         unsaid: |talk| produces(talk, 46, None),
         at: "Responses[0].PartitionResponses[0].ErrorCode",
         by: None,
-        says: "Client shop cannot produce to partition orders-0: earlier batches of this producer are missing. Error: \
+        says: "Client shop cannot produce to partition orders-0: earlier batches of this producer are missing. The error is \
                OUT_OF_ORDER_SEQUENCE_NUMBER (45). Did it drop some after a timeout? See its log",
     },
 ];

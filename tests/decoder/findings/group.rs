@@ -128,7 +128,7 @@ const JOINING: &[Pair] = &[
         unsaid: |talk| have_one_instance(talk, 0),
         at: "ErrorCode",
         by: Some(3),
-        says: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each its own, or the broker refuses one \
+        says: "pod-1 and pod-2 have the same group.instance.id in group billing: instance-1. Give each its own, or the broker rejects one \
                of them",
     },
     Pair {

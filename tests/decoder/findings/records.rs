@@ -84,7 +84,7 @@ const BATCHES: &[Pair] = &[
         rule: "batch_length",
         said: |talk| fetches(talk, "orders", [plain(), changed(8, &48i32.to_be_bytes())].concat()),
         unsaid: |talk| fetches(talk, "orders", plain()),
-        at: "Place { at: 146, len: 4 }",
+        at: "ByteRange { at: 146, len: 4 }",
         by: None,
         says: "a length of 48 bytes is not possible",
     },

@@ -88,7 +88,7 @@ const LOG_DIRS: &[Pair] = &[
         at: "LogDirs[1]",
         by: Some(1),
         says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
-               refused with INVALID_REGISTRATION (119)",
+               rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "foreign_log_dir",
@@ -97,7 +97,7 @@ const LOG_DIRS: &[Pair] = &[
         at: "LogDirs[1]",
         by: Some(1),
         says: "Log directory AAAAAA0eAAAAAAAAAAAAAQ belongs to broker 1. Was it copied with its meta.properties? Likely \
-               refused with INVALID_REGISTRATION (119)",
+               rejected with INVALID_REGISTRATION (119)",
     },
     Pair {
         rule: "many_log_dirs",
@@ -182,7 +182,7 @@ const FEATURES: &[Pair] = &[
         unsaid: |talk| offers_where(talk, ("kraft.version", 0, 1), ("kraft.version", 1)),
         at: "Features[1]",
         by: Some(2),
-        says: "The broker supports kraft.version 0-1, but the finalized level is 2. Upgrade this broker: likely refused \
+        says: "The broker supports kraft.version 0-1, but the finalized level is 2. Upgrade this broker: likely rejected \
                with UNSUPPORTED_VERSION (35)",
     },
     Pair {
@@ -200,7 +200,7 @@ const FEATURES: &[Pair] = &[
         unsaid: |talk| offers_where(talk, ("kraft.version", 0, 1), ("group.version", 0)),
         at: "Features",
         by: Some(2),
-        says: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely refused \
+        says: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
                with UNSUPPORTED_VERSION (35)",
     },
     Pair {
@@ -239,7 +239,7 @@ const FEATURES: &[Pair] = &[
         unsaid: |talk| asks_knowing(talk, &finalized(&[("group.version", 0)]), 3, &registration(1)),
         at: "Features",
         by: Some(2),
-        says: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely refused \
+        says: "The broker does not support group.version, but level 1 is finalized. Upgrade this broker: likely rejected \
                with UNSUPPORTED_VERSION (35)",
     },
 ];

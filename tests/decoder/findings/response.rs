@@ -92,7 +92,7 @@ const PLAIN: &[Pair] = &[
         says: "Controller [::]:9093 failed while processing the registration. See its log for the exception",
     },
     Pair {
-        rule: "refused",
+        rule: "registration_rejected",
         said: |talk| gets(talk, &registration(1), &refused(44)),
         unsaid: |talk| gets(talk, &registration(1), &refused(41)),
         at: "ErrorCode",
@@ -181,7 +181,7 @@ const DUPLICATE: &[Pair] = &[
         unsaid: |talk| second_process(talk, Some(7), None, 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still refused \
+        says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
                then, look for a second broker with this node.id",
     },
     Pair {
@@ -190,7 +190,7 @@ const DUPLICATE: &[Pair] = &[
         unsaid: |talk| second_process(talk, None, None, 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still refused \
+        says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
                then, look for a second broker with this node.id",
     },
     Pair {
@@ -217,7 +217,7 @@ const DUPLICATE: &[Pair] = &[
         unsaid: |talk| second_process(talk, Some(7), Some(6), 0),
         at: "ErrorCode",
         by: Some(1),
-        says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still refused \
+        says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s). If it is still rejected \
                then, look for a second broker with this node.id",
     },
     Pair {
