@@ -1,10 +1,13 @@
-//! All tests outside `src`, in one program: it is linked once, and tests share the PDUs of each capture.
+//! All tests outside `src`, in one program: it is linked once, and the tests share the PDUs of each capture.
 //!
-//! - `decoder` and `offline` need neither Wireshark nor clang: `cargo test --no-default-features`
-//! - `plugin` runs the plugin in a real tshark.
+//! Only `plugin` and parts of `cost` need Wireshark and clang. `cargo test --no-default-features` runs the rest.
 
+mod cost;
 mod decoder;
 mod offline;
 #[cfg(feature = "plugin")]
 mod plugin;
+mod report;
+mod rules;
+mod source;
 mod support;

@@ -1,32 +1,22 @@
-//! Tests of the decoder. They need neither Wireshark nor clang.
+//! Tests of the decoder: bytes in, fields and summaries out.
 
 mod broker_logs;
 mod captures;
-mod cost;
-mod echoes;
-mod error_codes;
-mod facts;
+mod definitions;
+mod echoed_secrets;
 mod filter_names;
-pub mod findings;
+mod heuristic;
 mod hostile;
 mod hostile_batches;
 mod invariants;
 mod kafka_classes;
-mod layers;
-mod lines;
 mod log_dump;
-mod nested;
-mod openings;
+pub mod nested;
 mod pairing;
-mod progress;
 mod properties;
-mod quorum;
 pub mod secret_places;
 pub mod secrets;
 mod sidecars;
 mod snapshot;
 mod specification;
-mod tables;
-mod trouble;
-mod verdict;
-mod whoever_looks;
+mod summaries;

@@ -2,9 +2,9 @@
 
 use kraft::{Entry, LaneState, Report, report_from};
 
-use super::memory::{request, response};
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::corpus::{all_captures, cases, in_parallel};
+use crate::support::produce_v3::{request, response};
 
 fn report(name: &str) -> Report {
     kraft::report(format!("captures/{name}.pcap")).expect("it is bundled")

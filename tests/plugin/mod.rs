@@ -1,14 +1,13 @@
 //! Tests of the plugin in a real tshark.
 
-mod bounds;
 mod connect;
-mod cost;
 mod cut_packets;
 mod damaged_batches;
+mod detection;
+mod docs;
 mod encrypted;
 mod failing_items;
 mod floods;
-mod found;
 mod golden;
 mod hosts;
 mod kafka_port;
@@ -18,13 +17,12 @@ mod messages;
 mod midstream;
 mod odd_names;
 mod packaging;
-mod pages;
 mod payloads;
 mod report;
 mod scripts;
 mod secrets;
 mod statistics;
-mod story;
+mod tables;
 mod text;
 mod topics;
 mod traffic;

@@ -201,10 +201,7 @@ fn the_window_of_the_story_says_what_the_report_says() {
             "{}",
             name(capture)
         );
-        assert_eq!(
-            section(&story, "3. Not read").count(),
-            list(&report["not_read"]).len()
-        );
+        assert_eq!(section(&story, "3. Not read").count(), list(&report["not_read"]).len());
         let is_healthy = section(&story, "1. Problems").any(|row| row[4].starts_with("No problems detected"));
         assert_eq!(is_healthy, report["verdict"] == "ok", "{}", name(capture));
     });

@@ -30,6 +30,7 @@ pub mod pdml;
 #[cfg(feature = "plugin")]
 pub mod printed;
 pub mod produce;
+pub mod produce_v3;
 pub mod protocols;
 pub mod random;
 pub mod rows;

@@ -1,7 +1,7 @@
 //! Tests the README and the pages in `docs`: the output of every command, every generated table, links and pictures. Also tests
 //! the Wireshark profile.
 //!
-//! `UPDATE_EXPECT=1 cargo test pages` updates outputs and tables. Review the changes before you commit them.
+//! `UPDATE_EXPECT=1 cargo test docs` updates outputs and tables. Review the changes before you commit them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -17,7 +17,7 @@ use kraft::internals::schema::model::FilterSpec;
 use kraft::internals::schema::{self, FilterType, MessageSpec, Versions, header};
 
 use super::report::read_back;
-use crate::decoder::findings::pairs;
+use crate::rules::pairs;
 use crate::support::conversation::{Conversation, conversation};
 use crate::support::corpus::{self, captures, name};
 use crate::support::told::{of_connections, told};
@@ -26,7 +26,7 @@ use crate::support::tshark::tshark;
 /// What the dissector calls itself in the tree.
 const OURS: &str = "Apache Kafka (KRaft)";
 /// Stands before a table that is written here, and behind it.
-const MADE: &str = "<!-- made by tests/plugin/pages.rs: ";
+const MADE: &str = "<!-- made by tests/plugin/docs.rs: ";
 const END: &str = "<!-- end -->";
 /// Bytes that a picture may have.
 const PICTURE: u64 = 150_000;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use kraft::{NotReadReason, Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::floods::sized;
+use crate::support::produce_v3::{request, response};
 use crate::support::stopwatch::timed;
 use crate::support::worst::{ALL, Talk};
 
@@ -45,24 +45,6 @@ fn of_rounds(rounds: u32, round: impl FnMut(&mut CaptureWriter, u32)) -> (Report
         round,
         bytes: io::Cursor::default(),
     })
-}
-
-/// Produce v3 for partition 0 of topic t, without records.
-pub(super) fn request(id: u32) -> Vec<u8> {
-    let body = b"\0\x03app\xff\xff\xff\xff\0\0\x0b\xb8\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0\0\0\0\0";
-    sized([&[0, 0, 0, 3], &id.to_be_bytes()[..], body].concat())
-}
-
-pub(super) fn response(id: u32, error: u8) -> Vec<u8> {
-    sized(
-        [
-            &id.to_be_bytes()[..],
-            b"\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0\0",
-            &[error],
-            &[0; 20],
-        ]
-        .concat(),
-    )
 }
 
 #[test]

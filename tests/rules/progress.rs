@@ -12,7 +12,7 @@ use kafka_protocol::messages::*;
 use kraft::internals::net::recognize::Side;
 use uuid::Uuid;
 
-use super::tables::{first_cell, report};
+use crate::report::tables::{first_cell, report};
 use crate::support::batches::{batch, control, record, written};
 use crate::support::consumer::{Consumer, orders};
 use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_2, Talk};

@@ -13,9 +13,9 @@ use kraft::internals::report::rows::Cell;
 use kraft::internals::report::taps::{REPORT_TAP, Tap, Taps};
 use kraft::internals::state::changes::Change;
 
-use super::findings::group::reads;
-use super::findings::messages::{accepted, alive, heartbeat, incarnation, refused, registration};
-use super::findings::quorum::{fetch, fetched as fetched_log, vote, voted};
+use crate::rules::group::reads;
+use crate::rules::messages::{accepted, alive, heartbeat, incarnation, refused, registration};
+use crate::rules::quorum::{fetch, fetched as fetched_log, vote, voted};
 use crate::support::batches::{METADATA, batch, fetched, record, register};
 use crate::support::talk::{HOST_1, HOST_2, Talk};
 

@@ -10,7 +10,7 @@ use super::messages::{
 };
 use super::pair::Pair;
 use super::quorum::{fetch, fetched, knows_leader, read_in_turn};
-use super::request::elsewhere;
+use super::registration_request::elsewhere;
 use super::scenes::{NEWEST, asking, beats, gets, joins, learns};
 use crate::support::batches::{batch, record, register_at, unfence};
 use crate::support::talk::{Address, CONTROLLER, CONTROLLER_2, HOST_1, Line, Talk};

@@ -5,17 +5,21 @@ mod administration;
 mod clients;
 mod cluster;
 mod connections;
+mod controller_logs;
 mod controllers;
 mod edit;
+mod error_codes;
 pub mod group;
 mod heartbeat;
 pub mod messages;
 pub mod pair;
+mod partial_decoding;
+mod progress;
 pub mod quorum;
+mod quorum_errors;
 mod records;
-mod refusals;
-mod request;
-mod response;
+mod registration_request;
+mod registration_response;
 mod scenes;
 mod tls;
 mod wire;
@@ -415,13 +419,13 @@ fn a_stale_heartbeat_is_recognized_by_its_epoch() {
 
 pub fn pairs() -> impl Iterator<Item = &'static Pair> {
     [
-        request::PAIRS,
-        response::PAIRS,
+        registration_request::PAIRS,
+        registration_response::PAIRS,
         heartbeat::PAIRS,
         wire::PAIRS,
         records::PAIRS,
         quorum::PAIRS,
-        refusals::PAIRS,
+        quorum_errors::PAIRS,
         cluster::PAIRS,
         clients::PAIRS,
         administration::PAIRS,

@@ -127,10 +127,7 @@ fn the_service_is_that_of_the_request_log_and_the_calls_take_what_the_client_mea
         .iter()
         .find(|row| row["api"] == "Produce")
         .expect("it writes");
-    assert!(
-        number(produce, "p50") < number(produce, "p99"),
-        "{produce:?}"
-    );
+    assert!(number(produce, "p50") < number(produce, "p99"), "{produce:?}");
     assert_eq!(report.tables["slowest_requests"][0]["latency"], produce["max"]);
 }
 
@@ -142,7 +139,9 @@ fn a_copy_of_each_packet_is_no_loss() {
         .collect();
     let report = report_from(&pcap(&twice)[..]).expect("it is a capture");
     assert!(
-        report.tables["latency"].iter().all(|row| row["retransmit_percent"] == 0),
+        report.tables["latency"]
+            .iter()
+            .all(|row| row["retransmit_percent"] == 0),
         "{:?}",
         report.tables["latency"]
     );

@@ -7,8 +7,8 @@ use kraft::internals::net::recognize::Side;
 use kraft::internals::net::tcp::seen;
 use kraft::internals::report::{NotReadReason, Report, Verdict};
 
-use super::findings::messages::{accepted, registration};
 use super::tables::report;
+use crate::rules::messages::{accepted, registration};
 use crate::support::talk::{HOST_1, HOST_2, Line, Talk};
 
 const MOVED: i16 = 6;

@@ -19,7 +19,7 @@ use kafka_protocol::messages::{
 
 use super::connections::greets;
 use super::pair::Pair;
-use crate::decoder::tables::{story, troubles};
+use crate::report::tables::{story, troubles};
 use crate::support::batches::fetched;
 use crate::support::talk::{HOST_1, Line, Talk};
 

@@ -12,8 +12,8 @@ use kraft::internals::schema::errors::client_reaction;
 use kraft::internals::schema::values::ValueNames;
 use kraft::internals::schema::{self, Api, FieldSpec, FieldType, header};
 
-use super::tables::{report, troubles};
-use super::verdict::writes;
+use crate::report::tables::{report, troubles};
+use crate::report::verdict::writes;
 use crate::support::consumer::orders;
 use crate::support::encoder::encoded;
 use crate::support::talk::{HOST_1, Line, Talk};

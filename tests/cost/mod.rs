@@ -1,0 +1,8 @@
+//! Tests of what the analysis costs, in instructions and bytes. No test measures time.
+
+mod decoder;
+#[cfg(feature = "plugin")]
+mod hostile_plugin;
+mod memory;
+#[cfg(feature = "plugin")]
+mod plugin;

@@ -1,0 +1,4 @@
+//! Tests of the source code itself: its layers, its public API and its style.
+
+mod api;
+mod layers;
