@@ -86,7 +86,7 @@ in_root() {
 lent_environment() {
     local name
     printf '%s\n' HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/lib/rust-1.85/bin \
-        CARGO_HOME="$HOME_THERE/cargo" KRAFT_CAPTURES=few
+        CARGO_HOME="$HOME_THERE/cargo" KRAFT_SWEEP=few
     # The timestamp of the package. The copy of the checkout has no git history, so it cannot find out itself.
     git -c safe.directory="$PWD" log -1 --format=SOURCE_DATE_EPOCH=%ct 2>/dev/null || true
     while read -r name; do

@@ -84,7 +84,7 @@ fn troubles_that_open_and_end_all_the_time_have_a_limit() {
 
 #[test]
 fn the_decoder_needs_no_more_instructions() {
-    let Some(valgrind) = Valgrind::find() else { return };
+    let valgrind = Valgrind::require();
     let tests = env::current_exe().expect("the test program has a path");
     let program = tests.with_file_name("../examples/kraft-work");
     let folder = Folder::new();

@@ -1,95 +1,110 @@
-//! Tests what a capture may cost, whatever is in it: up to 1 MB, the plugin takes 2 s and 64 MB at most, with all its tables open, in
-//! one pass and in two.
+//! Tests the bounds on hostile captures in a real tshark, with all tables open, in one pass and in two.
 //!
-//! The captures are those of `support/worst.rs`. A release build is measured. Time is CPU time, since valgrind would take minutes.
-//! The first capture comes close to both bounds: it takes 60 MB, and up to 1.7 s on a slow machine that is busy. So a change that makes
-//! each trouble larger or slower fails there first.
-
-use std::time::{Duration, Instant};
+//! The captures are those of `support/worst.rs`. The first one needs 60 of the 64 MB, so a change that makes each
+//! problem larger fails there first.
 
 use serde_json::json;
 
-use crate::support::tshark::{Cost, Tshark, release, statistics};
-use crate::support::worst::{ALL, FULL_LAST_FRAME, SIZE, TREES, Talk, Worst};
+use crate::support::corpus::sample;
+use crate::support::instructions::{INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, instructions_in, require_valgrind};
+use crate::support::tshark::{Tshark, statistics, tshark};
+use crate::support::worst::{ALL, FULL_LAST_FRAME, SIZE, TREES, Talk};
 
-/// What the plugin may take for a capture of [`SIZE`], in addition to what tshark takes without it.
-const TIME: Duration = Duration::from_secs(2);
-/// The same for memory, in KiB.
-const MEMORY: u64 = 64 << 10;
+/// The memory that the plugin may add to that of tshark for a capture of [`SIZE`], in KiB.
+const MAX_MEMORY: u64 = 64 << 10;
+/// The instructions that one pass of tshark may need for a capture of [`SIZE`], with its start and all tables.
+const MAX_INSTRUCTIONS: u64 = 2 * MAX_INSTRUCTIONS_PER_BYTE * SIZE as u64;
+/// The instructions that each line of a printed protocol tree may add.
+const MAX_INSTRUCTIONS_PER_LINE: u64 = 100_000;
 
 #[test]
-fn no_capture_costs_more_than_its_size_allows() {
-    let bare = Tshark::with_plugin("bare", &[]);
-    let too_much: Vec<String> = ALL.iter().flat_map(|worst| measured(worst, &bare, release())).collect();
-    assert!(too_much.is_empty(), "too much:\n{}", too_much.concat());
+fn no_hostile_capture_exceeds_the_memory_bound() {
+    let without_plugin = Tshark::with_plugin("bare", &[]);
+    for worst in sample(ALL.iter().collect(), 0) {
+        let capture = Talk::capture(worst.make);
+        assert!(capture.len() <= SIZE, "{}: {} bytes", worst.what, capture.len());
+        let file = tshark().write("hostile-memory.pcap", &capture);
+
+        // Without any statistic, tshark would not dissect at all.
+        let baseline = without_plugin.peak_memory(&["-n", "-q", "-z", "io,stat,0", "-r", &file]);
+        for passes in ["-n", "-2n"] {
+            let peak = with_all_tables(passes, &file, |arguments| tshark().peak_memory(arguments));
+            let added = peak.saturating_sub(baseline);
+            assert!(added <= MAX_MEMORY, "{} ({passes}): {} MB", worst.what, added >> 10);
+        }
+    }
 }
 
 #[test]
-fn a_window_draws_its_rows_once_however_many_messages_the_last_frame_has() {
-    let tshark = release();
-    let file = release().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make));
-    let began = Instant::now();
-    let [_, story] = tshark.sharkd([
+fn no_printed_tree_exceeds_the_memory_bound() {
+    for worst in TREES {
+        let file = tshark().write("hostile-tree-memory.pcap", &Talk::capture(worst.make));
+        let baseline = tshark().peak_memory(&["-n", "-r", &file, "-c", "1"]);
+        let added = tshark()
+            .peak_memory(&["-n", "-V", "-r", &file])
+            .saturating_sub(baseline);
+        assert!(added < MAX_MEMORY, "{}: {} MB", worst.what, added >> 10);
+    }
+}
+
+/// The bound fails if the rows are drawn after each message of the last frame, instead of once after the frame.
+#[test]
+fn a_table_in_the_gui_draws_its_rows_once() {
+    require_valgrind();
+    let file = tshark().write("last-frame.pcap", &Talk::capture(FULL_LAST_FRAME.make));
+    let requests = [
         ("load", json!({"file": file})),
         ("tap", json!({"tap0": "nstat:kraft,report"})),
-    ]);
-    assert_eq!(story["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(9600));
-    assert!(began.elapsed() < 10 * TIME, "{:?}", began.elapsed());
+    ];
+    let ([_, report], stderr) = tshark().sharkd_under(&INSTRUCTION_COUNTER, requests);
+
+    assert_eq!(report["taps"][0]["tables"][0]["i"].as_array().map(Vec::len), Some(9600));
+    let instructions = instructions_in(&stderr);
+    assert!(instructions < MAX_INSTRUCTIONS, "{instructions} instructions");
 }
 
-/// What a line of a printed tree may take, in addition. Most lines take a tenth of that.
-const LINE: Duration = Duration::from_micros(25);
-
 #[test]
-fn a_printed_tree_costs_no_more_than_its_lines() {
-    let tshark = release();
-    for Worst { what, make } in TREES {
-        let file = tshark.write("tree.pcap", &Talk::capture(*make));
-        let (_, least) = tshark.cost(&["-n", "-r", &file, "-c", "1"]);
-        let (tree, Cost { time, memory }) = tshark.cost(&["-n", "-V", "-r", &file]);
-        let lines = tree.lines().count() as u32;
-        println!("{what}: {lines} lines take {time:?} and {} MB", memory >> 10);
-        assert!(time < TIME + LINE * lines, "{what}: {lines} lines take {time:?}");
+#[ignore = "tshark needs minutes for these under valgrind; .ci/run all runs it"]
+fn no_hostile_capture_exceeds_the_instruction_bound() {
+    require_valgrind();
+    for worst in ALL {
+        let file = tshark().write("hostile-instructions.pcap", &Talk::capture(worst.make));
+        let (_, stderr) = with_all_tables("-2n", &file, |arguments| {
+            tshark().output_under(&INSTRUCTION_COUNTER, arguments)
+        });
+        let instructions = instructions_in(&stderr);
+        println!("{instructions:12} instructions: {}", worst.what);
         assert!(
-            memory < least.memory + MEMORY,
-            "{what}: {} MB, and {} MB for nothing",
-            memory >> 10,
-            least.memory >> 10
+            instructions < 2 * MAX_INSTRUCTIONS,
+            "{}: {instructions} instructions",
+            worst.what
         );
     }
 }
 
-/// Lets tshark read a capture without the plugin, and with it in one pass and in two. Returns what took too much.
-fn measured(worst: &Worst, bare: &Tshark, tshark: &Tshark) -> Vec<String> {
-    let capture = Talk::capture(worst.make);
-    assert!(capture.len() <= SIZE, "{}: {} bytes", worst.what, capture.len());
-    let name = "worst.pcap";
-    // Without any statistics, tshark would not dissect at all.
-    let (_, least) = bare.cost(&["-n", "-q", "-z", "io,stat,0", "-r", &bare.write(name, &capture)]);
-    let file = tshark.write(name, &capture);
-    let tables = statistics();
-    let tables = || tables.iter().map(String::as_str);
-    let passes = [vec!["-n", "-q", "-r", &file], vec!["-n", "-q", "-2", "-r", &file]];
-    let costs = passes.map(|arguments| {
-        tshark
-            .cost(&arguments.into_iter().chain(tables()).collect::<Vec<_>>())
-            .1
-    });
-    let of = |cost: &Cost| {
-        (
-            cost.time.saturating_sub(least.time),
-            cost.memory.saturating_sub(least.memory),
-        )
-    };
-    let says = |(time, memory): (Duration, u64)| format!("{:.2} s, {} MB; ", time.as_secs_f64(), memory >> 10);
-    let all: String = costs.iter().map(|cost| says(of(cost))).collect();
-    println!("{all}{} bytes: {}", capture.len(), worst.what);
-    let is_too_much = costs
-        .iter()
-        .map(of)
-        .any(|(time, memory)| time > TIME || memory > MEMORY);
-    is_too_much
-        .then(|| format!("{all}{}\n", worst.what))
-        .into_iter()
-        .collect()
+#[test]
+#[ignore = "tshark needs minutes for these under valgrind; .ci/run all runs it"]
+fn no_printed_tree_exceeds_the_instruction_bound() {
+    require_valgrind();
+    for worst in TREES {
+        let file = tshark().write("hostile-tree-instructions.pcap", &Talk::capture(worst.make));
+        let (tree, stderr) = tshark().output_under(&INSTRUCTION_COUNTER, &["-n", "-V", "-r", &file]);
+        let lines = tree.lines().count() as u64;
+        let instructions = instructions_in(&stderr);
+        println!("{instructions:12} instructions for {lines} lines: {}", worst.what);
+        let bound = MAX_INSTRUCTIONS + MAX_INSTRUCTIONS_PER_LINE * lines;
+        assert!(
+            instructions < bound,
+            "{}: {instructions} instructions for {lines} lines",
+            worst.what
+        );
+    }
+}
+
+/// Calls `run` with the arguments for which tshark reads `file` and prints all statistics of the plugin.
+fn with_all_tables<T>(passes: &str, file: &str, run: impl FnOnce(&[&str]) -> T) -> T {
+    let statistics = statistics();
+    let mut arguments = vec![passes, "-q", "-r", file];
+    arguments.extend(statistics.iter().map(String::as_str));
+    run(&arguments)
 }

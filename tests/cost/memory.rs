@@ -1,4 +1,4 @@
-//! Tests that the memory for a capture does not grow with its length, and that no small one takes much.
+//! Tests that the memory for a capture does not grow with its length.
 
 use std::io::{self, Read};
 use std::time::Duration;
@@ -7,8 +7,6 @@ use kraft::{NotReadReason, Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
 use crate::support::produce_v3::{request, response};
-use crate::support::stopwatch::timed;
-use crate::support::worst::{ALL, Talk};
 
 /// A capture that is made while it is read, round by round.
 struct Endless<F> {
@@ -143,19 +141,4 @@ fn large_messages_that_never_end_make_room_and_the_report_says_so() {
         (40, NotReadReason::Limit)
     );
     assert!(megabytes < 128, "{megabytes} MB for 360 MB of messages");
-}
-
-/// The bounds are those of the plugin. This build is hardly optimized, and what gets out of hand takes far longer.
-#[test]
-fn no_capture_costs_more_than_its_size_allows() {
-    for worst in ALL {
-        let capture = Talk::capture(worst.make);
-        let ((report, megabytes), took) = timed(|| measured(&capture[..]));
-        assert!(
-            report.capture.frames > 0 && megabytes < 64,
-            "{}: {megabytes} MB",
-            worst.what
-        );
-        assert!(took < Duration::from_secs(20), "{}: {:?}", worst.what, took);
-    }
 }

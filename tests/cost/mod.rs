@@ -1,6 +1,7 @@
 //! Tests of what the analysis costs, in instructions and bytes. No test measures time.
 
 mod decoder;
+mod hostile;
 #[cfg(feature = "plugin")]
 mod hostile_plugin;
 mod memory;

@@ -1,9 +1,9 @@
-//! Tests the number of instructions that a release build of the plugin needs in a real tshark.
+//! Tests the number of instructions that the plugin needs in a real tshark.
 
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::instructions::{Valgrind, compare};
 use crate::support::load;
-use crate::support::tshark::{minor_version, release};
+use crate::support::tshark::{minor_version, tshark};
 
 /// What is counted: a name, the functions whose instructions count, with everything that epan does for them, and how many times
 /// they do their work.
@@ -34,14 +34,14 @@ const PDUS: u64 = 2 * PAIRS;
 
 #[test]
 fn the_plugin_needs_no_more_instructions() {
-    let Some(valgrind) = Valgrind::find() else { return };
-    let capture = release().write("cost.pcap", &capture());
+    let valgrind = Valgrind::require();
+    let capture = tshark().write("cost.pcap", &capture());
     let toggles = ENTRIES.map(|function| format!("--toggle-collect={function}"));
     let words = [&valgrind.callgrind()[..], &toggles].concat();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let mut counts = Vec::new();
     for (arguments, works) in RUNS {
-        release().output_under(&words, &[&["-n", "-r", &capture], arguments].concat());
+        tshark().output_under(&words, &[&["-n", "-r", &capture], arguments].concat());
         let of_function = valgrind.functions();
         let of = |functions: &[&str]| functions.iter().map(|function| of_function(function)).sum::<u64>();
         counts.extend(
@@ -51,7 +51,7 @@ fn the_plugin_needs_no_more_instructions() {
         );
     }
     compare(
-        &format!("wireshark-{}", minor_version(&release().run(&["--version"]))),
+        &format!("wireshark-{}", minor_version(&tshark().run(&["--version"]))),
         &counts,
     );
 }

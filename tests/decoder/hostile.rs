@@ -3,7 +3,6 @@
 //! affected.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use kraft::internals::analysis::{Analysis, Pass, Pdu};
 use kraft::internals::bytes::tape::{MAX_EVENT_LIMIT, Tape, TapeEvent};
@@ -12,14 +11,11 @@ use kraft::internals::schema::{self, Direction, MessageSpec};
 
 use crate::support::alone::pdu;
 use crate::support::conversation::{Dissected, pdus_of};
-use crate::support::corpus::captures;
+use crate::support::corpus::{captures, sample};
 use crate::support::damage::damaged;
-use crate::support::floods::{
-    BEFORE_DIRECTORIES_V4, BEFORE_FEATURES_V4, BEFORE_LISTENERS_V4, FLOODS, Flood, SIZE, bytes_of, sized, write_flood,
-};
+use crate::support::floods::{FLOODS, SIZE, sized, write_flood};
 use crate::support::fuzz::{self, connection, opening, sound};
 use crate::support::random::Random;
-use crate::support::stopwatch::timed;
 
 /// Connections of damaged PDUs.
 const ROUNDS: usize = 3_000;
@@ -96,24 +92,18 @@ fn damaged_files_break_nothing() {
 
 /// Events of one element and of all that is open around it.
 const OVER_LIMIT: usize = 32;
-/// The CPU time that one of them may take in a build without optimisation.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 #[test]
-fn large_messages_are_fast_and_their_events_are_limited() {
+fn the_events_of_a_large_message_are_limited() {
     let mut bytes = Vec::new();
-    for Flood {
-        what,
-        answers,
-        beginning,
-        pattern,
-    } in FLOODS
-    {
-        write_flood(beginning, pattern, SIZE, &mut bytes);
-        let (events, took) = timed(|| dissected(*answers, &bytes));
-        println!("{what}: {events} events, {took:?}");
-        assert!(events <= MAX_EVENT_LIMIT + OVER_LIMIT, "{what}: {events} events");
-        assert!(took < PATIENCE, "{what}: {took:?}");
+    for flood in sample(FLOODS.iter().collect(), 1) {
+        write_flood(flood.beginning, flood.pattern, SIZE, &mut bytes);
+        let events = dissected(flood.answers, &bytes);
+        assert!(
+            events <= MAX_EVENT_LIMIT + OVER_LIMIT,
+            "{}: {events} events",
+            flood.what
+        );
     }
 }
 
@@ -211,41 +201,6 @@ fn all_kinds() -> impl Iterator<Item = KindOfMessage> {
         let requests = of(api.request).map(|version| (api.request.key, version, false));
         requests.chain(of(api.response).map(|version| (api.request.key, version, true)))
     })
-}
-
-/// Names and ids of which no two are the same, so that rules that look for doubles have the most to do.
-#[test]
-fn many_different_elements_do_not_take_long() {
-    let floods: [(&str, &str, Element); 3] = [
-        ("listeners", BEFORE_LISTENERS_V4, |i| {
-            [&[5][..], &name(i), &[1, 0, 0, 0, 0, 0]].concat()
-        }),
-        ("features", BEFORE_FEATURES_V4, |i| {
-            [&[5][..], &name(i), &[0, 1, 0, 0, 0]].concat()
-        }),
-        ("directories", BEFORE_DIRECTORIES_V4, |i| {
-            [&[0; 13][..], &[1], &i.to_be_bytes()].concat()
-        }),
-    ];
-    for (what, beginning, element) in floods {
-        // The count, which is the last of the beginning, becomes that of all numbers of 16 bits.
-        let mut bytes = bytes_of(beginning);
-        bytes.truncate(bytes.len() - 4);
-        bytes.extend([0x81, 0x80, 0x04]);
-        (0..=u16::MAX).for_each(|i| bytes.extend(element(i)));
-        let bytes = sized(bytes);
-        let (events, took) = timed(|| dissected(None, &bytes));
-        println!("{what}: {events} events, {took:?}");
-        assert!(events > 1 << 16 && took < PATIENCE, "{what}: {events} events, {took:?}");
-    }
-}
-
-/// The bytes of an element that has this number.
-type Element = fn(u16) -> Vec<u8>;
-
-/// Four letters that are those of this number alone.
-fn name(i: u16) -> [u8; 4] {
-    [12, 8, 4, 0].map(|shift| b'a' + (i >> shift & 15) as u8)
 }
 
 /// Dissects a message on its own, twice: a request, or an answer to a request of this key and version. Gives the number of its

@@ -10,7 +10,7 @@ use std::{env, fs, thread};
 use kraft::{Report, report_from};
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End};
-use crate::support::corpus::{all_captures, in_parallel, some_of};
+use crate::support::corpus::{all_captures, in_parallel, sample};
 use crate::support::floods::sized;
 use crate::support::one_name;
 
@@ -51,7 +51,7 @@ fn the_page_has_the_verdict_the_pictures_and_the_tables() {
 
 #[test]
 fn a_report_that_was_read_back_gives_the_same_page_and_that_links_to_nothing_else() {
-    in_parallel(&some_of(all_captures(), 0), |path| {
+    in_parallel(&sample(all_captures(), 0), |path| {
         let report = kraft::report(path).expect("it is bundled");
         let mut json = Vec::new();
         report.write_json(&mut json).expect("a vector takes all");

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use kraft::internals::schema::{FIELDS, FieldType};
 
-use crate::support::corpus::{captures, in_parallel, name, some_of};
+use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::printed::printed;
 use crate::support::tshark::tshark;
@@ -27,7 +27,7 @@ fn truncated_packets_are_not_called_malformed() {
         .into_iter()
         .filter(is_one)
         .partition(|path| name(path) != CUT_IN_ALL_WAYS);
-    let captures = [all_ways, some_of(most, 2)].concat();
+    let captures = [all_ways, sample(most, 2)].concat();
     let compared = in_parallel(&captures, |capture| {
         let whole = Whole::of(capture);
         let number = captures.iter().position(|one| one == capture).unwrap_or(0);

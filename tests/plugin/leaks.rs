@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::conversation::{Dissected, pdus_of};
 use crate::support::corpus::{captures, name};
-use crate::support::instructions::has_valgrind;
+use crate::support::instructions::require_valgrind;
 use crate::support::tshark::{statistics, tshark};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{MetadataResponse, TopicName};
@@ -37,9 +37,7 @@ const EVERY: usize = 3;
 
 #[test]
 fn nothing_is_lost_whichever_item_fails() {
-    if !has_valgrind() {
-        return;
-    }
+    require_valgrind();
     let exchanges = exchanges();
     let file = tshark().write("leaks.pcap", &swept(&exchanges));
     let limit = format!("gui.max_tree_items:{LIMIT}");
@@ -276,9 +274,7 @@ fn sized(body: &[u8]) -> Vec<u8> {
 /// and however often it does, no more is left than what is registered once.
 #[test]
 fn a_closed_capture_leaves_nothing_behind() {
-    if !has_valgrind() {
-        return;
-    }
+    require_valgrind();
     let capture = captures()
         .into_iter()
         .find(|path| name(path) == "v4-kafka-3.9.pcap")

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::report::read;
-use crate::support::corpus::{all_captures, captures, in_parallel, name, some_of};
+use crate::support::corpus::{all_captures, captures, in_parallel, name, sample};
 use crate::support::printed::{printed, table, totals, with_totals};
 use crate::support::tshark::tshark;
 
@@ -18,7 +18,7 @@ const TABLES: [&str; 4] = ["events", "report", "brokers", "quorum"];
 /// These runs are not shared with other tests, so only some captures have one.
 #[test]
 fn two_passes_without_protocol_trees_print_the_same_totals_as_one() {
-    in_parallel(&some_of(all_captures(), 1), |capture| {
+    in_parallel(&sample(all_captures(), 1), |capture| {
         let one = totals(capture);
         assert_eq!(
             with_totals(capture, &["-2", "-q"]),

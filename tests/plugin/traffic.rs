@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::capture_writer::{CaptureWriter, Connection, End, on_other_ports};
-use crate::support::corpus::{captures, in_parallel, name, some_of};
+use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::protocols::PROTOCOLS;
 use crate::support::random::Random;
 use crate::support::tshark::{Tshark, tshark};
@@ -411,7 +411,7 @@ fn negative_response_times_are_not_counted() {
 
 #[test]
 fn the_second_pass_shows_what_the_first_did() {
-    in_parallel(&some_of(captures(), 4), |path| {
+    in_parallel(&sample(captures(), 4), |path| {
         let capture = fs::read(path).expect("a capture");
         // By the port, and by the heuristic.
         for port in [CONTROLLER, 19_093] {

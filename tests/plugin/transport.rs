@@ -10,7 +10,7 @@ use kraft::internals::rules::network::protocol::FOREIGN;
 
 use crate::support::capture_writer::{CaptureWriter, End, on_other_ports};
 use crate::support::conversation::conversation;
-use crate::support::corpus::{captures, in_parallel, name, some_of};
+use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::frames::{frames, pcap};
 use crate::support::told::of_connections;
 use crate::support::tshark::tshark;
@@ -61,7 +61,7 @@ fn findings_about_connections_are_the_same_in_wireshark() {
         .into_iter()
         .filter(|path| !name(path).contains("malformed"))
         .collect();
-    let in_all_forms = some_of(captures.clone(), 3);
+    let in_all_forms = sample(captures.clone(), 3);
     let rules = in_parallel(&captures, |path| {
         let analysis = conversation(path).analysis;
         let told = of_connections(&analysis);

@@ -18,7 +18,7 @@ use kraft::internals::schema::values::ValueNames;
 use kraft::internals::schema::{self, Direction, FieldSpec, FieldStyle, FieldType, FilterType};
 
 use crate::support::conversation::{BEGINS_WRONG, Conversation, Dissected, conversation};
-use crate::support::corpus::{captures, in_parallel, name, some_of};
+use crate::support::corpus::{captures, in_parallel, name, sample};
 use crate::support::pdml::{self, Item, Pdus};
 use crate::support::printed::printed;
 use crate::support::tshark::{texts, tshark};
@@ -99,7 +99,7 @@ fn the_protocol_tree_agrees_with_the_tape() {
 #[test]
 fn one_pass_shows_the_same_trees_as_two() {
     let has_state = |path: &PathBuf| WITH_STATE.iter().any(|part| name(path).contains(part));
-    let captures = some_of(captures().into_iter().filter(has_state).collect(), 2);
+    let captures = sample(captures().into_iter().filter(has_state).collect(), 2);
     in_parallel(&captures, |capture| {
         let mut two = in_two_passes(capture).into_owned();
         let mut one = shown(capture, options(capture));

@@ -69,16 +69,16 @@ impl<T> PerCapture<T> {
     }
 }
 
-/// Some of the captures, for tests that run tshark for a long time: every sixth, starting with number `from`. Tests that start
-/// with different numbers cover more captures together. `KRAFT_CAPTURES=all` tests all of them;
-/// `KRAFT_CAPTURES=few` is for the chroots with other versions of Wireshark.
-pub fn some_of(captures: Vec<PathBuf>, from: usize) -> Vec<PathBuf> {
-    let step = match env::var("KRAFT_CAPTURES").as_deref() {
+/// A sample of the inputs of a slow test: every sixth one, starting with number `first`. Tests that start with different
+/// numbers cover more inputs together. `KRAFT_SWEEP=all` selects all inputs, as `.ci/run all` does. `KRAFT_SWEEP=few` is
+/// for the chroots with other versions of Wireshark.
+pub fn sample<T>(inputs: Vec<T>, first: usize) -> Vec<T> {
+    let step = match env::var("KRAFT_SWEEP").as_deref() {
         Ok("all") => 1,
         Ok("few") => 9,
         _ => 6,
     };
-    captures.into_iter().skip(from % step).step_by(step).collect()
+    inputs.into_iter().skip(first % step).step_by(step).collect()
 }
 
 /// What becomes of each of them, by all processors at once. If one fails, the others are still tested.

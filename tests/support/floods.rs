@@ -1,5 +1,7 @@
 //! Messages of 100 MiB that claim to contain as many values as possible.
 
+use super::capture_writer::{CaptureWriter, End};
+
 /// The most that Kafka accepts by default.
 pub const SIZE: usize = 100 << 20;
 /// A message of 100 MiB.
@@ -11,6 +13,25 @@ pub struct Flood {
     /// How it begins behind its size prefix, and what it goes on with, again and again. In hex.
     pub beginning: &'static str,
     pub pattern: &'static str,
+}
+
+impl Flood {
+    /// A capture with this message, shortened to `size` bytes. A response follows its request.
+    pub fn capture(&self, size: usize) -> Vec<u8> {
+        const SEGMENT_SIZE: usize = 60_000;
+        let mut writer = CaptureWriter::new();
+        let mut connection = writer.open(50_000, 9093);
+        let mut sender = End::Client;
+        if let Some([key, version]) = self.answers {
+            let request = sized(vec![0, key, 0, version, 0, 0, 0, 1, 0, 0]);
+            writer.send(&mut connection, End::Client, &request);
+            sender = End::Server;
+        }
+        for segment in flood(self.beginning, self.pattern, size).chunks(SEGMENT_SIZE) {
+            writer.send(&mut connection, sender, segment);
+        }
+        writer.finish()
+    }
 }
 
 const fn request(what: &'static str, beginning: &'static str, pattern: &'static str) -> Flood {

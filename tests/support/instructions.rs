@@ -1,7 +1,7 @@
 //! Counts instructions with valgrind, and compares them with `tests/instructions.txt`.
 //!
-//! Times are unreliable on a busy machine. The numbers of the plugin are those of a release build, those of the decoder alone of a test
-//! build. A test fails if a message needs 20 % more instructions than before.
+//! Times are unreliable on a busy machine. The numbers are those of a test build, which needs several times the
+//! instructions of a release build. A test fails if a message needs 20 % more instructions than before.
 //! `UPDATE_EXPECT=1 cargo test cost` updates the numbers. Review the changes before you commit them. Each compiler and Wireshark
 //! version has its own numbers.
 
@@ -123,19 +123,33 @@ fn say(text: &str) {
     let _ = std::io::stderr().write_all(text.as_bytes());
 }
 
-/// Whether valgrind is installed. Without it, some tests do nothing, and say so. In CI, that is an error.
-pub fn has_valgrind() -> bool {
-    let is_there = Command::new("valgrind")
-        .arg("--version")
-        .output()
-        .is_ok_and(|output| output.status.success());
-    if !is_there {
-        let remedy = "NOT TESTED: this test needs valgrind, which is not installed. Run ./install.sh --test, or install the package \
-                      valgrind\n";
-        assert!(env::var_os("CI").is_none(), "{remedy}");
-        say(remedy);
-    }
-    is_there
+/// The message of a test that cannot start valgrind.
+pub const NO_VALGRIND: &str = "this test needs valgrind. Run ./install.sh --test, or install the package valgrind";
+
+/// The command that runs a program and counts all its instructions. [`instructions_in`] reads the result.
+pub const INSTRUCTION_COUNTER: [&str; 4] = [
+    "valgrind",
+    "--tool=cachegrind",
+    "--cache-sim=no",
+    "--cachegrind-out-file=/dev/null",
+];
+
+/// The instructions that a test build may need for each byte of a hostile capture, including the report.
+pub const MAX_INSTRUCTIONS_PER_BYTE: u64 = 10_000;
+
+/// Fails the test if valgrind is not installed.
+pub fn require_valgrind() {
+    let output = Command::new("valgrind").arg("--version").output();
+    assert!(output.is_ok_and(|output| output.status.success()), "{NO_VALGRIND}");
+}
+
+/// Reads the number of instructions from the standard error of [`INSTRUCTION_COUNTER`]: `==7== I   refs:  1,234`.
+pub fn instructions_in(stderr: &str) -> u64 {
+    let Some((_, rest)) = stderr.rsplit_once("refs:") else {
+        panic!("valgrind has counted nothing:\n{stderr}");
+    };
+    let number = rest.split_whitespace().next().unwrap_or_default();
+    number.replace(',', "").parse().expect("a number follows")
 }
 
 /// A valgrind that counts instructions, and the folder for its files.
@@ -144,9 +158,10 @@ pub struct Valgrind {
 }
 
 impl Valgrind {
-    /// `None` if it [is not installed](has_valgrind).
-    pub fn find() -> Option<Valgrind> {
-        has_valgrind().then(|| Valgrind { folder: Folder::new() })
+    /// Fails the test if valgrind is not installed.
+    pub fn require() -> Valgrind {
+        require_valgrind();
+        Valgrind { folder: Folder::new() }
     }
 
     /// The words before a program whose instructions are counted.

@@ -34,7 +34,6 @@ pub mod produce_v3;
 pub mod protocols;
 pub mod random;
 pub mod rows;
-pub mod stopwatch;
 pub mod talk;
 pub mod tiling;
 pub mod told;

@@ -6,7 +6,6 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::OnceLock;
-use std::time::Duration;
 use std::{env, process};
 
 use kraft::internals::report::taps::{REPORT_TAP, Tap};
@@ -31,15 +30,6 @@ pub struct Tshark {
     commands: OnceLock<PathBuf>,
 }
 
-/// What a run of tshark takes, with its start.
-#[derive(Clone, Copy, Debug)]
-pub struct Cost {
-    /// CPU time.
-    pub time: Duration,
-    /// The most memory at a time, in KiB.
-    pub memory: u64,
-}
-
 /// The tshark of this test run.
 ///
 /// # Panics
@@ -55,35 +45,6 @@ pub fn tshark() -> &'static Tshark {
         assert!(is_loaded, "tshark does not load the plugin. It says:\n{plugins}{said}");
         tshark
     })
-}
-
-/// A tshark with a release build of the plugin, as users have it. Tests of its cost use it. It is built, unless `KRAFT_PLUGIN`
-/// names the file.
-///
-/// # Panics
-/// If the plugin cannot be built.
-pub fn release() -> &'static Tshark {
-    static TSHARK: OnceLock<Tshark> = OnceLock::new();
-    TSHARK.get_or_init(|| {
-        let path = env::var_os("KRAFT_PLUGIN").map_or_else(build_release, PathBuf::from);
-        let plugin = fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        Tshark::with_plugin("release", &plugin)
-    })
-}
-
-/// A test has another environment than a shell, so cargo builds anew even if it has just built there.
-fn build_release() -> PathBuf {
-    let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let status = Command::new(cargo)
-        .args(["build", "--quiet", "--release", "--locked", "--lib"])
-        .status();
-    assert!(
-        status.is_ok_and(|status| status.success()),
-        "cargo runs this test, so it can build the plugin"
-    );
-    env::var_os("CARGO_TARGET_DIR")
-        .map_or_else(|| "target".into(), PathBuf::from)
-        .join("release/libkraft.so")
 }
 
 /// All statistics of the plugin, as arguments of tshark. It prints the last one first, so the story and the events come last.
@@ -207,28 +168,16 @@ impl Tshark {
         command.output().unwrap_or_else(|error| panic!("{NO_TSHARK} ({error})"))
     }
 
-    /// What tshark prints with these arguments, and what that takes.
+    /// The maximum resident set size of tshark with these arguments, in KiB.
     ///
     /// # Panics
-    /// If it fails, or GNU time is not installed.
-    pub fn cost(&self, arguments: &[&str]) -> (String, Cost) {
-        let (printed, said) = self.output_under(&["time", "--format=\n%U %S %M"], arguments);
-        let numbers = said
-            .lines()
-            .last()
-            .into_iter()
-            .flat_map(str::split_whitespace)
-            .flat_map(str::parse);
-        let [user, system, memory] = numbers.collect::<Vec<f64>>()[..] else {
-            panic!("GNU time says:\n{said}")
-        };
-        (
-            printed,
-            Cost {
-                time: Duration::from_secs_f64(user + system),
-                memory: memory as u64,
-            },
-        )
+    /// If tshark fails, or GNU time is not installed.
+    pub fn peak_memory(&self, arguments: &[&str]) -> u64 {
+        let (_, stderr) = self.output_under(&["time", "--format=\n%M"], arguments);
+        let last_line = stderr.lines().last().unwrap_or_default();
+        last_line
+            .parse()
+            .unwrap_or_else(|_| panic!("GNU time printed:\n{stderr}"))
     }
 
     /// The results of sharkd, Wireshark's server, for these methods with their parameters.
@@ -236,7 +185,12 @@ impl Tshark {
     /// # Panics
     /// If there is no sharkd, or it refuses a request.
     pub fn sharkd<const N: usize>(&self, requests: [(&str, Value); N]) -> [Value; N] {
-        let mut command = self.with_home(&["sharkd", "-"]);
+        self.sharkd_under(&[], requests).0
+    }
+
+    /// Like [`sharkd`](Tshark::sharkd), but run by another program such as valgrind. Also returns the standard error.
+    pub fn sharkd_under<const N: usize>(&self, program: &[&str], requests: [(&str, Value); N]) -> ([Value; N], String) {
+        let mut command = self.with_home(&[program, &["sharkd", "-"]].concat());
         let started = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -258,9 +212,10 @@ impl Tshark {
             .iter()
             .filter_map(|answer| answer.get("result").cloned())
             .collect();
-        results
-            .try_into()
-            .unwrap_or_else(|_| panic!("sharkd answers {answers:?}\n{said}"))
+        let Ok(results) = results.try_into() else {
+            panic!("sharkd returned {answers:?}\n{said}");
+        };
+        (results, said)
     }
 
     /// A command of the user whose home folder has the plugin.

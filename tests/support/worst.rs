@@ -178,6 +178,18 @@ pub const ALL: &[Worst] = &[
             talk.repeat(|talk, id| talk.ask(62, 4, registration(id, b"x", &listeners)));
         },
     ),
+    worst("a registration with 65,536 different listeners", |talk| {
+        let listeners = distinct_elements(1 << 16, |name| [&[5][..], &name, &[1, 0, 0, 0, 0, 0]].concat());
+        talk.ask(62, 4, registration_with([&listeners, &[1], &[1]]));
+    }),
+    worst("a registration with 65,536 different features", |talk| {
+        let features = distinct_elements(1 << 16, |name| [&[5][..], &name, &[0, 1, 0, 0, 0]].concat());
+        talk.ask(62, 4, registration_with([&[1], &features, &[1]]));
+    }),
+    worst("a registration with 60,000 different log directories", |talk| {
+        let directories = distinct_elements(60_000, |name| name.repeat(4));
+        talk.ask(62, 4, registration_with([&[1], &[1], &directories]));
+    }),
     worst("connections with one request each", |talk| {
         talk.repeat(|talk, id| {
             talk.turn_to(10_000 + id as u16);
@@ -416,6 +428,33 @@ fn registration(broker: i32, cluster: &[u8], listeners: &[u8]) -> Vec<u8> {
     let beginning = [&broker.to_be_bytes()[..], &text(cluster), &[1; 16]].concat();
     let end = [&[1, 0, 0, 1][..], &[0xff; 8], &[0]].concat();
     [beginning, varint(count(listeners) + 1), listeners.to_vec(), end].concat()
+}
+
+/// BrokerRegistration v4 with these encoded arrays.
+fn registration_with([listeners, features, directories]: [&[u8]; 3]) -> Vec<u8> {
+    let ids = [&1_i32.to_be_bytes()[..], &text(b""), &[1; 16]].concat();
+    let no_rack_no_migration = [0, 0];
+    [
+        &ids[..],
+        listeners,
+        features,
+        &no_rack_no_migration,
+        directories,
+        &[0xff; 8],
+        &[0],
+    ]
+    .concat()
+}
+
+/// A compact array of up to 65,536 elements. Each is made from four letters that no other element has, so that the
+/// rules that look for duplicates have the most work.
+fn distinct_elements(count: usize, element: impl Fn([u8; 4]) -> Vec<u8>) -> Vec<u8> {
+    let mut array = varint(count + 1);
+    for number in 0..count {
+        let name = [12, 8, 4, 0].map(|shift| b'a' + (number >> shift & 15) as u8);
+        array.extend(element(name));
+    }
+    array
 }
 
 /// The number of listeners: two texts, a port and a protocol, no tagged fields. A null takes a byte, too.

@@ -1,0 +1,70 @@
+//! Tests the bounds on hostile captures in `kraftshark` and in the library: instructions and memory must stay
+//! proportional to the size of the capture, whatever it contains. An algorithm that is quadratic in the number of
+//! elements exceeds the instruction bound many times over.
+
+use std::fs;
+use std::process::Command;
+
+use crate::support::corpus::sample;
+use crate::support::floods::FLOODS;
+use crate::support::instructions::{
+    Folder, INSTRUCTION_COUNTER, MAX_INSTRUCTIONS_PER_BYTE, NO_VALGRIND, instructions_in,
+};
+use crate::support::worst::{ALL, SIZE, Talk};
+
+/// The memory that the library may need for a capture of [`SIZE`], in bytes.
+const MAX_MEMORY: u64 = 64 << 20;
+
+#[test]
+fn no_hostile_capture_exceeds_the_memory_bound() {
+    for worst in ALL {
+        let capture = Talk::capture(worst.make);
+        let mut frames = 0;
+        let allocations = allocation_counter::measure(|| {
+            frames = kraft::report_from(&capture[..])
+                .expect("it is a capture")
+                .capture
+                .frames;
+        });
+        let peak = allocations.bytes_max;
+        assert!(frames > 0 && peak < MAX_MEMORY, "{}: {peak} bytes", worst.what);
+    }
+}
+
+#[test]
+fn no_hostile_capture_exceeds_the_instruction_bound() {
+    for worst in ALL {
+        assert_within_instruction_bound(worst.what, &Talk::capture(worst.make));
+    }
+}
+
+#[test]
+fn no_flood_exceeds_the_instruction_bound() {
+    for flood in sample(FLOODS.iter().collect(), 0) {
+        assert_within_instruction_bound(flood.what, &flood.capture(SIZE));
+    }
+}
+
+/// Runs `kraftshark --json` on a capture under valgrind, and compares its instructions with the bound.
+fn assert_within_instruction_bound(what: &str, capture: &[u8]) {
+    let folder = Folder::new();
+    let path = folder.0.join("hostile.pcap");
+    fs::write(&path, capture).expect("the folder is writable");
+
+    let [valgrind, options @ ..] = INSTRUCTION_COUNTER;
+    let output = Command::new(valgrind)
+        .args(options)
+        .args([env!("CARGO_BIN_EXE_kraftshark"), "--json"])
+        .arg(&path)
+        .output()
+        .expect(NO_VALGRIND);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{what}: {stderr}");
+
+    let per_byte = instructions_in(&stderr) / SIZE as u64;
+    println!("{per_byte:6} instructions per byte: {what}");
+    assert!(
+        per_byte <= MAX_INSTRUCTIONS_PER_BYTE,
+        "{what}: {per_byte} instructions per byte"
+    );
+}
