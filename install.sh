@@ -5,7 +5,7 @@ set -euo pipefail
 cd -- "$(dirname -- "$(readlink -f -- "$0")")"
 source scripts/common.sh
 
-readonly CAPTURE=captures/ok/trouble-duplicate-id.pcap
+readonly CAPTURE=captures/ok/problem-duplicate-id.pcap
 readonly PROFILE=packaging/profile/KRaft
 readonly COMMAND=bin/kraftshark MANUAL=share/man/man1/kraftshark.1 # below the prefix
 readonly OLD_FILES=(bin/kraft-story share/man/man1/kraft-story.1)      # the command's name before version 0.2.0

@@ -23,7 +23,7 @@ AS_USER = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"
 TITLE = "Diagnosis"
 BUTTONS = ["Next problem", "Show packets", "Mask", "Copy", "Save HTML"]
 TWO_BROKERS = "Two brokers have node.id 1, change one: 127.0.0.1:19092 and 127.0.0.1:19094."
-CAPTURES = {"duplicate": "ok/trouble-duplicate-id.pcap", "address": "ok/clients-wrong-address.pcap"}
+CAPTURES = {"duplicate": "ok/problem-duplicate-id.pcap", "address": "ok/clients-wrong-address.pcap"}
 
 
 class Window(unittest.TestCase):

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::command::end;
 
-const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/ok/trouble-duplicate-id.pcap");
+const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/captures/ok/problem-duplicate-id.pcap");
 const STORY: &str = "Two brokers have node.id 1";
 /// Like the real one, it writes the last packets when it is stopped.
 const DUMPCAP: &str =

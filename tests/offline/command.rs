@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use kraft::{NotReadReason, Report, Verdict};
 
-const TROUBLE: &str = "captures/ok/trouble-duplicate-id.pcap";
+const TROUBLE: &str = "captures/ok/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/v4-kafka-4.4.pcap";
 const WITH_SECRETS: &str = "captures/ok/tls13-kafka-4.4.pcapng";
 

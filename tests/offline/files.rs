@@ -15,7 +15,7 @@ use crate::support::capture_writer::{CaptureWriter, End};
 use crate::support::floods::sized;
 use crate::support::frames::{ETHERNET, Frame, frames, pcap, pcap_of};
 
-const TROUBLE: &str = "captures/ok/trouble-duplicate-id.pcap";
+const TROUBLE: &str = "captures/ok/problem-duplicate-id.pcap";
 const HEALTHY: &str = "captures/ok/typical-v4.pcap";
 
 fn of(capture: &[u8]) -> Report {

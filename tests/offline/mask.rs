@@ -128,7 +128,7 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
     );
     assert!(report.timeline.lags[0].group == "group-1" && report.tables["topics"][0]["topic"] == "topic-1");
     assert_eq!(
-        masked("captures/ok/trouble-duplicate-id.pcap").problems[0].filter,
+        masked("captures/ok/problem-duplicate-id.pcap").problems[0].filter,
         "frame.number in {123, 213}"
     );
     assert_eq!(
@@ -141,7 +141,7 @@ fn a_name_has_the_same_number_everywhere_and_filters_name_only_frames() {
 #[test]
 fn news_have_the_same_numbers_as_the_report_behind_them() {
     let mut reading = Reader::new()
-        .file("captures/ok/trouble-duplicate-id.pcap")
+        .file("captures/ok/problem-duplicate-id.pcap")
         .mask()
         .start()
         .expect("it is bundled");

@@ -14,7 +14,7 @@ fn report(name: &str) -> Report {
 
 #[test]
 fn only_a_whole_report_of_this_format_is_read_back() {
-    let json = serde_json::to_string_pretty(&report("trouble-duplicate-id.pcap")).expect("it is plain data");
+    let json = serde_json::to_string_pretty(&report("problem-duplicate-id.pcap")).expect("it is plain data");
     let error = |json: &str| {
         Report::from_json(json.as_bytes())
             .expect_err("it is no report")
@@ -28,7 +28,7 @@ fn only_a_whole_report_of_this_format_is_read_back() {
 
 #[test]
 fn the_parts_of_a_report_compare_with_plain_values() {
-    let report = report("trouble-duplicate-id.pcap");
+    let report = report("problem-duplicate-id.pcap");
     let trouble = &report.problems[0];
     let broker = &report.tables["brokers"][1];
     assert!(
@@ -48,7 +48,7 @@ fn the_parts_of_a_report_compare_with_plain_values() {
 
 #[test]
 fn two_brokers_with_one_id_have_a_row_each() {
-    let report = report("trouble-duplicate-id.pcap");
+    let report = report("problem-duplicate-id.pcap");
     let rows = report.tables["brokers"].iter().map(|row| {
         ["address", "state", "attempts"]
             .map(|key| row[key].to_string())
@@ -86,7 +86,7 @@ fn refused_connections_are_counted() {
 
 #[test]
 fn the_story_names_a_first_broker_that_refuses_connections() {
-    let capture = fs::read("captures/ok/trouble-no-controller.pcap").expect("it is bundled");
+    let capture = fs::read("captures/ok/problem-no-controller.pcap").expect("it is bundled");
     let [of_kafka, other] = [9092, 8080].map(|port| {
         let moved = on_other_ports(&capture, |old| if old == 39093 { port } else { old });
         report_from(&moved[..]).expect("it is a capture")

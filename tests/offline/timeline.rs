@@ -60,7 +60,7 @@ fn a_leader_that_was_killed_does_not_lead_until_the_next_one_does() {
 #[test]
 fn a_leader_without_a_majority_resigns() {
     assert!(
-        lanes(&report("ok/trouble-no-majority"))[0]
+        lanes(&report("ok/problem-no-majority"))[0]
             .1
             .ends_with(&[LaneState::Leader, LaneState::Resigned])
     );
@@ -68,13 +68,13 @@ fn a_leader_without_a_majority_resigns() {
 
 #[test]
 fn a_trouble_that_names_the_address_of_a_controller_is_in_its_lane() {
-    let lane = &report("ok/trouble-controller-down").timeline.lanes[0];
+    let lane = &report("ok/problem-controller-down").timeline.lanes[0];
     assert!(lane.name == "Controller 3000" && lane.resolved == [0], "{lane:?}");
 }
 
 #[test]
 fn two_brokers_with_one_id_have_a_lane_each_and_both_are_in_the_proof() {
-    let report = report("ok/trouble-duplicate-id");
+    let report = report("ok/problem-duplicate-id");
     assert_eq!(
         lanes(&report)[2],
         ("Broker 1 at 127.0.0.1:19094", vec![LaneState::Rejected])

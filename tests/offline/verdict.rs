@@ -8,12 +8,12 @@ use crate::support::frames::{Frame, frames, pcap};
 
 /// Recordings in which a trouble goes away, and its rule.
 const RECOVER: [(&str, &str); 6] = [
-    ("trouble-controller-down.pcap", "controller_refuses_connections"),
-    ("trouble-silent-controller.pcap", "controller_unresponsive"),
-    ("trouble-controller-down-3.3.pcap", "controller_refuses_connections"),
-    ("trouble-fast-restart.pcap", "duplicate_registration"),
-    ("trouble-stopped-process.pcap", "heartbeat_gap"),
-    ("trouble-no-commit-3.3.pcap", "majority_not_fetching"),
+    ("problem-controller-down.pcap", "controller_refuses_connections"),
+    ("problem-silent-controller.pcap", "controller_unresponsive"),
+    ("problem-controller-down-3.3.pcap", "controller_refuses_connections"),
+    ("problem-fast-restart.pcap", "duplicate_registration"),
+    ("problem-stopped-process.pcap", "heartbeat_gap"),
+    ("problem-no-commit-3.3.pcap", "majority_not_fetching"),
 ];
 /// Those that are about the way from one machine to another.
 const OF_PATHS: &[(&str, &str)] = RECOVER.split_at(3).0;
@@ -52,7 +52,7 @@ fn the_recovery_of_a_twin_ends_no_trouble() {
 
 #[test]
 fn a_broker_that_hangs_until_the_end_is_a_trouble() {
-    let fenced = frames("captures/ok/trouble-stopped-process.pcap")[..329].to_vec();
+    let fenced = frames("captures/ok/problem-stopped-process.pcap")[..329].to_vec();
     let report = report_of(fenced);
     assert_eq!(rules(&report), ["heartbeats_stopped"]);
     assert_eq!(report.problems[0].certainty, Certainty::Symptom);

@@ -96,7 +96,7 @@ fn links_in_the_pages_work() {
 /// Commands for a capture of the reader's own, and options that a sentence names: `-d tcp.port==29093,kraft`.
 #[test]
 fn tshark_accepts_each_command_and_option_in_the_text() {
-    let capture = readable("captures/ok/trouble-duplicate-id.pcap");
+    let capture = readable("captures/ok/problem-duplicate-id.pcap");
     let mut asked = BTreeSet::new();
     for page in pages() {
         let page = read(&page);
@@ -502,7 +502,7 @@ fn rules() -> Vec<&'static ExpertInfo> {
 /// What the rules say in the captures, by name: recordings of real trouble first, and nothing with absurd values.
 fn examples(rules: &[&'static ExpertInfo]) -> BTreeMap<&'static str, String> {
     let mut captures: Vec<PathBuf> = captures().into_iter().filter(|capture| !is_extreme(capture)).collect();
-    captures.sort_by_key(|capture| !name(capture).starts_with("trouble-"));
+    captures.sort_by_key(|capture| !name(capture).starts_with("problem-"));
     let mut examples = BTreeMap::new();
     for capture in captures {
         let Conversation { talk, analysis } = conversation(&capture);
@@ -554,15 +554,15 @@ fn troubles_in(capture: &Path) -> Vec<(String, String)> {
 /// Captures in which every coloring rule and every filter button of the profile has something to show.
 const SCENES: [&str; 4] = [
     "ok/errors-v4.pcap",
-    "ok/trouble-no-authority.pcap",
-    "ok/trouble-old-broker.pcap",
+    "ok/problem-no-authority.pcap",
+    "ok/problem-old-broker.pcap",
     "bad/malformed-null.pcap",
 ];
 
 #[test]
 fn the_profile_has_columns_for_broker_client_topic_group_and_response_time() {
     let text = in_profile(
-        "ok/trouble-old-broker.pcap",
+        "ok/problem-old-broker.pcap",
         &["-2", "-Y", "kraft.api_key == 62", "-T", "tabs"],
     );
     let lines: Vec<Vec<&str>> = text

@@ -25,11 +25,11 @@ const WITH_PACKET_LIST: [&str; 10] = [
     "errors-v4.pcap",
     "malformed-response-values.pcap",
     "no-active-controller.pcap",
-    "trouble-duplicate-id.pcap",
-    "trouble-no-directories.pcap",
-    "trouble-old-broker.pcap",
-    "trouble-wrong-mechanism.pcap",
-    "trouble-wrong-password.pcap",
+    "problem-duplicate-id.pcap",
+    "problem-no-directories.pcap",
+    "problem-old-broker.pcap",
+    "problem-wrong-mechanism.pcap",
+    "problem-wrong-password.pcap",
     "v4-kafka-3.9.pcap",
 ];
 

@@ -218,7 +218,7 @@ fn a_report_that_is_read_back_gives_the_same_json() {
 
 #[test]
 fn a_filter_chooses_what_the_report_is_about() {
-    let file = tshark().readable(Path::new("captures/ok/trouble-old-broker.pcap"));
+    let file = tshark().readable(Path::new("captures/ok/problem-old-broker.pcap"));
     let verdicts = [
         "kraft.broker_id == 2",
         "kraft.broker_id == 1 and kraft.api_key == 63",

@@ -35,8 +35,8 @@ const OF_RECORDS: [&str; 8] = [
 
 /// Recordings whose tables are in `tests/plugin/statistics/`.
 const GOLDEN: [&str; 4] = [
-    "trouble-old-broker.pcap",
-    "trouble-duplicate-id.pcap",
+    "problem-old-broker.pcap",
+    "problem-duplicate-id.pcap",
     "v4-kafka-3.9.pcap",
     "request-without-response.pcap",
 ];
@@ -82,7 +82,7 @@ fn statistics_agree_with_the_protocol_tree() {
 
 #[test]
 fn filtered_statistics_are_the_same_in_one_pass_and_two() {
-    for recording in ["trouble-duplicate-id.pcap", "request-without-response.pcap"].map(capture) {
+    for recording in ["problem-duplicate-id.pcap", "request-without-response.pcap"].map(capture) {
         for filter in [
             "kraft.broker_id",
             "kraft.error_code",
@@ -97,7 +97,7 @@ fn filtered_statistics_are_the_same_in_one_pass_and_two() {
 
 #[test]
 fn a_filter_does_not_hide_that_a_request_was_answered() {
-    let recording = capture("trouble-duplicate-id.pcap");
+    let recording = capture("problem-duplicate-id.pcap");
     let all: BTreeMap<String, u32> = tree(&statistics(&recording, &[], "")).into_iter().collect();
     let asked: BTreeMap<String, u32> = tree(&statistics(
         &recording,
@@ -130,7 +130,7 @@ fn a_filter_does_not_hide_that_a_request_was_answered() {
 
 #[test]
 fn trees_and_tables_with_filters_of_their_own_do_not_disturb_each_other() {
-    let recording = capture("trouble-old-broker.pcap");
+    let recording = capture("problem-old-broker.pcap");
     let file = tshark().readable(&recording);
     let arguments = [
         "-q",

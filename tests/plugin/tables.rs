@@ -10,7 +10,7 @@ use crate::support::printed::{printed, table, totals, with_totals};
 use crate::support::tshark::tshark;
 
 /// Recordings that are tested with filters.
-const FILTERED: [&str; 2] = ["trouble-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
+const FILTERED: [&str; 2] = ["problem-duplicate-id.pcap", "failover-kafka-4.4.pcap"];
 
 /// tshark prints the last one first.
 const TABLES: [&str; 4] = ["events", "report", "brokers", "quorum"];
@@ -59,7 +59,7 @@ fn filtered_tables_are_the_same_in_one_pass_and_two() {
 
 #[test]
 fn a_filter_chooses_which_repetitions_are_counted() {
-    let recording = capture("trouble-broker-port.pcap");
+    let recording = capture("problem-broker-port.pcap");
     for (filter, expected) in [
         ("", (127, 380, 900)),
         ("frame.number<=200", (127, 37, 200)),
@@ -124,7 +124,7 @@ fn the_brokers_table_agrees_with_the_protocol_tree() {
 
 #[test]
 fn a_filter_for_requests_keeps_their_responses_in_the_table() {
-    let recording = capture("trouble-old-broker.pcap");
+    let recording = capture("problem-old-broker.pcap");
     let of = |filter: &str, id: &str| {
         let [brokers, ..] = tables(&recording, &[], filter);
         let all = rows(&brokers);
@@ -183,7 +183,7 @@ fn every_filter_of_a_row_finds_something() {
 
 #[test]
 fn a_table_that_is_asked_for_twice_counts_once() {
-    let file = tshark().readable(&capture("trouble-old-broker.pcap"));
+    let file = tshark().readable(&capture("problem-old-broker.pcap"));
     let once = tshark().run(&["-q", "-z", "kraft,brokers", "-r", &file]);
     let twice = tshark().run(&["-q", "-z", "kraft,brokers", "-z", "kraft,brokers", "-r", &file]);
     assert_eq!(twice, once.repeat(2));

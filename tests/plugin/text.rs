@@ -22,7 +22,7 @@ const SCREEN: Style = Style {
 };
 
 /// It has a trouble, two notes, and 16 events.
-const OLD_BROKER: &str = "captures/ok/trouble-old-broker.pcap";
+const OLD_BROKER: &str = "captures/ok/problem-old-broker.pcap";
 
 #[test]
 fn tshark_prints_the_same_text_as_a_report_that_is_read_back() {
@@ -149,7 +149,7 @@ fn thousands_of_troubles_and_events_are_counted_but_not_printed() {
 
 #[test]
 fn times_have_a_date_if_the_capture_goes_past_midnight() {
-    let mut report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
+    let mut report = read_back(Path::new("captures/ok/problem-duplicate-id.pcap"));
     assert!(
         report
             .to_string()
@@ -167,7 +167,7 @@ fn times_have_a_date_if_the_capture_goes_past_midnight() {
 
 #[test]
 fn news_say_when_a_trouble_begins_and_that_it_is_over() {
-    let trouble = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"))
+    let trouble = read_back(Path::new("captures/ok/problem-duplicate-id.pcap"))
         .problems
         .remove(0);
     let trouble = Entry {
@@ -292,7 +292,7 @@ fn tables_from_json_have_the_cells_of_those_of_tshark() {
 
 #[test]
 fn a_table_is_aligned_and_leaves_empty_what_is_unknown() {
-    let report = read_back(Path::new("captures/ok/trouble-duplicate-id.pcap"));
+    let report = read_back(Path::new("captures/ok/problem-duplicate-id.pcap"));
     expect![[r#"
         Nodes
         Node  Address         State              Epoch  Log end  Lag  Last seen  Filter                               Votes requested  Votes granted  Pre-votes  Cluster  Why

@@ -273,7 +273,7 @@ fn tls_on_port_9092_is_decrypted_as_on_any_other_port() {
 #[test]
 fn a_broker_port_that_is_used_as_controller_port_is_reported() {
     const BROKER: u16 = 19_092;
-    let capture = fs::read("captures/ok/trouble-broker-port.pcap").expect("the capture is there");
+    let capture = fs::read("captures/ok/problem-broker-port.pcap").expect("the capture is there");
     let renamed = on_other_ports(&capture, |old| if old == BROKER { KAFKA } else { old });
     for passes in [&[][..], &["-2"]] {
         let rows = rows(tshark(), "raft-client-on-9092.pcap", &renamed, passes);

@@ -100,7 +100,7 @@ fn findings_about_connections_are_the_same_in_wireshark() {
 
 #[test]
 fn findings_about_connections_are_expert_information() {
-    let file = tshark().readable(Path::new("captures/ok/trouble-dead-port.pcap"));
+    let file = tshark().readable(Path::new("captures/ok/problem-dead-port.pcap"));
     let list = tshark().run(&["-2", "-q", "-r", &file, "-z", "expert,warn,kraft"]);
     let is_listed = |line: &str| line.contains("KRaft  127.0.0.1:9099 refuses all connections");
     assert!(list.lines().any(is_listed), "{list}");
@@ -108,7 +108,7 @@ fn findings_about_connections_are_expert_information() {
 
 #[test]
 fn disabled_findings_about_connections_disappear() {
-    let file = tshark().readable(Path::new("captures/ok/trouble-controller-down.pcap"));
+    let file = tshark().readable(Path::new("captures/ok/problem-controller-down.pcap"));
     assert!(!said(&file, &[]).is_empty());
     assert!(said(&file, &["--disable-protocol", "kraft"]).is_empty());
 }
@@ -118,7 +118,7 @@ fn a_port_that_was_given_back_has_no_findings() {
     // Nothing but attempts that are refused, twenty a second.
     let refused = tshark().write(
         "refused.pcap",
-        &pcap(&frames("captures/ok/trouble-controller-down.pcap")[106..400]),
+        &pcap(&frames("captures/ok/problem-controller-down.pcap")[106..400]),
     );
     let rules = |arguments: &[&str]| said(&refused, arguments).len();
     assert_eq!((rules(&[]), rules(&["-2"])), (1, 1));

@@ -29,7 +29,7 @@ const IN_ORDER: [&str; 2] = ["-o", "tcp.reassemble_out_of_order:TRUE"];
 /// The captures in which segments arrive out of order.
 const OUT_OF_ORDER: [&str; 2] = ["tcp-out-of-order.pcap", "tcp-overlap.pcap"];
 /// Parts of the names of captures in which much depends on what came before.
-const WITH_STATE: [&str; 6] = ["kafka", "trouble", "correlation", "seg-", "tcp-", "duplicate"];
+const WITH_STATE: [&str; 6] = ["kafka", "problem", "correlation", "seg-", "tcp-", "duplicate"];
 /// A connection that begins with an impossible size is only decoded if the user asks for it.
 const DECODE_AS: [&str; 2] = ["-d", "tcp.port==9093,kraft"];
 
@@ -531,7 +531,7 @@ fn agree(want: &Item, got: &Item) -> bool {
 fn expert_statistics_have_complete_texts() {
     let capture = captures()
         .into_iter()
-        .find(|path| name(path) == "trouble-fast-restart.pcap")
+        .find(|path| name(path) == "problem-fast-restart.pcap")
         .expect("a capture");
     let told = tshark().run(&["-q", "-z", "expert", "-r", &tshark().readable(&capture)]);
     assert!(

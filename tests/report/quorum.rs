@@ -54,9 +54,9 @@ fn leaders_change_in_a_failover() {
 #[test]
 fn nobody_leads_without_a_majority() {
     for (capture, of_leader) in [
-        ("trouble-no-majority.pcap", QuorumRole::Resigned),
-        ("trouble-no-majority-3.9.pcap", QuorumRole::Resigned),
-        ("trouble-no-majority-3.3.pcap", QuorumRole::Voter),
+        ("problem-no-majority.pcap", QuorumRole::Resigned),
+        ("problem-no-majority-3.9.pcap", QuorumRole::Resigned),
+        ("problem-no-majority-3.3.pcap", QuorumRole::Voter),
     ] {
         let (.., nodes) = known(capture);
         let voters: Vec<(i32, QuorumRole)> = nodes
@@ -89,7 +89,7 @@ fn a_removed_voter_is_no_voter() {
 
 #[test]
 fn nodes_that_cannot_fetch_lag_behind() {
-    let (_, _, nodes) = known("trouble-no-majority.pcap");
+    let (_, _, nodes) = known("problem-no-majority.pcap");
     let lags: Vec<(i32, Option<i64>)> = nodes.iter().map(|node| (node.0, node.3)).collect();
     let zero = Some(0);
     // The leader does not fetch.

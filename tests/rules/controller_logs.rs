@@ -30,7 +30,7 @@ struct Cause {
 
 const CAUSES: &[Cause] = &[
     Cause {
-        capture: "trouble-duplicate-id.pcap",
+        capture: "problem-duplicate-id.pcap",
         log: "DuplicateBrokerRegistrationException in {} microseconds. Exception message: Another broker is registered \
               with that broker id.",
         rule: "duplicate_registration",
@@ -40,7 +40,7 @@ const CAUSES: &[Cause] = &[
     },
     Cause {
         // As soon as the holder sends a heartbeat, it is known to be alive.
-        capture: "trouble-duplicate-id.pcap",
+        capture: "problem-duplicate-id.pcap",
         log: "DuplicateBrokerRegistrationException in {} microseconds. Exception message: Another broker is registered \
               with that broker id.",
         rule: "duplicate_registration",
@@ -49,7 +49,7 @@ const CAUSES: &[Cause] = &[
         foreseen: &["second_process"],
     },
     Cause {
-        capture: "trouble-fast-restart.pcap",
+        capture: "problem-fast-restart.pcap",
         log: "Another broker is registered with that broker id.",
         rule: "duplicate_registration",
         says: "Broker 1 has likely restarted: wait until its old session times out (default 9 s).",
@@ -57,7 +57,7 @@ const CAUSES: &[Cause] = &[
         foreseen: &[],
     },
     Cause {
-        capture: "trouble-clean-restart.pcap",
+        capture: "problem-clean-restart.pcap",
         log: "Another broker is registered with that broker id. If the broker was recently restarted this should \
               self-resolve once the heartbeat manager expires the broker's session.",
         rule: "session_not_expired",
@@ -66,7 +66,7 @@ const CAUSES: &[Cause] = &[
         foreseen: &[],
     },
     Cause {
-        capture: "trouble-cluster-id.pcap",
+        capture: "problem-cluster-id.pcap",
         log: "Expected cluster ID {}, but got cluster ID {} (",
         rule: "wrong_cluster",
         says: "Controller 127.0.0.1:9093 does not belong to cluster {1}. Was its storage reformatted?",
@@ -74,7 +74,7 @@ const CAUSES: &[Cause] = &[
         foreseen: &[],
     },
     Cause {
-        capture: "trouble-old-broker.pcap",
+        capture: "problem-old-broker.pcap",
         log: "the broker does not support finalized version {} of metadata.version. The broker wants a version between {} \
               and {}, inclusive.",
         rule: "unsupported_feature",
@@ -83,7 +83,7 @@ const CAUSES: &[Cause] = &[
         foreseen: &["level_not_supported"],
     },
     Cause {
-        capture: "trouble-no-directories.pcap",
+        capture: "problem-no-directories.pcap",
         log: "No directories specified in request",
         rule: "invalid_registration",
         says: "The broker has no log directories.",
@@ -92,7 +92,7 @@ const CAUSES: &[Cause] = &[
         foreseen: &["no_log_dirs", "level_not_supported"],
     },
     Cause {
-        capture: "trouble-stolen-directory.pcap",
+        capture: "problem-stolen-directory.pcap",
         log: "Broker {} is already registered with directory {} (",
         rule: "invalid_registration",
         says: "Log directory {1} belongs to broker {0}.",
@@ -100,7 +100,7 @@ const CAUSES: &[Cause] = &[
         foreseen: &["foreign_log_dir"],
     },
     Cause {
-        capture: "trouble-no-authority.pcap",
+        capture: "problem-no-authority.pcap",
         log: "Principal = User:{} is Denied operation = CLUSTER_ACTION from host = {} on resource = \
               Cluster:LITERAL:kafka-cluster for request = BrokerRegistration ",
         rule: "not_authorized",
@@ -571,12 +571,12 @@ fn a_repeated_cause_has_the_same_text() {
 #[test]
 fn a_pause_within_a_long_session_is_no_trouble() {
     // Broker 2 is silent for 13 s first, with a session timeout of 20 s.
-    assert_eq!(spoken("trouble-long-session.pcap", "heartbeat_gap").len(), 1);
+    assert_eq!(spoken("problem-long-session.pcap", "heartbeat_gap").len(), 1);
 }
 
 #[test]
 fn a_quorum_without_majority_names_the_voters_that_are_down() {
-    for capture in ["trouble-no-majority.pcap", "trouble-no-majority-3.9.pcap"] {
+    for capture in ["problem-no-majority.pcap", "problem-no-majority-3.9.pcap"] {
         let spoken = spoken(capture, "no_leader");
         assert_eq!(spoken.len(), 1, "{spoken:?}");
         assert!(spoken[0].contains("voters 3001, 3002 are silent"), "{spoken:?}");
@@ -687,7 +687,7 @@ fn info(said: &Dissected) -> String {
 fn trouble() -> Vec<PathBuf> {
     captures()
         .into_iter()
-        .filter(|path| name(path).starts_with("trouble-"))
+        .filter(|path| name(path).starts_with("problem-"))
         .collect()
 }
 
@@ -695,13 +695,13 @@ fn trouble() -> Vec<PathBuf> {
 fn recorded() -> Vec<PathBuf> {
     files()
         .into_iter()
-        .filter(|path| is_capture(path) && name(path).starts_with("trouble-"))
+        .filter(|path| is_capture(path) && name(path).starts_with("problem-"))
         .collect()
 }
 
-/// What a capture shows, in whatever release: `dead-port` of `trouble-dead-port-3.3.pcap`.
+/// What a capture shows, in whatever release: `dead-port` of `problem-dead-port-3.3.pcap`.
 fn scene(capture: &str) -> &str {
-    let scene = capture.trim_start_matches("trouble-");
+    let scene = capture.trim_start_matches("problem-");
     let scene = scene
         .strip_suffix(".pcap")
         .or_else(|| scene.strip_suffix(".pcapng"))

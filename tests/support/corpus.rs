@@ -106,7 +106,7 @@ pub fn in_parallel<R: Send>(captures: &[PathBuf], work: impl Fn(&Path) -> R + Sy
 }
 
 fn is_encrypted(path: &Path) -> bool {
-    let is_plain = name(path).starts_with("trouble-tls-to-plaintext");
+    let is_plain = name(path).starts_with("problem-tls-to-plaintext");
     !is_plain && (name(path).contains("tls") || name(path).contains("ssl"))
 }
 
@@ -121,7 +121,7 @@ fn listing(folder: &Path) -> Vec<PathBuf> {
 pub fn recordings() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("captures");
     let is_recorded = |path: &PathBuf| {
-        ["clients-", "cluster-", "trouble-", "report-", "healthy-"]
+        ["clients-", "cluster-", "problem-", "report-", "healthy-"]
             .iter()
             .any(|start| name(path).starts_with(start))
     };

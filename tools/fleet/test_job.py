@@ -18,7 +18,7 @@ import job
 COMMAND = Path(sys.argv[1]).resolve()
 ROOT = Path(__file__).resolve().parents[2]
 RUN, VENV, CAPTURES = ROOT / "tools/fleet/run", ROOT / "target/fleet", ROOT / "captures/ok"
-DUPLICATE = CAPTURES / "trouble-duplicate-id.pcap"
+DUPLICATE = CAPTURES / "problem-duplicate-id.pcap"
 ODD_NAMES = "-a b,c:d #1 100%20 [x]*{y}'\".pcap", "_hidden for Hadoop", "Jörg\n\x1b[31m.pcap", os.fsdecode(b"latin-\xff.pcap")
 
 # Hadoop's own command, from the libraries of PySpark. It needs a core-site.xml beside it.

@@ -70,7 +70,7 @@ DYNAMIC_QUORUM = {"controller.quorum.voters": "", "controller.quorum.bootstrap.s
 DYNAMIC_FORMAT = {CONTROLLER: ("--standalone",), "broker": ("--no-initial-controllers",)}
 
 # A little more than broker.session.timeout.ms: Kafka 4.1 to 4.4 refuse a broker that comes back before, even after a
-# clean stop ("trouble-clean-restart").
+# clean stop ("problem-clean-restart").
 SESSION_ENDS = 10
 
 HEALTHY_STEPS = (
@@ -153,12 +153,12 @@ REGISTRATIONS = {
         FIRST_STARTS + (("start", "broker-2"), ("sleep", 16)),
         listener("SASL_PLAINTEXT", SASL, {"connections.max.reauth.ms": "6000"}),
     ),
-    "trouble-duplicate-id": Scenario(
+    "problem-duplicate-id": Scenario(
         "a second process takes broker id 1: it is refused as long as the first lives", "3.9.2",
         cluster({"twin": Node(1, port=19094)}),
         FIRST_STARTS + (("launch", "twin"), ("wait", "twin", REFUSED, 5)),
     ),
-    "trouble-cluster-id": Scenario(
+    "problem-cluster-id": Scenario(
         "the controller was formatted anew, with another cluster id; broker 1 comes back with the old one", "3.9.2",
         cluster(),
         FIRST_STARTS + (
@@ -170,37 +170,37 @@ REGISTRATIONS = {
             ("wait", "broker-1", REFUSED, 2),
         ),
     ),
-    "trouble-foreign-storage": Scenario(
+    "problem-foreign-storage": Scenario(
         "broker 2 has the storage of another cluster: it may not fetch, finds no leader, and never registers", "4.4.0",
         cluster({"broker-2": Node(2, port=19093, foreign=True)}),
         FIRST_STARTS + (("launch", "broker-2"), ("wait", "broker-2", "INCONSISTENT_CLUSTER_ID", 20)),
         quotes=(("broker-2", "INCONSISTENT_CLUSTER_ID in FETCH response"), (CONTROLLER, '"errorCode":104')),
     ),
-    "trouble-old-broker": Scenario(
+    "problem-old-broker": Scenario(
         "broker 2 is older than the metadata.version of the cluster", "3.9.2",
         cluster({"broker-2": Node(2, port=19093, kafka="3.7.2")}),
         SECOND_IS_REFUSED,
     ),
-    "trouble-no-directories": Scenario(
+    "problem-no-directories": Scenario(
         "broker 2 is so old that it names no log directories, and does not know the error code of the answer", "3.9.2",
         cluster({"broker-2": Node(2, port=19093, kafka="3.6.2")}),
         SECOND_IS_REFUSED,
     ),
-    "trouble-stolen-directory": Scenario(
+    "problem-stolen-directory": Scenario(
         "a log directory of broker 2 has the id of one of broker 1, as after a careless copy", "3.9.2", cluster(),
         (("copy_directory_id", "broker-1", "broker-2"), *SECOND_IS_REFUSED),
     ),
-    "trouble-fast-restart": Scenario(
+    "problem-fast-restart": Scenario(
         "broker 1 crashes and is back before its session has ended", "3.9.2", cluster(),
         FIRST_STARTS + (("sleep", 2), ("kill", "broker-1"), ("start", "broker-1"), ("sleep", 2)),
     ),
-    "trouble-clean-restart": Scenario(
+    "problem-clean-restart": Scenario(
         "broker 1 stops cleanly and is back before its session has ended", "4.4.0", cluster(),
         FIRST_STARTS + (("sleep", 2), ("stop", "broker-1"), ("start", "broker-1"), ("sleep", 2)),
     ),
     # Fetching needs the same right, and a broker that may not fetch ends at once. It gets to register only if it
     # remembers the leader and the controller is slow to answer.
-    "trouble-no-authority": Scenario(
+    "problem-no-authority": Scenario(
         "broker 2 has lost the right to ClusterAction while it was down", "4.4.0", cluster(),
         (
             ("start", CONTROLLER),
@@ -723,79 +723,79 @@ def full_disk(kafka):
 
 
 MORE_TROUBLE = {
-    "trouble-foreign-storage-3.9": foreign("3.9.2"),
-    "trouble-foreign-storage-3.3": foreign("3.3.2"),
-    "trouble-broker-port": lost("broker 2 takes broker 1's port for the controller's", "4.4.0", AT_BROKER_DYNAMIC,
+    "problem-foreign-storage-3.9": foreign("3.9.2"),
+    "problem-foreign-storage-3.3": foreign("3.3.2"),
+    "problem-broker-port": lost("broker 2 takes broker 1's port for the controller's", "4.4.0", AT_BROKER_DYNAMIC,
                                 ports=("broker-1",), frames=900, steps=BRIEFLY, quotes=(LOOPS, UNKNOWN)),
-    "trouble-broker-port-3.9": lost("broker 2 takes broker 1's port for the controller's", "3.9.2", AT_BROKER,
+    "problem-broker-port-3.9": lost("broker 2 takes broker 1's port for the controller's", "3.9.2", AT_BROKER,
                                     ports=("broker-1",), frames=900, steps=BRIEFLY, quotes=(LOOPS, UNKNOWN)),
-    "trouble-broker-port-3.3": lost("broker 2 takes broker 1's port for the controller's", "3.3.2", AT_BROKER,
+    "problem-broker-port-3.3": lost("broker 2 takes broker 1's port for the controller's", "3.3.2", AT_BROKER,
                                     ports=("broker-1",), frames=900, steps=BRIEFLY, quotes=(UNKNOWN,)),
-    "trouble-dead-port": lost("broker 2 looks for the controller on a port where nobody listens", "4.4.0",
+    "problem-dead-port": lost("broker 2 looks for the controller on a port where nobody listens", "4.4.0",
                               AT_NOBODY_DYNAMIC, ports=(DEAD_PORT,), quotes=(NOBODY,)),
-    "trouble-dead-port-3.3": lost("broker 2 looks for the controller on a port where nobody listens", "3.3.2",
+    "problem-dead-port-3.3": lost("broker 2 looks for the controller on a port where nobody listens", "3.3.2",
                                   AT_NOBODY, ports=(DEAD_PORT,), quotes=(NOBODY,)),
-    "trouble-deaf-port": lost("broker 2 looks for the controller on a port that does not respond", "4.4.0",
+    "problem-deaf-port": lost("broker 2 looks for the controller on a port that does not respond", "4.4.0",
                               AT_NOBODY_DYNAMIC,
                               FIRST_STARTS + (("launch", "broker-2"), ("sleep", 20), ("kill", "broker-2")),
                               ports=(DEAD_PORT,), deaf=DEAD_PORT,
                               quotes=(("broker-2", "due to socket connection setup timeout"),)),
-    "trouble-no-controller": Scenario(
+    "problem-no-controller": Scenario(
         "broker 2 starts, and there is no controller: nothing but refused connections", "4.1.1",
         cluster({"broker-2": controller_at(LONELY_PORT)[0]}),
         (("launch", "broker-2"), ("sleep", 16), ("kill", "broker-2")), ports=(LONELY_PORT,), quotes=(NOBODY,),
     ),
-    "trouble-twin-controller": Scenario(
+    "problem-twin-controller": Scenario(
         "controller-3 has the node.id of controller-2", "4.1.1",
         THREE | {"controller-3": dataclasses.replace(THREE["controller-3"], id=3001)},
         (("launch", "controller-2", "controller-3"), ("launch", CONTROLLER), ("wait", *TWIN), ("sleep", 1)),
         VOTERS, frames=420, quotes=(TWIN,),
     ),
-    "trouble-controller-down": down("4.4.0"),
-    "trouble-controller-down-3.9": down("3.9.2"),
-    "trouble-controller-down-3.3": down("3.3.2"),
-    "trouble-silent-controller": silent("4.4.0"),
-    "trouble-no-majority": no_majority("4.4.0"),
-    "trouble-no-majority-3.9": no_majority("3.9.2"),
-    "trouble-no-majority-3.3": no_majority_in_3_3(),
-    "trouble-no-commit-3.3": no_commit(),
-    "trouble-wrong-password": wrong_password("4.4.0"),
-    "trouble-wrong-password-3.9": wrong_password("3.9.2"),
-    "trouble-wrong-password-3.3": wrong_password("3.3.2"),
-    "trouble-wrong-mechanism": wrong_mechanism("4.4.0"),
-    "trouble-wrong-mechanism-3.9": wrong_mechanism("3.9.2"),
-    "trouble-wrong-mechanism-3.3": wrong_mechanism("3.3.2"),
-    "trouble-tls-to-plaintext": tls_to_plaintext("4.4.0"),
-    "trouble-tls-to-plaintext-3.9": tls_to_plaintext("3.9.2"),
-    "trouble-tls-to-plaintext-3.3": tls_to_plaintext("3.3.2"),
-    "trouble-plaintext-to-tls": plaintext_to_tls("4.4.0"),
-    "trouble-plaintext-to-tls-3.9": plaintext_to_tls("3.9.2"),
-    "trouble-no-cluster-action": no_cluster_action("4.4.0"),
-    "trouble-no-cluster-action-3.9": no_cluster_action("3.9.2"),
-    "trouble-no-cluster-action-3.3": no_cluster_action("3.3.2"),
-    "trouble-controller-id": lost("broker 2 has the controller's node.id", "4.4.0", Node(3000, port=19093),
+    "problem-controller-down": down("4.4.0"),
+    "problem-controller-down-3.9": down("3.9.2"),
+    "problem-controller-down-3.3": down("3.3.2"),
+    "problem-silent-controller": silent("4.4.0"),
+    "problem-no-majority": no_majority("4.4.0"),
+    "problem-no-majority-3.9": no_majority("3.9.2"),
+    "problem-no-majority-3.3": no_majority_in_3_3(),
+    "problem-no-commit-3.3": no_commit(),
+    "problem-wrong-password": wrong_password("4.4.0"),
+    "problem-wrong-password-3.9": wrong_password("3.9.2"),
+    "problem-wrong-password-3.3": wrong_password("3.3.2"),
+    "problem-wrong-mechanism": wrong_mechanism("4.4.0"),
+    "problem-wrong-mechanism-3.9": wrong_mechanism("3.9.2"),
+    "problem-wrong-mechanism-3.3": wrong_mechanism("3.3.2"),
+    "problem-tls-to-plaintext": tls_to_plaintext("4.4.0"),
+    "problem-tls-to-plaintext-3.9": tls_to_plaintext("3.9.2"),
+    "problem-tls-to-plaintext-3.3": tls_to_plaintext("3.3.2"),
+    "problem-plaintext-to-tls": plaintext_to_tls("4.4.0"),
+    "problem-plaintext-to-tls-3.9": plaintext_to_tls("3.9.2"),
+    "problem-no-cluster-action": no_cluster_action("4.4.0"),
+    "problem-no-cluster-action-3.9": no_cluster_action("3.9.2"),
+    "problem-no-cluster-action-3.3": no_cluster_action("3.3.2"),
+    "problem-controller-id": lost("broker 2 has the controller's node.id", "4.4.0", Node(3000, port=19093),
                                   quotes=(("broker-2", "which is inconsistent with current leader"),)),
-    "trouble-duplicate-voter": growing(
+    "problem-duplicate-voter": growing(
         "a controller is added to the quorum a second time", "4.4.0",
         ("refused", ADD_CONTROLLER, "DuplicateVoter"), ("sleep", 2),
         quotes=((CONTROLLER, '"errorCode":126'),),
     ),
-    "trouble-removed-voter": growing(
+    "problem-removed-voter": growing(
         "a controller is removed from the quorum and goes on", "4.4.0",
         ("tool", REMOVE_CONTROLLER), ("sleep", 8), ("stop", CONTROLLER), ("sleep", 4),
         ("kill", "broker-1", "controller-2"),
         quotes=((CONTROLLER, '"requestApiKeyName":"REMOVE_RAFT_VOTER"'), ("controller-2", NOBODY[1])),
     ),
-    "trouble-stopped-process": paused("4.4.0"),
-    "trouble-stopped-process-3.9": paused("3.9.2"),
-    "trouble-stopped-process-3.3": paused("3.3.2"),
-    "trouble-long-session": lost(
+    "problem-stopped-process": paused("4.4.0"),
+    "problem-stopped-process-3.9": paused("3.9.2"),
+    "problem-stopped-process-3.3": paused("3.3.2"),
+    "problem-long-session": lost(
         "the session timeout is 20 s: broker 2 is paused for 13 s and not fenced, then for 23 s, and fenced", "4.2.1",
         SECOND, LONG_SESSION, quotes=((CONTROLLER, "[Ff]encing broker 2"),), format=DYNAMIC_FORMAT,
         config=DYNAMIC_QUORUM | {"broker.session.timeout.ms": "20000"},
     ),
-    "trouble-full-disk": full_disk("4.4.0"),
-    "trouble-full-disk-3.9": full_disk("3.9.2"),
+    "problem-full-disk": full_disk("4.4.0"),
+    "problem-full-disk-3.9": full_disk("3.9.2"),
 }
 
 # ------------------------------------------------------------------------------------------------------- clients
@@ -877,7 +877,7 @@ CLIENTS = {
     "clients-broker-cut-off": of_client(
         "a firewall drops all packets to broker 2, but the client reaches broker 1", ("cut_off", "broker-2"),
     ),
-    "clients-refused-changes": Scenario(
+    "clients-rejected-changes": Scenario(
         "an administrator asks for what the cluster refuses; broker 2 is too old for the upgrade", "3.9.2",
         cluster({"broker-2": Node(2, port=19093, kafka="3.7.2")}),
         (

@@ -33,7 +33,7 @@ pub(super) fn list(list: EntryList, clock: TimeFormat, room: PageLimits) -> Mark
     }
 }
 
-/// The target of links to an entry: `earlier-trouble-2`.
+/// The target of links to an entry: `earlier-problem-2`.
 pub(super) fn anchor(list: EntryList, place: usize) -> String {
     list.name_of(place).to_lowercase().replace(' ', "-")
 }
