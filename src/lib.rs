@@ -1,13 +1,13 @@
-//! Says why Kafka does not work, from a capture of its traffic. This is the analysis of the Wireshark plugin and of the command
+//! Diagnoses Kafka from a capture of its traffic. This is the analysis behind the Wireshark plugin and the command
 //! `kraftshark`, for regression tests over captures. Without default features, it needs neither Wireshark nor clang.
 //!
-//! [`report()`] says what is wrong in a capture. If the test fails, it prints the story:
+//! [`report()`] returns the problems in a capture. If this test fails, it prints the whole report:
 //!
 //! ```
-//! # fn main() -> std::io::Result<()> { this_capture_has_no_trouble() }
-//! fn this_capture_has_no_trouble() -> std::io::Result<()> {
+//! # fn main() -> std::io::Result<()> { this_capture_has_no_problems() }
+//! fn this_capture_has_no_problems() -> std::io::Result<()> {
 //!     let report = kraft::report("captures/ok/v4-kafka-4.4.pcap")?;
-//!     // `Healthy` also means that the capture has Kafka, and that none of it is known to be unread.
+//!     // `Ok` also means that the capture has Kafka traffic, and that none of it is known to be unread.
 //!     assert_eq!(report.verdict, kraft::Verdict::Ok, "{report}");
 //!     assert!(report.resolved.is_empty(), "{report}");
 //!     Ok(())
@@ -28,13 +28,13 @@
 //! }
 //! ```
 //!
-//! [`report_from`] takes any reader. A [`Reader`] merges several captures, takes other ports, and follows a capture that still runs. The
+//! [`report_from`] takes any reader. A [`Reader`] merges several captures, takes other ports, and follows a live capture. The
 //! library does not decrypt TLS: the report then has [`NotReadReason::Encrypted`].
 
 // ```text
 // Wireshark (epan) ─┐  segments, PDUs, and what                 ┌─► Tape + Summary ─► protocol tree, columns, `Message`
 //                   ├─ TCP, TLS and DNS show ─────► Analysis ───┤
-// files (offline) ──┘                                           └─► facts ─► rules, state ─► troubles ─► Report ─► text, JSON, HTML, windows
+// files (offline) ──┘                                           └─► facts ─► rules, state ─► problems ─► Report ─► text, JSON, HTML, windows
 // ```
 //
 // All unsafe code is in `epan`, behind the feature `plugin`. The rest has no global state but the lists of fields of each version, which
